@@ -1,6 +1,7 @@
 import { Agent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { connect, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as tlsConnect } from 'node:tls';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { HttpHandler, HttpListener, HttpRequest, HttpResponse } from './http.ts';
@@ -67,8 +68,8 @@ function ask(
   });
 }
 
-/** Sends raw bytes and collects what comes until the server closes. */
-function raw(port: number, text: string, secure = false): Promise<string> {
+/** Sends raw bytes, with a pause after each piece, and collects what comes until the server closes. */
+function raw(port: number, text: string | readonly string[], secure = false): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = secure
       ? tlsConnect({ port, host: 'localhost', ca: authority.cert })
@@ -79,7 +80,12 @@ function raw(port: number, text: string, secure = false): Promise<string> {
     });
     socket.on('close', () => resolve(received));
     socket.on('error', reject);
-    socket.write(text);
+    socket.setNoDelay().once(secure ? 'secureConnect' : 'connect', async () => {
+      for (const piece of [text].flat()) {
+        socket.write(piece);
+        await sleep(10);
+      }
+    });
   });
 }
 
@@ -189,6 +195,26 @@ describe('answers', () => {
       'GET /first HTTP/1.1\r\n\r\nGET /second HTTP/1.1\r\nConnection: close\r\n\r\n',
     );
     expect(received.match(/<\/\w+>/g)).toEqual(['</first>', '</second>']);
+  });
+});
+
+describe.each([false, true])('a connection that ceases to be plain loses nothing; secure: %s', (secure) => {
+  const post = (body: string) => `POST / HTTP/1.1\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
+  const LAST =
+    'POST / HTTP/1.1\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n1\r\nz\r\n0\r\n\r\n';
+
+  test.each([
+    ['after an answer', 0, [post('a'), post('bc'), LAST]],
+    ['before an answer', 50, [post('a'), post('bc'), LAST]],
+    ['after a body in pieces', 0, [post('a'), post('bc').slice(0, -2), 'b', 'c', LAST]],
+    ['at the end of a body', 0, [post('a'), post('bc').slice(0, -1), `c${LAST}`]],
+    ['within a head', 0, [post('a'), post('bc').slice(0, 20), post('bc').slice(20), LAST]],
+  ])('%s', async (_name, answerMs, pieces) => {
+    const { port } = await listen(async ({ body }) => {
+      await sleep(answerMs);
+      return { status: 200, headers: [], body: `<${body}>` };
+    });
+    expect((await raw(port, pieces, secure)).match(/<\w*>/g)).toEqual(['<a>', '<bc>', '<z>']);
   });
 });
 

@@ -1,20 +1,26 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  STATUS_CODES,
+} from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
+import { AnswerWriter, isBodiless, KEEP_ALIVE_MS } from './http-answer-writer.ts';
+import { PlainConnections } from './plain-connections.ts';
 
 /**
- * HTTP and HTTPS on one TCP port, over node:http.
+ * HTTP and HTTPS on one TCP port.
  *
- * The listening http.Server keeps its own connection handling; it is only called a little later, when the
- * first byte of a connection has told whether a TLS handshake comes. After that first byte a plain
- * connection is exactly node:http's: its parser reads from the handle without JavaScript in between.
+ * The first byte of a connection tells whether a TLS handshake comes. Then it is served as a plain one (see
+ * plain-connections.ts) until it shows itself to be anything else, and from there on by node:http: the
+ * listening http.Server keeps its own connection handling, which is only called later.
  */
 
 const TLS_HANDSHAKE = 0x16;
 const HEADER_BYTES_MAX = 128 * 1024;
-/** SDKs pool their connections and take a close under their feet for a failure of the region. */
-const KEEP_ALIVE_MS = 600_000;
 const FIRST_BYTE_MS = 60_000;
 /** How long `close` waits for clients that do not read their answers. */
 const GRACE_MS = 10_000;
@@ -22,8 +28,6 @@ const GRACE_MS = 10_000;
 const DRAIN_FACTOR = 8;
 /** Answers above this size may still be on their way out when `end` returns. */
 const FLUSH_BYTES = 65_536;
-/** Up to here, one string of header and body is cheaper to write than two buffers. */
-const ONE_STRING_BYTES = 8_192;
 const NO_BODY = Buffer.alloc(0);
 
 /** Rejects with the platform's error when the address cannot be bound (`code` EADDRINUSE, EACCES …). */
@@ -35,8 +39,8 @@ class NodeHttpListener {
   readonly #options: HttpListenOptions;
   readonly #server: Server;
   readonly #tls: TlsServer | undefined;
-  readonly #accept: (socket: Socket) => void;
-  /** Connections that node:http does not know yet: before their first byte, or shaking hands. By peer. */
+  readonly #plain: PlainConnections;
+  /** Connections that nobody serves yet: before their first byte, or shaking hands. By peer. */
   readonly #greeting = new Map<string, Socket>();
   readonly #flushing = new Set<ServerResponse>();
   #closing: Promise<void> | undefined;
@@ -60,15 +64,19 @@ class NodeHttpListener {
       this.#refuseSocket(error, socket as Socket),
     );
     const [accept] = this.#server.listeners('connection');
-    this.#accept = (socket) => accept?.call(this.#server, socket);
+    const handOver = (socket: Socket) => {
+      accept?.call(this.#server, socket);
+      socket.resume();
+    };
+    this.#plain = new PlainConnections({ ...options, handOver });
+    this.#server.removeAllListeners('connection');
+    this.#server.on('connection', (socket: Socket) => this.#greet(socket));
     if (options.tls === undefined) return;
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
       this.#greeting.delete(peerOf(socket));
-      this.#accept(socket);
+      this.#plain.accept(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
-    this.#server.removeAllListeners('connection');
-    this.#server.on('connection', (socket: Socket) => this.#greet(socket));
   }
 
   listen(): Promise<HttpListener> {
@@ -90,7 +98,11 @@ class NodeHttpListener {
   async #close(): Promise<void> {
     await undefined; // lets `#closing` be set first: from here on every answer ends its connection
     for (const socket of this.#greeting.values()) socket.destroy();
-    const cut = setTimeout(() => this.#server.closeAllConnections(), GRACE_MS);
+    this.#plain.close();
+    const cut = setTimeout(() => {
+      this.#plain.cut();
+      this.#server.closeAllConnections();
+    }, GRACE_MS);
     await Promise.all(
       [...this.#flushing].map((response) => new Promise((done) => response.once('close', done))),
     );
@@ -120,13 +132,12 @@ class NodeHttpListener {
       socket.off('end', give);
       socket.pause();
       socket.unshift(chunk);
-      if (chunk[0] === TLS_HANDSHAKE) {
-        this.#tls?.emit('connection', socket);
+      if (chunk[0] === TLS_HANDSHAKE && this.#tls !== undefined) {
+        this.#tls.emit('connection', socket);
       } else {
         forget();
         socket.off('close', forget);
-        this.#accept(socket);
-        socket.resume();
+        this.#plain.accept(socket);
       }
     });
   }
@@ -188,7 +199,7 @@ class NodeHttpListener {
   #send(response: ServerResponse, answer: HttpResponse, last: boolean): void {
     const { status, body } = answer;
     const ends = last || this.#closing !== undefined;
-    if (status === 204 || status === 304) {
+    if (isBodiless(status)) {
       response.writeHead(
         status,
         ends ? [...answer.headers, 'connection', 'close'] : (answer.headers as string[]),
@@ -204,14 +215,7 @@ class NodeHttpListener {
       this.#flushing.add(response);
       response.once('close', () => this.#flushing.delete(response));
     }
-    if (body === undefined) response.end();
-    else if (typeof body === 'string') response.end(body);
-    else if (length > ONE_STRING_BYTES) {
-      response.end(body, answer.onSent);
-    } else {
-      response.end(bufferOf(body).toString('latin1', 0, length), 'latin1');
-      answer.onSent?.();
-    }
+    response.end(body, answer.onSent);
   }
 
   #refusal(status: HttpRefusal): HttpResponse {
@@ -224,16 +228,9 @@ class NodeHttpListener {
       socket.destroy();
       return;
     }
-    const { status, headers, body } = this.#refusal(REFUSALS[error.code ?? ''] ?? 400);
-    const content = Buffer.from(body ?? '');
-    let head = `HTTP/1.1 ${status} ${PHRASES[status] ?? 'Error'}\r\n`;
-    for (let i = 0; i + 1 < headers.length; i += 2) head += `${headers[i]}: ${headers[i + 1]}\r\n`;
-    socket.end(
-      Buffer.concat([
-        Buffer.from(`${head}content-length: ${content.length}\r\nconnection: close\r\n\r\n`, 'latin1'),
-        content,
-      ]),
-    );
+    const refusal = this.#refusal(REFUSALS[error.code ?? ''] ?? 400);
+    const body = Buffer.from(refusal.body ?? '');
+    socket.end(new AnswerWriter().write(refusal, body.length, true, body), 'latin1');
   }
 }
 
@@ -243,23 +240,12 @@ const REFUSALS: Readonly<Record<string, HttpRefusal>> = {
   ERR_HTTP_REQUEST_TIMEOUT: 408,
 };
 
-const PHRASES: Readonly<Record<number, string>> = {
-  400: 'Bad Request',
-  408: 'Request Timeout',
-  413: 'Payload Too Large',
-  431: 'Request Header Fields Too Large',
-};
-
 function plainRefusal(status: HttpRefusal): HttpResponse {
-  const phrase = PHRASES[status] ?? 'Error';
+  const phrase = STATUS_CODES[status] ?? 'Error';
   const body = JSON.stringify({ code: phrase.replaceAll(' ', ''), message: phrase });
   return { status, headers: ['content-type', 'application/json'], body };
 }
 
 function peerOf(socket: Socket): string {
   return `${socket.remoteAddress}|${socket.remotePort}`;
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -1,0 +1,203 @@
+/**
+ * Connections for as long as they are *plain*: one request at a time, each with a plain head (see
+ * http-head-reader.ts), as the pools of SDKs send them. They are served straight from the socket, without the
+ * two streams and dozen events that node:http makes of a request (decision 121).
+ *
+ * At the first sign of anything else a connection is handed over, between two requests and with every byte
+ * that is not answered yet. So nothing is refused here, and nothing that is difficult about HTTP is known.
+ */
+import type { Socket } from 'node:net';
+import type { HttpHandler, HttpRequest, HttpResponse } from './http.ts';
+import { AnswerWriter, isBodiless, KEEP_ALIVE_MS } from './http-answer-writer.ts';
+import { HeadReader, type RequestHead } from './http-head-reader.ts';
+
+/** One timer for all: a socket's own is set anew at each read and write. */
+const SWEEP_MS = 5_000;
+/** Up to here, one string of head and body is cheaper to write than two pieces. */
+const ATTACHED_BYTES_MAX = 8_192;
+const NO_BODY = Buffer.alloc(0);
+
+export interface PlainConnectionsOptions {
+  readonly handler: HttpHandler;
+  /** Requests with more are not plain. */
+  readonly bodyBytesMax: number;
+  /** Gets a paused socket, from which the next thing to be read is the beginning of a request. */
+  readonly handOver: (socket: Socket) => void;
+}
+
+/** What the connections of a listener share. */
+interface Commons extends PlainConnectionsOptions {
+  readonly writer: AnswerWriter;
+  readonly open: Set<PlainConnection>;
+  /** Runs a task when all sockets that have something were read. */
+  readonly afterReads: (task: () => void) => void;
+}
+
+export class PlainConnections {
+  readonly #commons: Commons;
+  readonly #sweeps: NodeJS.Timeout;
+  #tasks: (() => void)[] = [];
+
+  constructor(options: PlainConnectionsOptions) {
+    const open = new Set<PlainConnection>();
+    this.#commons = { ...options, writer: new AnswerWriter(), open, afterReads: this.#afterReads };
+    this.#sweeps = setInterval(() => {
+      for (const connection of open) connection.sweep();
+    }, SWEEP_MS).unref();
+  }
+
+  /**
+   * Requests that are handled in a row, with no system call between them, find the handler's code in the
+   * processor's caches: that saves a tenth of a write.
+   */
+  readonly #afterReads = (task: () => void): void => {
+    if (this.#tasks.push(task) > 1) return;
+    setImmediate(() => {
+      const tasks = this.#tasks;
+      this.#tasks = [];
+      for (const each of tasks) each();
+    });
+  };
+
+  /** Serves a socket of which nothing was read yet. */
+  accept(socket: Socket): void {
+    this.#commons.open.add(new PlainConnection(socket, this.#commons));
+  }
+
+  /** Each connection ends once it has answered what it has begun to read. */
+  close(): void {
+    clearInterval(this.#sweeps);
+    for (const connection of this.#commons.open) connection.close();
+  }
+
+  /** Each ends now. */
+  cut(): void {
+    for (const connection of this.#commons.open) connection.cut();
+  }
+}
+
+class PlainConnection {
+  readonly #socket: Socket;
+  readonly #commons: Commons;
+  readonly #isSecure: boolean;
+  readonly #reader = new HeadReader();
+  /** A request whose body is still on its way, with all its bytes so far. */
+  #partial: { readonly head: RequestHead; readonly chunks: Buffer[]; lackingBytes: number } | undefined;
+  #isAnswering = false;
+  #isClosing = false;
+  /** Since the last request began, or was answered. */
+  #sweeps = 0;
+
+  constructor(socket: Socket, commons: Commons) {
+    this.#socket = socket;
+    this.#commons = commons;
+    this.#isSecure = 'encrypted' in socket;
+    socket.on('data', this.#read).on('end', this.#ended).on('error', this.cut).on('close', this.#leave);
+    socket.resume();
+  }
+
+  readonly cut = (): void => {
+    this.#socket.destroy();
+  };
+
+  close(): void {
+    this.#isClosing = true;
+    if (!this.#isAnswering && this.#partial === undefined) this.#socket.destroySoon();
+  }
+
+  sweep(): void {
+    if (this.#isAnswering) return;
+    const quietMs = SWEEP_MS * this.#sweeps++;
+    // How long a slow client may take is not decided here.
+    if (this.#partial !== undefined && quietMs > 0) this.#handOver(Buffer.concat(this.#partial.chunks));
+    else if (quietMs > KEEP_ALIVE_MS) this.cut();
+  }
+
+  readonly #leave = (): void => {
+    this.#commons.open.delete(this);
+  };
+
+  /** A client that has said all it has to say still wants its answer. Half a request has none. */
+  readonly #ended = (): void => {
+    this.#partial = undefined;
+    this.close();
+  };
+
+  readonly #read = (chunk: Buffer): void => {
+    const socket = this.#socket;
+    // What cannot be answered any more must not be done.
+    if (!socket.writable) return;
+    if (this.#isAnswering) {
+      socket.pause().unshift(chunk);
+      return;
+    }
+    const partial = this.#partial;
+    if (partial === undefined) {
+      this.#begin(chunk);
+      return;
+    }
+    partial.chunks.push(chunk);
+    partial.lackingBytes -= chunk.length;
+    if (partial.lackingBytes > 0) return;
+    this.#partial = undefined;
+    this.#handle(partial.head, Buffer.concat(partial.chunks));
+  };
+
+  #begin(chunk: Buffer): void {
+    this.#sweeps = 0;
+    // Who asks on without reading answers has to be slowed down.
+    const head = this.#socket.writableNeedDrain ? undefined : this.#reader.read(chunk);
+    if (head === undefined || head.bodyBytes > this.#commons.bodyBytesMax) {
+      this.#handOver(chunk);
+      return;
+    }
+    const lackingBytes = head.headBytes + head.bodyBytes - chunk.length;
+    if (lackingBytes > 0) this.#partial = { head, chunks: [chunk], lackingBytes };
+    else this.#handle(head, chunk);
+  }
+
+  #handle({ method, target, headers, headBytes, bodyBytes }: RequestHead, bytes: Buffer): void {
+    if (bytes.length > headBytes + bodyBytes) {
+      this.#handOver(bytes);
+      return;
+    }
+    const body = bodyBytes === 0 ? NO_BODY : bytes.subarray(headBytes);
+    const request: HttpRequest = { method, target, headers, body, secure: this.#isSecure };
+    this.#isAnswering = true;
+    this.#commons.afterReads(() => {
+      const answer = this.#commons.handler(request);
+      // A rejection breaks the handler's contract, so it is left to end the process.
+      if (answer instanceof Promise) void answer.then(this.#answer);
+      else this.#answer(answer);
+    });
+  }
+
+  readonly #answer = (answer: HttpResponse): void => {
+    const socket = this.#socket;
+    this.#isAnswering = false;
+    this.#sweeps = 0;
+    if (!socket.writable) return;
+    const { writer } = this.#commons;
+    const given = isBodiless(answer.status) ? NO_BODY : (answer.body ?? NO_BODY);
+    const body = typeof given === 'string' ? Buffer.from(given) : given;
+    if (body.length <= ATTACHED_BYTES_MAX) {
+      socket.write(writer.write(answer, body.length, this.#isClosing, body), 'latin1');
+      answer.onSent?.();
+    } else {
+      socket.cork();
+      socket.write(writer.write(answer, body.length, this.#isClosing), 'latin1');
+      socket.write(body, (error) => error ?? answer.onSent?.());
+      socket.uncork();
+    }
+    if (this.#isClosing) socket.destroySoon();
+    else if (socket.isPaused()) this.#handOver(NO_BODY);
+  };
+
+  #handOver(unanswered: Buffer): void {
+    const socket = this.#socket.pause();
+    socket.off('data', this.#read).off('end', this.#ended).off('error', this.cut).off('close', this.#leave);
+    socket.unshift(unanswered);
+    this.#leave();
+    this.#commons.handOver(socket);
+  }
+}
