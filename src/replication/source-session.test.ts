@@ -333,3 +333,19 @@ test('a silent puller is given up, heard or not yet met', () => {
     expect(() => session.tick()).toThrow(/fell silent/);
   }
 });
+
+test('what the puller gets from others is not read, until it wants that too', () => {
+  const { table, session, hear, hello, subscribe, pump } = open([2]);
+  table.append(1, 2, 1);
+  hear(hello);
+  subscribe(1);
+  expect(pump()).toEqual(['1/2.1']);
+  table.append(1, 3, 1);
+  session.markDurable(1);
+  expect(session.nextRead()).toBeUndefined();
+  table.append(1, 2, 2);
+  session.markDurable(1);
+  expect(pump()).toEqual(['1/2.2']);
+  hear({ kind: 'want', origins: [2, 3] });
+  expect(pump()).toEqual(['1/3.1']);
+});

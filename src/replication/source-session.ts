@@ -235,9 +235,18 @@ export class SourceSession {
 
   /** The partition's log has grown. */
   markDurable(number: PartitionNumber): void {
-    if (this.#subscriptions.get(number)?.nextLsn === undefined) return;
-    this.#dirty.add(number);
+    const subscription = this.#subscriptions.get(number);
+    const partition = this.#options.table.get(number);
+    if (subscription?.nextLsn === undefined || partition === undefined) return;
     this.#staleRows.add(number);
+    // In a mesh most of a log is what the puller gets from others: that is passed over unread.
+    if (this.#dirty.has(number) || this.#lacksWanted(subscription, partition)) this.#dirty.add(number);
+    else subscription.nextLsn = partition.tail() + 1;
+  }
+
+  #lacksWanted({ sent }: Subscription, { vector }: ReplicatedPartition): boolean {
+    for (const origin of this.#wants) if (vector.get(origin) > sent.get(origin)) return true;
+    return false;
   }
 
   /** The position of `origin` in this partition has moved on. */
