@@ -1,4 +1,5 @@
 import { assert } from './assert.ts';
+import { asBuffer, copyBytes, writeShortAscii } from './bytes.ts';
 
 /**
  * Appends binary fields to a growing buffer. Integers are unsigned varints (LEB128) unless the name
@@ -40,7 +41,7 @@ export class ByteWriter {
     this.#reserve(8);
     let rest = value;
     while (rest >= 0x80) {
-      this.#buffer[this.#length++] = (rest % 0x80) | 0x80;
+      this.#buffer[this.#length++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 0x80);
     }
     this.#buffer[this.#length++] = rest;
@@ -48,6 +49,13 @@ export class ByteWriter {
   }
 
   string(value: string): this {
+    const start = this.#length;
+    this.uint(value.length).#reserve(value.length);
+    if (writeShortAscii(this.#buffer, this.#length, value)) {
+      this.#length += value.length;
+      return this;
+    }
+    this.#length = start;
     const bytes = Buffer.byteLength(value);
     this.uint(bytes);
     this.#reserve(bytes);
@@ -70,7 +78,7 @@ export class ByteWriter {
 
   /** The bytes written so far, copied to exactly their size. */
   finish(): Buffer {
-    return Buffer.from(this.#buffer.subarray(0, this.#length));
+    return copyBytes(this.#buffer, this.#length);
   }
 
   /**
@@ -104,8 +112,7 @@ export class ByteReader {
   #position: number;
 
   constructor(bytes: Uint8Array, position = 0) {
-    this.#buffer =
-      bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#buffer = asBuffer(bytes);
     this.#position = position;
   }
 

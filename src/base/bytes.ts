@@ -34,3 +34,26 @@ export function prefixEnd(prefix: Uint8Array): Buffer | undefined {
   }
   return undefined;
 }
+
+/** Longer texts are written faster by the runtime. */
+const SHORT_TEXT_MAX = 96;
+
+/**
+ * Writes a short text of ASCII, as most keys are, without a call into the runtime. False for any other; then
+ * up to `text.length` bytes hold anything.
+ */
+export function writeShortAscii(bytes: Uint8Array, at: number, text: string): boolean {
+  if (text.length > SHORT_TEXT_MAX) return false;
+  let all = 0;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    all |= unit;
+    bytes[at + i] = unit;
+  }
+  return all < 0x80;
+}
+
+/** The same memory as a Buffer, which it mostly is already. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}

@@ -1,11 +1,12 @@
 /** Small values that know nothing of databases. */
 export { AssertionError, assert, unreachable } from './assert.ts';
+export { BloomFilter } from './bloom-filter.ts';
 export { ByteReader, ByteWriter } from './byte-codec.ts';
 export { ByteSlabs } from './byte-slabs.ts';
-export { compareBytes, copyBytes, prefixEnd } from './bytes.ts';
+export { asBuffer, compareBytes, copyBytes, prefixEnd, writeShortAscii } from './bytes.ts';
 export { Histogram, type HistogramSnapshot } from './histogram.ts';
 export { isJsonObject, type Json, type JsonObject } from './json.ts';
-export { type Hash128, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+export { fmix32, type Hash128, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
 export { Slots } from './slots.ts';
 export { sortInTurns, sortNumbersInTurns, sortSteps } from './sorting.ts';
 export { SpreadMap } from './spread-map.ts';

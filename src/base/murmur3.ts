@@ -15,7 +15,8 @@ function rotl32(value: number, bits: number): number {
   return (value << bits) | (value >>> (32 - bits));
 }
 
-function fmix32(hash: number): number {
+/** The last step of the 32-bit variant: every bit of the result, a signed number, depends on every bit. */
+export function fmix32(hash: number): number {
   let h = hash ^ (hash >>> 16);
   h = Math.imul(h, 0x85ebca6b);
   h ^= h >>> 13;

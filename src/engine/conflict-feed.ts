@@ -3,7 +3,7 @@
  * merge state, the same in every region that has the same writes. Deleting an entry is a replicated write.
  */
 import type { Directory } from '../account/index.ts';
-import type { JsonObject } from '../base/index.ts';
+import { asBuffer, type JsonObject } from '../base/index.ts';
 import { unixMs } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { epkOf, type OpenConflict, openConflicts, type Partition } from '../partition/index.ts';
@@ -132,7 +132,7 @@ function resourceOf(handle: ContainerHandle, entry: Entry): JsonObject {
     resourceId: documentRid(handle.record.rid, incarnation, entry.partition.family),
     // Made when it is looked at: a page of the feed shows few of the entries that it is chosen from.
     get content() {
-      return Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8');
+      return asBuffer(body).toString('utf8');
     },
     conflict_lsn: dot.n,
   };

@@ -3,6 +3,7 @@
  * Every operation sees what those before it did; the first that fails undoes all.
  */
 import type { Directory } from '../account/index.ts';
+import { asBuffer } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { etagOf, itemKey, type Transaction } from '../partition/index.ts';
 import {
@@ -27,7 +28,6 @@ import type {
   ItemAnswer,
 } from './engine.ts';
 import {
-  asBuffer,
   type Decide,
   decideCreate,
   decideDelete,

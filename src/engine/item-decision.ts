@@ -3,7 +3,7 @@
  * transactional batch and whoever else writes items. Pure; every function gives a decision to be taken
  * atomically against the newest state, and what is wrong with it is thrown as a DatabaseError.
  */
-import { assert, type Json, type JsonObject } from '../base/index.ts';
+import { asBuffer, assert, type Json, type JsonObject } from '../base/index.ts';
 import { unixMs } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { etagOf, type Intent, type Stamp, type StoredPut } from '../partition/index.ts';
@@ -173,8 +173,4 @@ export function parseJson(body: Buffer): Json {
   } catch (cause) {
     throw new DatabaseError('BadRequest', 'The body of the request is not valid JSON.', { cause });
   }
-}
-
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

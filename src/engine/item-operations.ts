@@ -3,6 +3,7 @@
  * partition a decision to take atomically against the newest state.
  */
 import { type Directory, demandWriteRole, type PartitionRecord } from '../account/index.ts';
+import { asBuffer } from '../base/index.ts';
 import type { VersionVector } from '../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../errors/index.ts';
 import { epkOf, etagOf, type HeldItem, idIn, itemKey, Partition } from '../partition/index.ts';
@@ -34,7 +35,6 @@ import type {
 import { firstAnswer } from './first-answer.ts';
 import type { Forwarder } from './forwarding.ts';
 import {
-  asBuffer,
   type Decide,
   decideCreate,
   decideDelete,

@@ -1,6 +1,6 @@
 /** One conflict, decided by its container's merge procedure in one transaction of its logical partition. */
 import type { Directory, PartitionRecord, ScriptRecord } from '../account/index.ts';
-import type { Json, JsonObject } from '../base/index.ts';
+import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {
   epkOf,
@@ -12,7 +12,7 @@ import {
 import { extractPartitionKey, partitionKeyRange } from '../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../script/index.ts';
 import type { ContainerHandle } from './container-handle.ts';
-import { asBuffer, parseJson } from './item-decision.ts';
+import { parseJson } from './item-decision.ts';
 import { type ScriptScope, ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
 
 export interface MergeOptions extends ScriptTransactionOptions {

@@ -107,6 +107,18 @@ export function sessionTokenOf(state: AccountState, rangeId: string, vector: Ver
   return formatSessionToken(rangeId, { version: state.epoch, vector }, originsOf(state));
 }
 
+/** The writes of a group are answered with one token, and so are all reads until the next group. */
+const lastTokens = new WeakMap<Partition, { epoch: number; lsn: number; token: string }>();
+
+function presentToken(state: AccountState, record: PartitionRecord, partition: Partition): string {
+  const lsn = partition.durableLsn;
+  const last = lastTokens.get(partition);
+  if (last?.lsn === lsn && last.epoch === state.epoch) return last.token;
+  const token = sessionTokenOf(state, record.id, partition.vector);
+  lastTokens.set(partition, { epoch: state.epoch, lsn, token });
+  return token;
+}
+
 export function headOf(
   state: AccountState,
   handle: ContainerHandle,
@@ -119,7 +131,7 @@ export function headOf(
     containerRid: handle.record.rid,
     containerPath: handle.path,
     rangeId: record.id,
-    sessionToken: sessionTokenOf(state, record.id, partition.vector),
+    sessionToken: presentToken(state, record, partition),
     lsn: partition.durableLsn,
     basedOn,
     charge,

@@ -3,7 +3,7 @@
  * while it lasts; when another write got in between, it is run again.
  */
 import type { Directory, ScriptRecord } from '../account/index.ts';
-import type { Json, JsonObject } from '../base/index.ts';
+import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
 import { unixMs } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {
@@ -142,7 +142,7 @@ export class ScriptOperations {
   ): ItemAnswer {
     const head = headOf(this.#options.directory.state, handle, record, partition, chargeOf(transaction));
     // A post-trigger may have taken away what was just written.
-    const body = put && Buffer.from(put.body.buffer, put.body.byteOffset, put.body.byteLength);
+    const body = put && asBuffer(put.body);
     return { ...head, status, etag: put && etagOf(put), body };
   }
 

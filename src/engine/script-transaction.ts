@@ -3,7 +3,7 @@
  * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
  */
 import type { PartitionRecord } from '../account/index.ts';
-import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {
@@ -293,7 +293,7 @@ function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & Indexi
 }
 
 function jsonOf({ body }: StoredPut): JsonObject {
-  const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8');
+  const text = asBuffer(body).toString('utf8');
   return JSON.parse(text) as JsonObject;
 }
 

@@ -40,6 +40,7 @@ import {
   type TextRule,
 } from './path-rules.ts';
 import type { TermText } from './postings/posting-block.ts';
+import { SeenTerms } from './seen-terms.ts';
 import { type CellGrid, cellsOf, EARTH_GRID } from './spatial/cells.ts';
 import { EARTH } from './spatial/earth.ts';
 import { PLANE } from './spatial/plane.ts';
@@ -231,10 +232,8 @@ class PathIndexer implements Indexer {
   readonly #sink: ByteSink = { bytes: Buffer.alloc(4096), length: 0 };
   /** Where the terms in the sink end. */
   #ends: number[] = [];
-  /**
-   * Terms at paths below arrays, the only ones that can come twice; as text, since buffers have no equality.
-   */
-  #repeatable = new Set<string>();
+  /** Terms at paths below arrays, the only ones that can come twice. */
+  #repeatable = new SeenTerms();
 
   constructor(parts: {
     readonly rules: PathRules;
@@ -265,7 +264,7 @@ class PathIndexer implements Indexer {
     this.#items += 1;
     this.#sink.length = 0;
     this.#ends = [];
-    if (this.#repeatable.size > 0) this.#repeatable = new Set();
+    this.#repeatable = new SeenTerms();
     this.#enterObject(this.#root, item, false);
     for (const node of this.#explicit) {
       if (node.seenIn !== this.#items) this.#add(node.id, undefined, false);
@@ -425,15 +424,8 @@ class PathIndexer implements Indexer {
     for (let i = 0; i < PATH_ID_BYTES; i++) bytes[start + i] = id[i] as number;
     sink.length = start + PATH_ID_BYTES;
     writeIndexValue(sink, value);
-    if (isBelowArray) {
-      const text = bytes.toString('latin1', start, sink.length);
-      if (this.#repeatable.has(text)) {
-        sink.length = start;
-        return;
-      }
-      this.#repeatable.add(text);
-    }
-    this.#ends.push(sink.length);
+    if (isBelowArray && this.#repeatable.isRepeated(sink, start)) sink.length = start;
+    else this.#ends.push(sink.length);
   }
 
   #takeTerms(): TermText[] {

@@ -1,5 +1,5 @@
 import { assert } from '../base/index.ts';
-import type { TermText } from './postings/posting-block.ts';
+import { TERM_LENGTH_MAX, type TermText } from './postings/posting-block.ts';
 import type { ByteSink } from './value-encoding.ts';
 
 /**
@@ -31,45 +31,41 @@ export function packTerms(sink: ByteSink, ends: readonly number[]): PackedTerms 
   return bytes.toString('latin1', 0, at);
 }
 
-export function unpackTerms(packed: PackedTerms): TermText[] {
-  if (packed === NO_TERMS) return [];
+/** Tells where each term stands in the text, from left to right. */
+export function visitTerms(packed: PackedTerms, visit: (from: number, length: number) => void): void {
+  if (packed === NO_TERMS) return;
   const countAt = packed.length - COUNT_CHARACTERS;
   const count = numberAt(packed, countAt) * 65_536 + numberAt(packed, countAt + 2);
-  let lengthAt = countAt - LENGTH_CHARACTERS * count;
-  let start = 0;
-  const terms: TermText[] = [];
-  for (let i = 0; i < count; i++) {
-    const end = start + numberAt(packed, lengthAt);
-    terms.push(packed.slice(start, end));
-    start = end;
-    lengthAt += LENGTH_CHARACTERS;
+  let from = 0;
+  for (let at = countAt - LENGTH_CHARACTERS * count; at < countAt; at += LENGTH_CHARACTERS) {
+    const length = numberAt(packed, at);
+    visit(from, length);
+    from += length;
   }
+}
+
+export function unpackTerms(packed: PackedTerms): TermText[] {
+  const terms: TermText[] = [];
+  visitTerms(packed, (from, length) => terms.push(packed.slice(from, from + length)));
   return terms;
 }
 
 /** Adds to `found` those of the terms that begin with `start`. */
 export function findTerms(packed: PackedTerms, start: string, found: TermText[]): void {
-  if (packed === NO_TERMS) return;
-  const countAt = packed.length - COUNT_CHARACTERS;
-  const count = numberAt(packed, countAt) * 65_536 + numberAt(packed, countAt + 2);
-  let lengthAt = countAt - LENGTH_CHARACTERS * count;
   const first = start.charCodeAt(0);
-  for (let from = 0; lengthAt < countAt; lengthAt += LENGTH_CHARACTERS) {
-    const to = from + numberAt(packed, lengthAt);
+  visitTerms(packed, (from, length) => {
     if (packed.charCodeAt(from) === first && packed.startsWith(start, from))
-      found.push(standalone(packed.slice(from, to)));
-    from = to;
-  }
+      found.push(standalone(packed.slice(from, from + length)));
+  });
 }
 
-/** As long as a term may be. */
-const scratch = Buffer.alloc(1_024);
+const scratch = Buffer.alloc(TERM_LENGTH_MAX);
 
 /**
  * A term on its own. Where it was cut from a longer text, the engine keeps all of that for it, and takes
  * twice as long to compare it.
  */
-export function standalone(term: TermText): TermText {
+function standalone(term: TermText): TermText {
   assert(term.length <= scratch.length, 'blocks are read by terms of 1,024 bytes at the most');
   return scratch.toString('latin1', 0, scratch.write(term, 'latin1'));
 }

@@ -11,7 +11,7 @@
  * The order of strings is that of code points. Lone surrogates, which JSON text may hold as escapes, are
  * encoded like other code points, so they keep their place and come back.
  */
-import { assert, copyBytes, type Json } from '../base/index.ts';
+import { asBuffer, assert, copyBytes, type Json } from '../base/index.ts';
 
 export const TAG_UNDEFINED = 0x10;
 export const TAG_NULL = 0x20;
@@ -100,11 +100,20 @@ function writeString(sink: ByteSink, text: string, payloadMax = PAYLOAD_MAX): vo
   sink.bytes[sink.length++] = isWhole ? STRING_END : STRING_CUT;
 }
 
+/** Longer texts that are their own payload are copied faster by the runtime. */
+const BY_HAND_MAX = 100;
+const PRINTABLE_ASCII = /^[ -~]*$/;
+
 /** Whether all of `text` went in before `end`; if not, up to 3 bytes may have gone beyond it. */
 function writePayload(sink: ByteSink, text: string, end: number): boolean {
   const { bytes } = sink;
   let at = sink.length;
   let i = 0;
+  if (text.length > BY_HAND_MAX) {
+    const start = text.slice(0, end - at);
+    if (PRINTABLE_ASCII.test(start)) i = bytes.write(start, at, 'latin1');
+    at += i;
+  }
   for (; i < text.length && at < end; i++) {
     // By hand: for the short strings of most items, a call into the runtime costs more than the loop.
     const unit = text.charCodeAt(i);
@@ -194,7 +203,7 @@ function decodePayload(payload: Uint8Array): string {
     const byte = payload[i] as number;
     isPlain = byte !== ESCAPE && !(byte === 0xed && (payload[i + 1] as number) >= 0xa0);
   }
-  if (isPlain) return Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('utf8');
+  if (isPlain) return asBuffer(payload).toString('utf8');
   return decodeOddPayload(payload);
 }
 

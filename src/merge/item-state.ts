@@ -1,4 +1,4 @@
-import { assert, type JsonObject, murmur3x64Hash128 } from '../base/index.ts';
+import { asBuffer, assert, type JsonObject, murmur3x64Hash128 } from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, type VersionVector } from '../causality/index.ts';
 import {
   etagWithin,
@@ -158,9 +158,7 @@ function mergePatches({ siblings, pending }: ItemState): StoredPut {
 
 /** @internal Bodies were checked to be JSON objects before they became part of any operation. */
 export function parseItem(body: Uint8Array): JsonObject {
-  return JSON.parse(
-    Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString('utf8'),
-  ) as JsonObject;
+  return JSON.parse(asBuffer(body).toString('utf8')) as JsonObject;
 }
 
 /** The version that a put shows, as its text says too: the same in every region. */

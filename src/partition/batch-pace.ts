@@ -31,7 +31,10 @@ export class BatchPace {
         this.#runtime.soon(resolve);
         return;
       }
-      const cancel = this.#runtime.after(restMs, resolve);
+      const cancel = this.#runtime.after(restMs, () => {
+        this.#endRest = undefined;
+        resolve();
+      });
       // A process that stops may have nothing else to do, and does not wait for timers.
       this.#endRest = () => {
         cancel();
@@ -44,6 +47,7 @@ export class BatchPace {
   hurry(): void {
     this.#isHurried = true;
     this.#endRest?.();
+    this.#endRest = undefined;
   }
 }
 

@@ -74,9 +74,10 @@ export class Collector {
     const { store, turn } = this.#options;
     const { vector } = horizon;
     const isReady = ({ waitsFor }: Leftovers) => waitsFor === undefined || vector.covers(waitsFor);
-    const unstored = [...partition.dirty.values()].filter(({ item }) => isCollectible(item.state));
-    const keys = unstored.map(({ item }) => item.key);
-    await this.#forgetThese(partition, keys, horizon);
+    const unstored = partition.dirty.keysWhere(
+      (dirty) => !dirty.isPacked && isCollectible(dirty.peek().state),
+    );
+    await this.#forgetThese(partition, unstored, horizon);
     for await (const found of storedLeftovers(store, partition.number)) {
       const ready = found.filter(([, leftovers]) => isReady(leftovers)).map(([key]) => key);
       await this.#forgetThese(partition, ready, horizon);

@@ -3,9 +3,11 @@
  * is known to have their last writes: while one is away they are more and more, and no query may go through
  * all of them. So their numbers are kept, as of a moment, and only deadlines after it are looked up.
  */
+
 import type { PartitionNumber } from '../log/index.ts';
 import type { Incarnation, StoredPut } from '../merge/index.ts';
 import type { Store } from '../store/index.ts';
+import type { DirtyItem } from './dirty-item.ts';
 import { type DueRequest, dueNumbers, type ExpiryRule, isDueBy } from './expiry.ts';
 import { NumberSet } from './number-set.ts';
 
@@ -96,9 +98,11 @@ export class DueItems {
     }
   }
 
-  /** The store showed `before` and now shows `after`; undefined for nothing. */
-  fed(before: StoredPut | undefined, after: StoredPut | undefined): void {
+  /** The store now holds the item. */
+  fed(item: DirtyItem): void {
     if (this.#asOf === undefined && this.#changed === undefined) return;
+    const before = item.stored?.visible;
+    const after = item.peek().visible;
     if (before !== undefined && before.incarnation !== after?.incarnation)
       this.#note(before.incarnation, undefined);
     if (after !== undefined) this.#note(after.incarnation, after);

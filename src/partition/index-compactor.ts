@@ -19,8 +19,9 @@ import { blockKey, fencesKey } from './store-key.ts';
 const FAN_IN = 8;
 /** Runs up to this size are in the lowest tier. */
 const SMALLEST_TIER_BYTES = 16_384;
-/** Parts of terms merged before the event loop gets its turn. */
-const SLICE_PARTS = 512;
+/** Postings merged before the event loop gets its turn; a term counts as much as some of them. */
+const SLICE_POSTINGS = 2_048;
+const POSTINGS_PER_TERM = 16;
 const BATCH_BYTES = 1 << 20;
 /** Blocks deleted in one batch. */
 const CLEARED_AT_ONCE = 512;
@@ -151,17 +152,22 @@ export class IndexCompactor {
     const id = index.takeId();
     const writer = new RunWriter(partition, id, store);
     const scan = reader.scan({ from: '', to: LAST });
-    for (let parts = 1; ; parts++) {
-      const part = scan.next();
+    let work = 0;
+    let sliceEnd = SLICE_POSTINGS;
+    for (;;) {
+      const part = scan.next(true);
       if (part !== undefined) {
         const [first = 0] = part.numbers;
         assert(!isOldest || first >= 0, 'nothing is taken away that was never given');
-        writer.builder.add(part.term, part.numbers);
+        if (part.numbers.length > 0) writer.builder.add(part.term, part.numbers);
+        work += POSTINGS_PER_TERM + part.numbers.length;
       } else if (scan.pending === undefined) break;
       else await scan.pending;
       if (writer.isFull) await writer.flush();
-      if (parts % SLICE_PARTS === 0)
+      if (work + scan.summed >= sliceEnd) {
+        sliceEnd = work + scan.summed + SLICE_POSTINGS;
         await new Promise<void>((resolve) => this.#options.runtime.soon(resolve));
+      }
       if (this.#isOver(partition)) return await writer.abandon();
     }
     const by = await writer.finish();

@@ -169,11 +169,16 @@ export class PostingScan {
     this.#supply = supply;
   }
 
-  /** The next part; undefined at the end, and while blocks are on their way (see `pending`). */
-  next(): TermPart | undefined {
+  /** See PostingMerge. */
+  get summed(): number {
+    return this.#merge.summed;
+  }
+
+  /** As PostingMerge's; undefined also while blocks are on their way (see `pending`). */
+  next(withEmpty = false): TermPart | undefined {
     this.pending = undefined;
     for (;;) {
-      const part = this.#merge.next();
+      const part = this.#merge.next(withEmpty);
       if (part !== undefined || this.#merge.lacking.length === 0) return part;
       const ahead = this.#ahead;
       this.#ahead = Math.min(AHEAD_MAX, ahead * 2);

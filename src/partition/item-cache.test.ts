@@ -36,7 +36,7 @@ test('what is packed comes back as it was', () => {
     held(5, 500, 7, { patch: { base, context: undefined, merged: undefined } }),
     held(6, 100_000),
   ];
-  for (const item of items) cache.pack(item);
+  for (const item of items) cache.pack(item.key, item);
   for (const item of items) expectKept(cache, item);
 });
 
@@ -49,15 +49,15 @@ test('what is more than one settled write is kept as it is', () => {
   const suppressed = { ...held(4), visible: undefined };
   const grave = { ...item, key: key(5), state: { ...item.state, dead: [{ incarnation: 9, deletes: [] }] } };
   for (const each of [deleted, contested, suppressed, grave]) {
-    cache.pack(each);
+    cache.pack(each.key, each);
     expect(cache.get(each.key)).toBe(each);
   }
 });
 
 test('a body that is read again stands in memory of its own, and is given without a copy from then on', () => {
   const cache = new ItemCache(1 << 20).forPartition();
-  cache.pack(held(1));
-  cache.pack(held(2));
+  cache.pack(held(1).key, held(1));
+  cache.pack(held(2).key, held(2));
   expect(cache.get(key(1))).not.toBe(cache.get(key(1)));
   const third = cache.get(key(1));
   expect(third?.visible?.body.buffer.byteLength).toBe(100);
@@ -68,7 +68,7 @@ test('who passes by leaves it as it is', () => {
   const whole = new ItemCache(1 << 20);
   const cache = whole.forPartition();
   const item = held(1);
-  cache.pack(item);
+  cache.pack(item.key, item);
   const { bytes } = whole;
   for (let reading = 0; reading < 3; reading++)
     expect(cache.peekByNumber(held(1).visible?.incarnation ?? 0)).toEqual(item);
@@ -103,7 +103,7 @@ test('memory is bounded and given back, whatever is packed, read and deleted', (
           known.delete(n);
           expect(cache.get(key(n))).toBeUndefined();
         } else {
-          if (kind === 'pack') cache.pack(item);
+          if (kind === 'pack') cache.pack(item.key, item);
           else cache.set(item);
           known.set(n, item);
           expect(cache.get(key(n))).toEqual(item);
@@ -122,9 +122,9 @@ test('memory is bounded and given back, whatever is packed, read and deleted', (
 test('what was written and not read goes in the order of writing, before what was read again since', () => {
   const whole = new ItemCache(1 << 20);
   const cache = whole.forPartition();
-  for (let n = 0; n < 400; n++) cache.pack(held(n, 1_000));
+  for (let n = 0; n < 400; n++) cache.pack(held(n).key, held(n, 1_000));
   for (let reading = 0; reading < 3; reading++) for (let n = 0; n < 10; n++) cache.get(key(n));
-  for (let n = 400; n < 900; n++) cache.pack(held(n, 1_000));
+  for (let n = 400; n < 900; n++) cache.pack(held(n).key, held(n, 1_000));
   const isKept = (n: number) => cache.get(key(n)) !== undefined;
   expect([0, 9, 10, 60, 399, 899].map(isKept)).toEqual([true, true, false, false, true, true]);
 });

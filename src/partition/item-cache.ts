@@ -45,6 +45,8 @@ const DOCUMENTS_SHARE = 4;
  * what idle ones do not. Least recently used goes first.
  */
 export class ItemCache {
+  /** For dirty items. Not the cache's own: most are replaced soon, and would leave its slabs nearly empty. */
+  readonly waiting: PackedItems;
   readonly #bytesMax: number;
   readonly #documents: DocumentCache;
   readonly #packed: PackedItems;
@@ -56,6 +58,7 @@ export class ItemCache {
     this.#bytesMax = bytesMax;
     this.#documents = new DocumentCache(bytesMax / DOCUMENTS_SHARE);
     this.#packed = new PackedItems(bytesMax);
+    this.waiting = new PackedItems(bytesMax);
   }
 
   get bytes(): number {
@@ -67,8 +70,12 @@ export class ItemCache {
   }
 
   /** @internal */
-  insert(key: ItemKey, item: HeldItem, owner: PartitionCache, mayBePacked: boolean): Node {
-    const kept = (mayBePacked ? this.#packed.pack(item) : undefined) ?? unshared(item);
+  packed(item: HeldItem | PackedItem): HeldItem | PackedItem {
+    return item instanceof PackedItem ? this.#packed.copy(item) : (this.#packed.pack(item) ?? unshared(item));
+  }
+
+  /** @internal */
+  insert(key: ItemKey, kept: HeldItem | PackedItem, owner: PartitionCache): Node {
     const node: Node = {
       key,
       item: kept,
@@ -102,7 +109,7 @@ export class ItemCache {
       item.isRead = true;
       return held;
     }
-    this.#packed.release(item);
+    item.release();
     node.item = unshared(held);
     this.#bytes -= node.bytes;
     node.bytes = weigh(node.key, node.item);
@@ -125,7 +132,7 @@ export class ItemCache {
 
   /** @internal */
   remove(node: Node): void {
-    if (node.item instanceof PackedItem) this.#packed.release(node.item);
+    if (node.item instanceof PackedItem) node.item.release();
     this.#bytes -= node.bytes;
     this.#unlink(node);
   }
@@ -162,6 +169,11 @@ export class PartitionCache {
     this.documents = documents;
   }
 
+  /** Where dirty items are packed. */
+  get waiting(): PackedItems {
+    return this.#cache.waiting;
+  }
+
   get(key: ItemKey): HeldItem | undefined {
     const node = this.#byKey.get(key);
     return node && this.#cache.read(node);
@@ -180,20 +192,20 @@ export class PartitionCache {
 
   /** For what was just read. */
   set(item: HeldItem): void {
-    this.#insert(item, false);
+    this.#insert(item.key, unshared(item));
   }
 
   /** For what was just written, and may never be read. */
-  pack(item: HeldItem): void {
-    this.#insert(item, true);
+  pack(key: ItemKey, item: HeldItem | PackedItem): void {
+    this.#insert(key, this.#cache.packed(item));
   }
 
-  #insert(item: HeldItem, mayBePacked: boolean): void {
-    const { key, visible } = item;
+  #insert(key: ItemKey, kept: HeldItem | PackedItem): void {
     this.delete(key);
-    const node = this.#cache.insert(key, item, this, mayBePacked);
+    const node = this.#cache.insert(key, kept, this);
     this.#byKey.set(key, node);
-    if (visible !== undefined) this.#byNumber.set(visible.incarnation, node);
+    const number = numberOf(kept);
+    if (number !== undefined) this.#byNumber.set(number, node);
     this.#cache.evict();
   }
 
@@ -201,8 +213,7 @@ export class PartitionCache {
     const node = this.#byKey.get(key);
     if (node === undefined) return;
     this.#byKey.delete(key);
-    const { item } = node;
-    const number = item instanceof PackedItem ? item.incarnation : item.visible?.incarnation;
+    const number = numberOf(node.item);
     if (number !== undefined) this.#byNumber.delete(number);
     this.#cache.remove(node);
   }
@@ -211,6 +222,11 @@ export class PartitionCache {
     for (const key of [...this.#byKey.keys()]) this.delete(key);
     this.documents.clear();
   }
+}
+
+/** Of what is visible of the item. */
+export function numberOf(item: HeldItem | PackedItem): Incarnation | undefined {
+  return item instanceof PackedItem ? item.incarnation : item.visible?.incarnation;
 }
 
 function weigh(key: ItemKey, item: HeldItem | PackedItem): number {

@@ -95,7 +95,7 @@ export function glance(
   store: Pick<Store, 'get'>,
   key: ItemKey,
 ): HeldItem | undefined {
-  return dirty.get(key)?.item ?? cache.get(key) ?? loadItem(store, number, key);
+  return dirty.get(key) ?? cache.get(key) ?? loadItem(store, number, key);
 }
 
 /** Whether a reader that was told of `seen` will yet come across what makes this version. */

@@ -1,18 +1,19 @@
 import { ByteReader, ByteSlabs, ByteWriter } from '../base/index.ts';
 import type { Lsn } from '../log/index.ts';
-import { type Incarnation, isSettled, type StoredPut } from '../merge/index.ts';
+import { encodePutHead, type Incarnation, isSettled } from '../merge/index.ts';
 import type { HeldItem } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
-import { readPut, writePut } from './put-record.ts';
+import { readPut } from './put-record.ts';
 
 /** Larger writes would leave too much of a slab empty, and beside them a few objects hardly count. */
 const PACKED_SHARE = 8;
 const SLAB_BYTES_MAX = 64 << 10;
-/** Under a steady load as many get free as are taken, a few at a time. */
-const FREE_SLABS_MAX = 16;
+/** Under a steady load as many get free as are taken, those of a batch at a time. */
+const FREE_SLABS_MAX = 64;
 
 /** Memory that several items share; it is used again when the last of them is gone. */
 interface Slab {
+  readonly owner: PackedItems;
   readonly bytes: Buffer;
   used: number;
   live: number;
@@ -25,27 +26,47 @@ const unpacked = new ByteSlabs();
 export class PackedItem {
   readonly incarnation: Incarnation;
   readonly lsn: Lsn;
-  readonly slab: Slab;
+  readonly #slab: Slab;
   readonly #start: number;
   readonly #end: number;
   /** Whether somebody has unpacked it already. */
   isRead = false;
 
-  constructor(put: StoredPut, lsn: Lsn, slab: Slab, record: Uint8Array) {
-    this.incarnation = put.incarnation;
+  /** Takes the slab's next `length` bytes. */
+  constructor(incarnation: Incarnation, lsn: Lsn, slab: Slab, length: number) {
+    this.incarnation = incarnation;
     this.lsn = lsn;
-    this.slab = slab;
+    this.#slab = slab;
     this.#start = slab.used;
-    this.#end = slab.used + record.length;
-    slab.bytes.set(record, slab.used);
+    this.#end = slab.used + length;
     slab.used = this.#end;
     slab.live++;
+  }
+
+  /** As `writePut` writes it; a view of the slab. */
+  get record(): Buffer {
+    return this.#slab.bytes.subarray(this.#start, this.#end);
   }
 
   /** A copy: the slab will hold other items. */
   unpack(key: ItemKey): HeldItem {
     const record = unpacked.take(this.#end - this.#start);
-    record.set(this.slab.bytes.subarray(this.#start, this.#end));
+    record.set(this.record);
+    return this.#read(key, record);
+  }
+
+  /** No copy: its body holds until `release`. */
+  view(key: ItemKey): HeldItem {
+    return this.#read(key, this.record);
+  }
+
+  /** The item is kept no more. */
+  release(): void {
+    const slab = this.#slab;
+    if (--slab.live === 0) slab.owner.emptied(slab);
+  }
+
+  #read(key: ItemKey, record: Buffer): HeldItem {
     const put = readPut(new ByteReader(record), this.incarnation);
     return { key, state: { siblings: [put], dead: [] }, visible: put, lsn: this.lsn };
   }
@@ -57,7 +78,7 @@ export class PackedItem {
  */
 export class PackedItems {
   readonly #slabBytes: number;
-  readonly #writer = new ByteWriter(4096);
+  readonly #writer = new ByteWriter();
   #slab: Slab | undefined;
   /** Empty ones: as garbage they would be as much as is written, and old enough to need major collections. */
   readonly #free: Slab[] = [];
@@ -78,9 +99,21 @@ export class PackedItems {
     const bytesMax = this.#slabBytes / PACKED_SHARE;
     if (visible === undefined || visible.body.length > bytesMax) return undefined;
     if (visible !== state.siblings[0] || !isSettled(state)) return undefined;
-    const record = writePut(this.#writer.clear(), visible).take();
-    if (record.length > bytesMax) return undefined;
-    return new PackedItem(visible, lsn, this.#slabFor(record.length), record);
+    encodePutHead(this.#writer.clear(), visible);
+    const head = this.#writer.take();
+    const length = head.length + visible.body.length;
+    if (length > bytesMax) return undefined;
+    const slab = this.#slabFor(length);
+    slab.bytes.set(head, slab.used);
+    slab.bytes.set(visible.body, slab.used + head.length);
+    return new PackedItem(visible.incarnation, lsn, slab, length);
+  }
+
+  /** Of an item that stands in other slabs of the same size. */
+  copy({ incarnation, lsn, record }: PackedItem): PackedItem {
+    const slab = this.#slabFor(record.length);
+    slab.bytes.set(record, slab.used);
+    return new PackedItem(incarnation, lsn, slab, record.length);
   }
 
   #slabFor(bytes: number): Slab {
@@ -89,6 +122,7 @@ export class PackedItems {
     // One that is full and empty again will not be released any more.
     if (slab?.live === 0) this.#setFree(slab);
     this.#slab = this.#free.pop() ?? {
+      owner: this,
       bytes: Buffer.allocUnsafeSlow(this.#slabBytes),
       used: 0,
       live: 0,
@@ -104,9 +138,8 @@ export class PackedItems {
     this.#free.push(slab);
   }
 
-  /** The item is kept no more. */
-  release({ slab }: PackedItem): void {
-    slab.live--;
-    if (slab.live === 0 && slab !== this.#slab) this.#setFree(slab);
+  /** @internal */
+  emptied(slab: Slab): void {
+    if (slab !== this.#slab) this.#setFree(slab);
   }
 }

@@ -17,6 +17,7 @@ import { loadItem } from './item-loader.ts';
 import type { PartitionOptions } from './partition-options.ts';
 import { decodeDocument, type Position } from './record.ts';
 import { documentKey } from './store-key.ts';
+import { StoredKeys } from './stored-keys.ts';
 import { UniqueIndex } from './unique-index.ts';
 import { UnsettledItems } from './unsettled-items.ts';
 
@@ -42,7 +43,8 @@ export interface PartitionItemsOptions
  */
 export class PartitionItems {
   readonly #options: PartitionItemsOptions;
-  readonly #dirty = new DirtyItems();
+  readonly dirty: DirtyItems;
+  readonly #storedKeys: StoredKeys;
   readonly unsettled: UnsettledItems;
   /** Undefined when the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
@@ -50,26 +52,25 @@ export class PartitionItems {
   #isStoreEmpty: boolean;
 
   constructor(options: PartitionItemsOptions) {
-    const { uniqueKeys, store, number } = options;
+    const { uniqueKeys, store, number, applied } = options;
     this.#options = options;
+    this.dirty = new DirtyItems(options.cache);
     this.unique = uniqueKeys && new UniqueIndex(uniqueKeys, store, number);
-    this.unsettled = new UnsettledItems(options.applied.unsettled);
-    this.#isStoreEmpty = options.applied.lsn === 0;
-  }
-
-  get dirty(): ReadonlyMap<ItemKey, DirtyItem> {
-    return this.#dirty.all;
+    this.#storedKeys = new StoredKeys({ store, number, count: () => applied.itemCount + applied.unsettled });
+    this.unsettled = new UnsettledItems(applied.unsettled);
+    this.#isStoreEmpty = applied.lsn === 0;
   }
 
   lookup(key: ItemKey): HeldItem | undefined {
-    const dirty = this.#dirty.get(key);
-    if (dirty !== undefined) return dirty.item;
-    if (this.#isStoreEmpty) return undefined;
+    const dirty = this.dirty.get(key);
+    if (dirty !== undefined) return dirty;
+    if (this.#isStoreEmpty || this.#storedKeys.lacks(key)) return undefined;
     const { cache, store, number } = this.#options;
     const cached = cache.get(key);
     if (cached !== undefined) return cached;
     const loaded = loadItem(store, number, key);
-    if (loaded !== undefined) cache.set(loaded);
+    if (loaded === undefined) this.#storedKeys.noteMiss();
+    else cache.set(loaded);
     return loaded;
   }
 
@@ -77,7 +78,8 @@ export class PartitionItems {
     const { cache, store, number: partition } = this.#options;
     const cached = cache.getByNumber(number);
     if (cached !== undefined) return cached.key;
-    for (const { item } of this.dirty.values()) if (item.visible?.incarnation === number) return item.key;
+    const [unstored] = this.dirty.keysWhere((dirty) => dirty.number === number);
+    if (unstored !== undefined) return unstored;
     const document = store.get(documentKey(partition, number));
     return document && decodeDocument(document, number).key;
   }
@@ -121,22 +123,26 @@ export class PartitionItems {
   }
 
   #replace(before: HeldItem | undefined, after: HeldItem, terms: KnownTerms | undefined): void {
-    const { applied, cache, onReplaced } = this.#options;
+    const { applied, onReplaced } = this.#options;
     const old = before?.visible;
     const now = after.visible;
     applied.itemCount += (now === undefined ? 0 : 1) - (old === undefined ? 0 : 1);
     applied.itemBytes += (now?.body.length ?? 0) - (old?.body.length ?? 0);
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
-    const isNew = this.#dirty.replace(before, after, terms);
-    cache.delete(after.key);
-    onReplaced(old, now, isNew);
+    onReplaced(old, now, this.dirty.replace(before, after, terms));
   }
 
   /** The store now holds `item` as it was given. */
-  fed(item: HeldItem): void {
+  fed(item: DirtyItem): void {
     this.#isStoreEmpty = false;
-    if (this.#dirty.fed(item)) this.#options.cache.pack(item);
+    this.#storedKeys.add(item.key);
+    this.dirty.fed(item);
+  }
+
+  /** Ends what goes on in the background. */
+  close(): void {
+    this.#storedKeys.close();
   }
 
   /** Reads back which items earlier processes left for collection. */

@@ -32,7 +32,7 @@ test('a query finds what was just written while others have their turn', async (
   const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
   await write(partition, 800);
   // As of items that came from other regions, or in a batch.
-  for (const dirty of partition.dirty.values()) dirty.terms = undefined;
+  for (const dirty of partition.dirty.list()) dirty.terms = undefined;
   const source = await host.openSource(partition);
   turns = 0;
   expect(await source.count({ pathId: pathId(['id']), range: prefixRange('i7') })).toBe(111);

@@ -3,6 +3,7 @@
  * A dirty item hides whatever the store has under its old number, and shows itself under its new one.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { asBuffer } from '../base/index.ts';
 import { type Indexer, NO_TERMS, type TermText } from '../index/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { StoredPut } from '../merge/index.ts';
@@ -21,7 +22,7 @@ import type {
 } from '../query/index.ts';
 import type { EpkRange, VectorEmbedding } from '../resource/index.ts';
 import type { Store, StoreSnapshot } from '../store/index.ts';
-import { type DirtyItem, parseBody, termsOfDirty } from './dirty-item.ts';
+import { type DirtyItem, parseBody } from './dirty-item.ts';
 import { commonCoverage } from './index-conversion.ts';
 import { type BlockCache, IndexReader } from './index-reader.ts';
 import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from './index-runs.ts';
@@ -54,7 +55,7 @@ import type { VectorViews } from './vector-views.ts';
 const MET_MAX = 1024;
 /** Who loads more items than this reads each once: what others read often must not give way to them. */
 const SCANNED_MIN = 1_024;
-/** Unstored items looked at before others have their turn: a fraction of a millisecond. */
+/** Unstored items looked at before others have their turn: a millisecond or two when all are packed. */
 const ITEMS_PER_TURN = 1024;
 
 /** What a source shows beside what is committed and indexed. */
@@ -83,7 +84,7 @@ export async function openSource(
   if (partition.expiry.defaultTtl !== undefined) await partition.due.reach();
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, means, withUnindexed);
-  const unstored = [...partition.dirty.values()];
+  const unstored = partition.dirty.list();
   const shown = partition.expiry.asOfNow();
   const { indexer } = partition;
   const { lsn } = partition.applied;
@@ -156,15 +157,16 @@ class PartitionSource implements QuerySource {
     for (let place = 0; place < unstored.length; place++) {
       if ((place + 1) % ITEMS_PER_TURN === 0) await this.#passing.turn();
       const dirty = unstored[place] as DirtyItem;
-      const { item, stored, feeding } = dirty;
+      const { stored, feeding } = dirty;
+      const item = dirty.hold();
       // Whether the store shows the item as it was fed last or as it is being fed, nobody can tell: hide
       // both.
       if (stored?.visible !== undefined) this.#hidden.add(stored.visible.incarnation);
-      if (feeding?.visible !== undefined) this.#hidden.add(feeding.visible.incarnation);
+      if (feeding?.number !== undefined) this.#hidden.add(feeding.number);
       const visible = shown(item.visible);
       if (visible === undefined || this.#isLeftOut(visible)) continue;
       const isKnown = dirty.terms?.indexer === indexer;
-      const terms = isKnown ? termsOfDirty(dirty, indexer) : () => termsOfDirty(dirty, indexer);
+      const terms = isKnown ? dirty.termsBy(indexer) : () => dirty.termsBy(indexer);
       this.#dirty.set(visible.incarnation, new UnstoredItem(item.key, visible, terms));
     }
   }
@@ -353,10 +355,6 @@ class PartitionSource implements QuerySource {
 
 function numbersOf(postings: readonly TermPosting[]): ItemNumber[] {
   return postings.map(({ number }) => number);
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 const ALL_RANGE = { from: ALL_TERM, to: `${ALL_TERM}\0` };

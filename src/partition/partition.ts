@@ -18,7 +18,7 @@ import { AppliedPosition } from './applied-position.ts';
 import { casualtiesOf, endSuppressedBy } from './casualties.ts';
 import { deliverable } from './delivery.ts';
 import { holds } from './descent.ts';
-import type { DirtyItem } from './dirty-item.ts';
+import type { DirtyItem, DirtyItems } from './dirty-item.ts';
 import { DueItems } from './due-items.ts';
 import { DurableLog } from './durable-log.ts';
 import { type Change, decodeEntry, encodeEntry } from './entry.ts';
@@ -145,7 +145,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#durable.lsn;
   }
 
-  get dirty(): ReadonlyMap<ItemKey, DirtyItem> {
+  get dirty(): Omit<DirtyItems, 'replace' | 'fed'> {
     return this.#items.dirty;
   }
 
@@ -280,7 +280,12 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   #stamp(before: HeldItem | undefined, intent: Intent): DraftedOperation {
     const { stamp, incarnation: freshNumber } = this.standpoint();
     const incarnation = this.shown(before)?.incarnation ?? freshNumber(0);
-    return intendedOperation(this.#head(stamp), { before, intent }, { ...stamp, incarnation });
+    const { origin, n, time, partition } = stamp;
+    return intendedOperation(
+      this.#head(stamp),
+      { before, intent },
+      { origin, n, time, partition, incarnation },
+    );
   }
 
   #head({ origin, n, time }: Standpoint['stamp']): EntryStamp {
@@ -376,6 +381,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   end(reason: DatabaseError): void {
     this.#ended = reason;
     this.#durable.fail(reason);
+    this.#items.close();
     this.vectors?.close();
   }
 
@@ -477,8 +483,8 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   }
 
   /** The store now holds `item` as it was given. */
-  fedItem(item: HeldItem): void {
-    this.due.fed(this.dirty.get(item.key)?.stored?.visible, item.visible);
+  fedItem(item: DirtyItem): void {
+    this.due.fed(item);
     this.#items.fed(item);
   }
 

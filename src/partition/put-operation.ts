@@ -39,7 +39,8 @@ function putOperation(
   covered: HeldItem | undefined,
 ): ItemOperation {
   const { priority, ttl } = fields;
-  const plain = { kind: 'put' as const, ...head, incarnation, priority, ttl, patch, body };
+  const { dot, context, time } = head;
+  const plain = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
   if (isUnmarked(fields)) return plain;
   const put = { ...plain, ...marksOf(fields) };
   return fields.keeps === true ? { ...put, losers: keptLosers(covered) } : put;

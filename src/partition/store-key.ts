@@ -1,3 +1,4 @@
+import { writeShortAscii } from '../base/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 
 /**
@@ -33,7 +34,7 @@ function begin(partition: PartitionNumber, kind: KeyKind, bodyBytes: number): Bu
 
 function writeNumber(key: Buffer, value: number, offset: number): void {
   key.writeUInt32BE(Math.floor(value / 0x1_0000_0000), offset);
-  key.writeUInt32BE(value % 0x1_0000_0000, offset + 4);
+  key.writeUInt32BE(value >>> 0, offset + 4);
 }
 
 export function positionKey(partition: PartitionNumber): Buffer {
@@ -101,6 +102,8 @@ export function claimsKey(partition: PartitionNumber, value: string): Buffer {
 }
 
 function textKey(partition: PartitionNumber, kind: KeyKind, text: string): Buffer {
+  const short = begin(partition, kind, text.length);
+  if (writeShortAscii(short, PREFIX_BYTES, text)) return short;
   const key = begin(partition, kind, Buffer.byteLength(text));
   key.write(text, PREFIX_BYTES, 'utf8');
   return key;

@@ -1,3 +1,4 @@
+import { asBuffer } from '../base/index.ts';
 import type { PackedTerms } from '../index/index.ts';
 import type { StoredPut } from '../merge/index.ts';
 import type { ItemNumber, SourceItem } from '../query/index.ts';
@@ -23,7 +24,7 @@ export class UnstoredItem implements SourceItem {
   }
 
   get text(): Buffer {
-    return Buffer.from(this.#body.buffer, this.#body.byteOffset, this.#body.byteLength);
+    return asBuffer(this.#body);
   }
 
   get epk(): EffectivePartitionKey {

@@ -9,7 +9,7 @@ import { encodeFences, type Indexer, type PackedTerms, PostingGatherer } from '.
 import { type Runtime, Turns } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
 import { BatchPace } from './batch-pace.ts';
-import { type DirtyItem, termsOfDirty } from './dirty-item.ts';
+import type { DirtyItem } from './dirty-item.ts';
 import { encodeHorizon, type Horizon } from './horizon.ts';
 import type { IndexCompactor } from './index-compactor.ts';
 import { convertSome, indexersByNumber, needsConversion } from './index-conversion.ts';
@@ -276,7 +276,7 @@ export class ViewFeeder {
       partition.fedUpTo(position);
       if (horizon !== undefined) partition.horizon.fed(horizon);
       if (claims !== undefined) partition.unique?.fed(claims);
-      for (const { item } of changes) {
+      for (const item of changes) {
         partition.fedItem(item);
         if (++told % SLICE_ITEMS === 0) await this.#turn();
       }
@@ -297,9 +297,9 @@ export class ViewFeeder {
     let [itemsBefore, postingsBefore] = [0, 0];
     for (let place = 0; place < changes.length; place++) {
       const change = changes[place] as DirtyItem;
-      const terms = (by: Indexer) => termsOfDirty(change, by);
+      const terms = (by: Indexer) => change.termsBy(by);
       const indexing = { indexerOf, recent: this.#recentTerms, keepsExpiry, postings };
-      writeViews(number, { before: change.stored, after: change.item, terms }, indexing, batch);
+      writeViews(number, { before: change.stored, after: change.view(), terms }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
         added.push(await this.#writeRun(partition, postings, batch));
         postings = new PostingGatherer();
@@ -369,15 +369,12 @@ async function isSettled(partition: Partition, position: Position): Promise<bool
 
 /** Everything of one partition that the store lacks, as of now. */
 function takeFeed(partition: Partition): Feed {
-  const changes: DirtyItem[] = [];
+  const changes = partition.dirty.feed();
   const { documents } = partition.cache;
   documents.batches += 1;
-  for (const dirty of partition.dirty.values()) {
-    const { stored, item } = dirty;
+  for (const { stored, number } of changes) {
     if (stored?.visible !== undefined) documents.drop(stored.visible.incarnation);
-    if (item.visible !== undefined) documents.drop(item.visible.incarnation);
-    changes.push(dirty);
-    dirty.feeding = dirty.item;
+    if (number !== undefined) documents.drop(number);
   }
   const position = partition.position();
   assert(position.lsn >= partition.fed.lsn, 'the store never goes back');

@@ -115,24 +115,21 @@ function writePostings(
 ): void {
   const old = change.before?.visible;
   const now = change.after.visible;
-  const known = old && recent.get(nameOf(partition, old));
-  let gone = unpackTerms(known ?? (old === undefined ? NO_TERMS : termsOf(old, indexerOf(old.incarnation))));
   const packed = now === undefined ? NO_TERMS : change.terms(indexerOf(now.incarnation));
+  if (old === undefined) {
+    if (now !== undefined) postings.addAll(packed, now.incarnation);
+    return;
+  }
+  const oldName = nameOf(partition, old);
+  let gone = unpackTerms(recent.get(oldName) ?? termsOf(old, indexerOf(old.incarnation)));
   let fresh = unpackTerms(packed);
-  if (old !== undefined) {
-    recent.delete(nameOf(partition, old));
-    // Most items are written once: only one that was replaced is likely to be replaced again.
-    if (now !== undefined) recent.set(nameOf(partition, now), packed, 1);
-  }
-  if (old !== undefined && now !== undefined && old.incarnation === now.incarnation) {
-    [gone, fresh] = differingTerms(gone, fresh);
-  }
-  if (old !== undefined) {
-    for (const term of gone) postings.remove(term, old.incarnation);
-  }
-  if (now !== undefined) {
-    for (const term of fresh) postings.add(term, now.incarnation);
-  }
+  recent.delete(oldName);
+  if (old.incarnation === now?.incarnation) [gone, fresh] = differingTerms(gone, fresh);
+  for (const term of gone) postings.remove(term, old.incarnation);
+  if (now === undefined) return;
+  for (const term of fresh) postings.add(term, now.incarnation);
+  // Most items are written once: only one that was replaced is likely to be replaced again.
+  recent.set(nameOf(partition, now), packed, 1);
 }
 
 /**

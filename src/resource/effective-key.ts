@@ -1,4 +1,4 @@
-import { assert, murmur3x64Hash128, murmur3x86Hash32 } from '../base/index.ts';
+import { assert, murmur3x64Hash128, murmur3x86Hash32, writeShortAscii } from '../base/index.ts';
 import { completeKey, completeKeyOrPrefix } from './partition-key.ts';
 import type {
   EffectivePartitionKey,
@@ -96,7 +96,7 @@ function typeByte(value: null | boolean | undefined): number {
 function writeHashInput(component: KeyComponent, stringEnd: number): number {
   if (typeof component === 'string') {
     scratch[0] = TYPE_STRING;
-    const end = 1 + scratch.write(component, 1, 'utf8');
+    const end = 1 + (writeShortAscii(scratch, 1, component) ? component.length : scratch.write(component, 1));
     scratch[end] = stringEnd;
     return end + 1;
   }

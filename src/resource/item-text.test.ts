@@ -179,3 +179,13 @@ test('the time to live of an item', () => {
     expect(() => itemTtl({ ttl }), String(ttl)).toThrow(expect.objectContaining({ code: 'BadRequest' }));
   }
 });
+
+test('long strings end where they end, whatever is escaped in them', () => {
+  const unit = fc.constantFrom('"', '\\', '\n', '[', ',', '['.repeat(47), '['.repeat(130), '\\'.repeat(30));
+  fc.assert(
+    fc.property(fc.array(fc.string({ unit })), (texts) => {
+      const { text } = readItem(Buffer.from(JSON.stringify({ texts, _etag: texts.join(''), id: 'a' })));
+      expect(text.toString()).toBe(JSON.stringify({ texts, id: 'a' }));
+    }),
+  );
+});

@@ -170,11 +170,22 @@ function hasFiniteNumbers(value: Json): boolean {
   return typeof value !== 'object' || value === null || Object.values(value).every(hasFiniteNumbers);
 }
 
+/** So far a loop is cheaper than a call into the runtime, which searches many times as fast. */
+const NEAR_BYTES = 48;
+
 /** Position of the quote that ends the string which starts at `start`. */
 function stringEnd(text: Buffer, start: number): number {
   let at = start + 1;
-  for (let byte = text[at]; byte !== QUOTE; byte = text[at]) at += byte === BACKSLASH ? 2 : 1;
-  return at;
+  for (;;) {
+    for (const far = at + NEAR_BYTES; at < far; at += text[at] === BACKSLASH ? 2 : 1) {
+      if (text[at] === QUOTE) return at;
+    }
+    // Goes on before the backslashes that stand before the next quote: they decide whether it is the end.
+    const from = at;
+    at = text.indexOf(QUOTE, from);
+    while (at > from && text[at - 1] === BACKSLASH) at--;
+    while (text[at] === BACKSLASH) at += 2;
+  }
 }
 
 /** Cuts every top-level member with a system name, its comma with it. `text` is a valid JSON object. */
@@ -244,10 +255,10 @@ export function withSystemProperties(text: Buffer, { rid, self, etag, ts }: Syst
   const isEmpty = end === 1;
   // None of the values can hold a character that JSON escapes, except the quotes of the etag.
   const tail =
-    `${isEmpty ? '' : ','}"_rid":"${rid}","_self":"${self}","_etag":"${etag.replaceAll('"', '\\"')}",` +
+    `${isEmpty ? '' : ','}"_rid":"${rid}","_self":"${self}","_etag":"\\${etag.slice(0, -1)}\\"",` +
     `"_attachments":"attachments/","_ts":${ts}}`;
   const complete = completeItems.take(end + tail.length);
-  text.copy(complete, 0, 0, end);
+  complete.set(end === text.length - 1 ? text : text.subarray(0, end));
   complete.write(tail, end, 'latin1');
   return complete;
 }

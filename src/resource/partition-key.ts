@@ -6,12 +6,16 @@ import type { KeyComponent, PartitionKey, PartitionKeyDefinition } from './types
 /** Bytes of UTF-8 that one component may have. */
 const COMPONENT_BYTES_MAX = 2048;
 
+/** Most keys: one text in which JSON escapes nothing. */
+const PLAIN_TEXT_KEY = /^\["[ !#-[\]-~]*"\]$/;
+
 /**
  * The key in a partition-key header or in an operation of a batch: a JSON array of components, `{}` for
  * undefined. `[]` is what clients send for items without a key in legacy containers; see `completeKey`.
  * @throws DatabaseError `BadRequest` for anything else.
  */
 export function parsePartitionKeyHeader(text: string): PartitionKey {
+  if (PLAIN_TEXT_KEY.test(text)) return [text.slice(2, -2)];
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);

@@ -1,4 +1,4 @@
-import { assert } from '../base/index.ts';
+import { asBuffer, assert } from '../base/index.ts';
 import type { Channel, Network, NetworkListener } from './network.ts';
 import type { Runtime } from './runtime.ts';
 
@@ -117,7 +117,7 @@ class LocalChannel implements Channel {
       this.#inboxBytes = 0;
       for (const frame of frames) {
         if (this.#isClosed) return;
-        handler(Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength));
+        handler(asBuffer(frame));
       }
     }
     if (this.#isEnding && !this.#isClosed && this.#inbox.length === 0 && this.#onClose !== undefined) {

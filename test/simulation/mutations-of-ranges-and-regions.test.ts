@@ -56,7 +56,7 @@ describe('in splits', () => {
       readonly family: number;
       readonly number: number;
       readonly horizon: object;
-      readonly dirty: ReadonlyMap<string, unknown>;
+      readonly dirty: { keysWhere(isWanted: () => boolean): string[] };
       collectItem(key: string, horizon: unknown): void;
       recover(pause: unknown, chunkBytes?: number): Promise<void>;
     }
@@ -72,7 +72,7 @@ describe('in splits', () => {
         const { horizon } = this;
         const reach = Reflect.get(horizon, 'reach');
         Object.assign(horizon, { reach: () => undefined });
-        for (const key of [...this.dirty.keys()]) this.collectItem(key, { vector, origins: [] });
+        for (const key of this.dirty.keysWhere(() => true)) this.collectItem(key, { vector, origins: [] });
         Object.assign(horizon, { reach });
       };
       return { ...others, Partition };

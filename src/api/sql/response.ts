@@ -116,7 +116,8 @@ function chargeText(charge: number): string {
 
 function durationText(exchange: Exchange): string {
   const microseconds = Math.round((exchange.service.runtime.monotonicMs() - exchange.startedMs) * 1000);
-  return String(microseconds / 1000);
+  // Of whole numbers: finding the shortest digits of a fraction takes a microsecond.
+  return `${Math.floor(microseconds / 1000)}.${`${1000 + (microseconds % 1000)}`.slice(1)}`;
 }
 
 let lastPath = '';

@@ -48,15 +48,23 @@ const OFFERS = route('offers', 'offers', '', '', '', '');
 
 /** Undefined when the target names nothing known. @throws DatabaseError `BadRequest` for bad escapes. */
 export function routeOf(target: string): Route | undefined {
+  if (target !== last.target) last = { target, route: readRoute(target) };
+  return last.route;
+}
+
+/** All creates, upserts and queries of a container have one target. */
+let last: { readonly target: string; readonly route: Route | undefined } = { target: '/', route: ACCOUNT };
+
+function readRoute(target: string): Route | undefined {
   const path = target.charCodeAt(0) === SLASH ? target : withoutAuthority(target);
   // Old clients of Python begin with two.
-  if (path.charCodeAt(1) === SLASH) return routeOf(path.replace(/^\/+/, '/'));
+  if (path.charCodeAt(1) === SLASH) return readRoute(path.replace(/^\/+/, '/'));
   const parts = path.split('/');
   if (parts.length > 2 && parts[parts.length - 1] === '') parts.pop();
   if (parts[1] === 'dbs' && parts[3] === 'colls' && parts[5] === 'docs' && parts.length === 7) {
     return itemRoute(path, parts);
   }
-  if (path.includes('?')) return routeOf(path.slice(0, path.indexOf('?')) || '/');
+  if (path.includes('?')) return readRoute(path.slice(0, path.indexOf('?')) || '/');
   if (parts[1] === 'dbs') return belowDatabases(parts);
   if (parts[1] === 'offers') return offerRoute(parts);
   return path === '/' ? ACCOUNT : undefined;

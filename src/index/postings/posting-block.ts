@@ -28,6 +28,9 @@ import {
 /** A path id and an encoded value, a character for each byte. */
 export type TermText = string;
 
+/** No term is longer. */
+export const TERM_LENGTH_MAX = 1_024;
+
 /** Entries from one place where reading can begin to the next. */
 const GROUP_ENTRIES = 16;
 /** Both lengths of a term, and the two numbers before a list. */
@@ -112,8 +115,8 @@ export interface EntryGroup {
   readonly listPlaces: readonly number[];
 }
 
-/** A term while it is put together; no term is longer. */
-const scratch = Buffer.alloc(1_024);
+/** A term while it is put together. */
+const scratch = Buffer.alloc(TERM_LENGTH_MAX);
 
 /** Reading of a block. */
 export class PostingBlock {

@@ -1,0 +1,61 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { type DirtyItem, DirtyItems } from './dirty-item.ts';
+import { type HeldItem, ItemCache } from './item-cache.ts';
+
+/** Slabs of 2 KB: a few writes later, memory that was given back holds something else. */
+const CACHE_BYTES = 32 << 10;
+
+function version(n: number, lsn: number): HeldItem {
+  const body = Buffer.alloc(200, `${n}:${lsn} `);
+  const visible = { dot: { origin: 1, n: lsn }, time: lsn, incarnation: n, priority: undefined, body };
+  return { key: `AA/${n}`, state: { siblings: [visible], dead: [] }, visible, lsn };
+}
+
+const textOf = (item: HeldItem | undefined) => item?.visible?.body.toString();
+
+test('lists and batches keep what was so then, while its memory is used again', () => {
+  const step = fc.constantFrom<(number | 'feed' | 'list')[]>(0, 0, 0, 1, 1, 2, 'feed', 'feed', 'list');
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 150, maxLength: 150 }), (steps) => {
+      const cache = new ItemCache(CACHE_BYTES).forPartition();
+      const dirty = new DirtyItems(cache);
+      const [newest, stored] = [new Map<string, HeldItem>(), new Map<string, HeldItem>()];
+      const asOfNow = (item: DirtyItem) => ({ item, is: newest.get(item.key), was: stored.get(item.key) });
+      const listed: ReturnType<typeof asOfNow>[] = [];
+      let batch: typeof listed = [];
+      const check = ({ item, is, was }: ReturnType<typeof asOfNow>) =>
+        expect([textOf(item.view()), textOf(item.stored)]).toEqual([textOf(is), textOf(was)]);
+      steps.forEach((what, lsn) => {
+        if (what === 'list') listed.push(...dirty.list().map(asOfNow));
+        else if (what === 'feed') {
+          for (const given of batch) {
+            check(given);
+            stored.set(given.item.key, given.item.peek());
+            dirty.fed(given.item);
+          }
+          batch = batch.length === 0 ? dirty.feed().map(asOfNow) : [];
+        } else {
+          const item = version(what, lsn);
+          const before = dirty.get(item.key) ?? cache.get(item.key);
+          expect(textOf(before)).toBe(textOf(newest.get(item.key)));
+          dirty.replace(before, item, undefined);
+          newest.set(item.key, item);
+        }
+      });
+      listed.forEach(check);
+    }),
+  );
+});
+
+test('versions that were replaced or fed give their memory back', () => {
+  const cache = new ItemCache(CACHE_BYTES).forPartition();
+  const dirty = new DirtyItems(cache);
+  for (let lsn = 1; lsn < 1_000; lsn++) {
+    const batch = lsn % 3 === 0 ? dirty.feed() : [];
+    if (lsn % 7 === 0) dirty.list();
+    dirty.replace(undefined, version(lsn % 2, lsn), undefined);
+    for (const item of batch) dirty.fed(item);
+  }
+  expect([2_048, 4_096]).toContain(cache.waiting.bytes);
+});
