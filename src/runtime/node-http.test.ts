@@ -331,29 +331,34 @@ describe('closing', () => {
     await expect(ask(listener.port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
   });
 
-  test('a large answer reaches a slow reader whole', async () => {
-    const body = Buffer.alloc(20_000_000, 'x');
-    const listener = await listen(() => ({ status: 200, headers: [], body }));
-    const socket = connect({ port: listener.port, host: '127.0.0.1' });
-    socket.write('GET / HTTP/1.1\r\n\r\n');
-    let received = 0;
-    await new Promise<void>((done) =>
-      socket.once('data', (chunk: Buffer) => {
+  test.each(['', 'GET / HTTP/1.1\r\n\r\n'])(
+    'a large answer reaches a slow reader whole who goes on with %j',
+    async (more) => {
+      const body = Buffer.alloc(20_000_000, 'x');
+      const listener = await listen(() => ({ status: 200, headers: [], body }));
+      const socket = connect({ port: listener.port, host: '127.0.0.1' });
+      socket.write('GET / HTTP/1.1\r\n\r\n');
+      let received = 0;
+      await new Promise<void>((done) =>
+        socket.once('data', (chunk: Buffer) => {
+          received += chunk.length;
+          socket.pause();
+          done();
+        }),
+      );
+      socket.write(more);
+      await sleep(20);
+      const closed = listener.close();
+      const ended = new Promise((done) => socket.on('close', done));
+      socket.on('data', (chunk: Buffer) => {
         received += chunk.length;
-        socket.pause();
-        done();
-      }),
-    );
-    const closed = listener.close();
-    const ended = new Promise((done) => socket.on('close', done));
-    socket.on('data', (chunk: Buffer) => {
-      received += chunk.length;
-    });
-    socket.resume();
-    await closed;
-    await ended;
-    expect(received).toBeGreaterThan(body.length);
-  });
+      });
+      socket.resume();
+      await closed;
+      await ended;
+      expect(received).toBeGreaterThan(body.length);
+    },
+  );
 
   test.each([100, 20_000_000])(
     'a body of %i bytes is let go of when it has left, not before',

@@ -66,6 +66,9 @@ class NodeHttpListener {
     const [accept] = this.#server.listeners('connection');
     const handOver = (socket: Socket) => {
       accept?.call(this.#server, socket);
+      // A listener makes node:http read through the stream. From the handle, it loses records of TLS that are
+      // decrypted while it pauses a client that pipelines.
+      if ('encrypted' in socket) socket.on('data', () => undefined);
       socket.resume();
     };
     this.#plain = new PlainConnections({ ...options, handOver });

@@ -102,7 +102,13 @@ class PlainConnection {
 
   close(): void {
     this.#isClosing = true;
-    if (!this.#isAnswering && this.#partial === undefined) this.#socket.destroySoon();
+    if (!this.#isAnswering && this.#partial === undefined) this.#end();
+  }
+
+  #end(): void {
+    // Closing over unread bytes resets the connection, and takes the rest of the last answer with it.
+    if (this.#socket.isPaused()) this.#socket.end().resume();
+    else this.#socket.destroySoon();
   }
 
   sweep(): void {
@@ -189,14 +195,20 @@ class PlainConnection {
       socket.write(body, (error) => error ?? answer.onSent?.());
       socket.uncork();
     }
-    if (this.#isClosing) socket.destroySoon();
+    if (this.#isClosing) this.#end();
     else if (socket.isPaused()) this.#handOver(NO_BODY);
   };
 
   #handOver(unanswered: Buffer): void {
     const socket = this.#socket.pause();
-    socket.off('data', this.#read).off('end', this.#ended).off('error', this.cut).off('close', this.#leave);
     socket.unshift(unanswered);
+    this.#partial = undefined;
+    // To node:http, a connection with an answer of ours on its way is idle, and may be cut.
+    if (socket.writableNeedDrain) {
+      socket.once('drain', () => this.#handOver(NO_BODY));
+      return;
+    }
+    socket.off('data', this.#read).off('end', this.#ended).off('error', this.cut).off('close', this.#leave);
     this.#leave();
     this.#commons.handOver(socket);
   }
