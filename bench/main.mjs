@@ -9,6 +9,7 @@ import { LOAD_HEAD, loadRow, number, printTable, printTargets } from './lib/repo
 import { targets } from './lib/targets.mjs';
 import { measureBookkeeping } from './parts/bookkeeping.mjs';
 import { measureContainers } from './parts/containers.mjs';
+import { measureCreates } from './parts/creates.mjs';
 import { measureDisk } from './parts/disk.mjs';
 import { measureFilter } from './parts/filter.mjs';
 import { measureHalfLoad, measureSameRateBare } from './parts/half-load.mjs';
@@ -35,14 +36,15 @@ const PARTS = {
   disk: (settings) => measureDisk(settings),
   orrery1: (settings) => measureOrrery(1, settings),
   orrery3: (settings) => measureOrrery(3, settings),
+  creates: (settings) => measureCreates(settings),
   peer: (settings) => measurePeer(settings),
   filter1000: (settings) => measureFilter('orrery', 1000, settings),
   filter50000: (settings) => measureFilter('orrery', 50_000, settings),
   peerFilter1000: (settings) => measureFilter('peer', 1000, settings),
   peerFilter50000: (settings) => measureFilter('peer', 50_000, settings),
-  half1: (settings, results) => measureHalfLoad(1, results.orrery1, settings),
+  half1: (settings) => measureHalfLoad(1, settings),
   halfBare: (settings, results) => measureSameRateBare(results.half1, settings),
-  half3: (settings, results) => measureHalfLoad(3, results.orrery3, settings),
+  half3: (settings) => measureHalfLoad(3, settings),
   bookkeeping: (settings) => measureBookkeeping(settings),
   visibility: (settings) => measureVisibility(settings),
   containers: (settings) => measureContainers(settings),
@@ -165,6 +167,7 @@ function print(results) {
     `Node.js ${machine.node}, ${machine.cpus} x ${machine.cpu}, ${machine.memoryGb} GB; 32 connections, 1 KB items`,
   );
   printLoads(results);
+  printCreates(results);
   printQueries(results);
   printRest(results);
   printTurns(results);
@@ -197,7 +200,8 @@ function printLoads(results) {
     ['the same rate, bare', results.halfBare],
     ['half load, 3 regions', results.half3],
   ]) {
-    for (const scenario of ['read', 'upsert', 'synced']) add(`${name}: ${scenario}`, figures?.[scenario]);
+    for (const scenario of ['read', 'upsert', 'create', 'synced'])
+      add(`${name}: ${scenario}`, figures?.[scenario]);
   }
   for (const [name, figures] of [
     ['10,000 items', results.indexes10000],
@@ -210,6 +214,15 @@ function printLoads(results) {
   add('a million creates', results.million?.load);
   add('reads after that', results.million?.read);
   if (rows.length > 0) printTable('Load', LOAD_HEAD, rows);
+}
+
+function printCreates({ creates }) {
+  if (creates === undefined) return;
+  const rows = [
+    ['bare POST', number(creates.barePerSecond, 0)],
+    ['Orrery, 1 region: create', number(creates.perSecond, 0)],
+  ];
+  printTable('In turns', ['', 'ops/s'], rows);
 }
 
 function printQueries(results) {

@@ -8,6 +8,7 @@ const SYNCS_UNTIL_VISIBLE = 4;
 
 const GROUPS = [
   pointTargets,
+  createTargets,
   filterTargets,
   halfLoadTargets,
   replicationTargets,
@@ -31,17 +32,20 @@ function atLeast(what, value, bound, unit) {
 }
 
 /** With several regions a figure holds the work of all of them, so one region alone is held to these. */
-function pointTargets({ bare, orrery1, disk }) {
+function pointTargets({ bare, orrery1 }) {
   if (bare === undefined || orrery1 === undefined) return [];
-  const { read, upsert, create } = orrery1;
-  const found = [
+  const { read, upsert } = orrery1;
+  return [
     atMost('point read, CPU against bare GET', read.cpuUs / bare.get.cpuUs, 3, 'x', 1.8),
     atMost('durable upsert, CPU against bare POST', upsert.cpuUs / bare.post.cpuUs, 5, 'x', 3.5),
   ];
-  if (disk === undefined) return found;
-  const limit = Math.min(bare.post.perSecond, disk.ceilingPerSecond);
+}
+
+function createTargets({ creates, disk }) {
+  if (creates === undefined || disk === undefined) return [];
+  const limit = Math.min(creates.barePerSecond, disk.ceilingPerSecond);
   const what = 'durable creates against min(bare POST, fsync ceiling)';
-  return [...found, atLeast(what, create.perSecond / limit, CREATES_MIN, 'x')];
+  return [atLeast(what, creates.perSecond / limit, CREATES_MIN, 'x')];
 }
 
 function filterTargets({ filter1000, filter50000 }) {
@@ -59,9 +63,10 @@ function halfLoadTargets({ half1, half3, disk }) {
     ['3 regions', half3],
   ]
     .filter(([, figures]) => figures !== undefined)
-    .flatMap(([name, { read, upsert }]) => [
+    .flatMap(([name, { read, upsert, create }]) => [
       atMost(`read p99 at half load (${name})`, read.p99Ms, 10, 'ms'),
       atMost(`durable upsert p99 at half load (${name})`, upsert.p99Ms, writeBound, 'ms'),
+      atMost(`durable create p99 at half load (${name})`, create.p99Ms, writeBound, 'ms'),
     ]);
 }
 

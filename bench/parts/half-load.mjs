@@ -4,20 +4,21 @@ import { startBare, startBareDurable, startOrrery } from '../lib/servers.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
 const ITEMS = 1000;
+/** In five seconds one stall of 50 ms is the whole last percent, and a major collection is met or not. */
+const LONGER = 4;
 
-/** `maximum`: operations per second that points.mjs found, or undefined to find them here. */
-export async function measureHalfLoad(regions, maximum, { seconds }) {
+export async function measureHalfLoad(regions, { seconds }) {
   const server = await startOrrery({ regions });
   await makeDatabase(server.port);
   const containerLink = await makeContainer(server.port, 'half');
   const common = { port: server.port, serverPid: server.pid, seconds, containerLink, items: ITEMS };
   await runLoad({ ...common, scenario: 'create', count: ITEMS });
-  // Not a server that has just started: its compiler would be measured as well.
-  await runLoad({ ...common, scenario: 'upsert' });
   const figures = {};
-  for (const scenario of ['read', 'upsert']) {
-    const top = maximum?.[scenario]?.perSecond ?? (await runLoad({ ...common, scenario })).perSecond;
-    figures[scenario] = await runLoad({ ...common, scenario, rate: top / 2 });
+  for (const scenario of ['read', 'upsert', 'create']) {
+    // Right before, on the same server: the machine's speed drifts, and the compiler is not to be measured.
+    const { perSecond, taken } = await runLoad({ ...common, scenario, from: ITEMS });
+    const half = { rate: perSecond / 2, from: taken, seconds: LONGER * seconds };
+    figures[scenario] = await runLoad({ ...common, scenario, ...half });
   }
   await server.dispose();
   return figures;
@@ -37,7 +38,12 @@ export async function measureSameRateBare(half, { seconds }) {
 }
 
 async function sameRate(server, job) {
-  const figures = await runLoad({ ...job, port: server.port, serverPid: server.pid });
+  const figures = await runLoad({
+    ...job,
+    seconds: LONGER * job.seconds,
+    port: server.port,
+    serverPid: server.pid,
+  });
   await server.dispose();
   return figures;
 }
