@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { murmur3x86Hash32 } from '../../src/base/index.ts';
+import { crc32 } from 'node:zlib';
 import type { Dot, Origin } from '../../src/causality/index.ts';
 import type { PartitionNumber } from '../../src/log/index.ts';
 import {
@@ -173,7 +173,7 @@ export class Ledger {
       if (chunk.length === 0) break;
       for (const bytes of chunk) {
         const known = log.entries[lsn - 1];
-        if (known !== undefined && known.hash !== murmur3x86Hash32(bytes)) {
+        if (known !== undefined && known.hash !== crc32(bytes)) {
           this.#options.violations.report(
             'I19 acknowledged is durable',
             `${followed.region} partition ${partition.number} LSN ${lsn} is not what it was`,
@@ -191,7 +191,7 @@ export class Ledger {
     bytes: Uint8Array,
   ): void {
     const lsn = log.entries.length + 1;
-    const hash = murmur3x86Hash32(bytes);
+    const hash = crc32(bytes);
     const { dot, context, time, changes } = this.#decode(bytes, hash);
     const entry: LoggedEntry = {
       dot,

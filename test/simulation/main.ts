@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Excerpt, formatExcerpt, parseExcerpt } from './excerpt.ts';
@@ -101,7 +103,14 @@ function show({ seed, violations }: Pick<SeedReport, 'seed' | 'violations'>): vo
     console.log(`  ${atMs.toFixed(0)} ms ${invariant}: ${message}`);
 }
 
+/** Of the one file that all this was made into: see bundle.js. */
+function programHash(): string {
+  const program = readFileSync(new URL(import.meta.url));
+  return createHash('sha256').update(program).digest('hex').slice(0, 16);
+}
+
 async function runAll(): Promise<number> {
+  console.log(`program ${programHash()} on Node.js ${process.versions.node}`);
   const from = Number(values.from);
   const untilMs = performance.now() + 1_000 * Number(values.time ?? Number.POSITIVE_INFINITY);
   let isStopped = false;

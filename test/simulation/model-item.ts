@@ -136,9 +136,11 @@ export function visibleOf(
     else if (one.kind !== 'refer') writes.push(one);
     if (one.kind === 'delete') for (const incarnation of one.incarnations) dead.add(incarnation);
   }
+  // The latest first: they have seen most.
+  const contexts = writes.map(({ context }) => context).reverse();
   const uncovered = writes.filter((one): one is Put => {
     if (one.kind !== 'put' || settled.has(nameOf(one.dot))) return false;
-    return !writes.some((other) => other.context.covers(one.dot));
+    return !contexts.some((context) => context.covers(one.dot));
   });
   const maximal = uncovered.filter((put) => !dead.has(put.incarnation));
   const visible = modelPut(referenceOf(maximal, writes));

@@ -30,16 +30,15 @@ describe('in change feeds', () => {
     plant(({ regained }) => ({
       regained: (place, fate) => regained({ ...place, footings: [] }, fate),
     }));
-    // Writes are lost with regions that were alone, and few items are written again after that.
+    // Links are slow, so a disk takes writes with it; few items are written again after that.
     const wiped = (swarm: Swarm): Swarm => ({
       ...swarm,
       ...{ account: 'multi', conflicts: 'lastWriter', uniqueValues: 0, defaultTtl: undefined, items: 40 },
-      mix: { ...swarm.mix, delete: 0 },
-      faults: new Map([
-        ['wipe', 500],
-        ['isolate', 200],
-      ]),
-      faultMs: 3_000,
+      ...{ regions: swarm.regions.slice(0, 3), partitionKeys: 1, withToken: 0, withIfMatch: 0 },
+      mix: { create: 0, upsert: 1, replace: 0, patch: 0, delete: 0, read: 0 },
+      link: { ...swarm.link, delayMs: 1_000 },
+      faults: new Map([['wipe', 2_000]]),
+      faultMs: 200,
     });
     expect((await firstViolation({}, SEEDS_MAX, wiped))?.invariant).toBe('I17 change feeds miss nothing');
   });

@@ -31,6 +31,7 @@ type SeedOrder = Pick<SeedReport, 'seed'> & Pick<SeedRange, 'scale'>;
 const WORKER_FLAGS = [
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
+  '--initial-old-space-size=1024',
   '--single-threaded-gc',
   '--stack-trace-limit=0',
   '--always-sparkplug',

@@ -42,7 +42,8 @@ export class SeededRandom {
 
   /** Between `min` and `max`, where each order of magnitude is as likely as the next; `min` above 0. */
   logarithmic(min: number, max: number): number {
-    return min * (max / min) ** this.next();
+    // Not `**`: its last bit differs between versions of Node.js, and the story with it.
+    return min * Math.exp(Math.log(max / min) * this.next());
   }
 
   chance(probability: number): boolean {

@@ -1,4 +1,5 @@
-import { assert, murmur3x86Hash32 } from '../../src/base/index.ts';
+import { crc32 } from 'node:zlib';
+import { assert } from '../../src/base/index.ts';
 import type { Channel, Network, NetworkListener } from '../../src/runtime/index.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedMachine, SimulatedRuntime } from './simulated-runtime.ts';
@@ -280,7 +281,7 @@ class ChannelEnd implements Channel {
       this.#lastArrivalMs = arrivalMs;
     }
     this.#queuedBytes += frame.length;
-    const content = isSerialized(frame) ? 'call' : `${frame.length} ${murmur3x86Hash32(frame)}`;
+    const content = isSerialized(frame) ? 'call' : `${frame.length} ${crc32(frame)}`;
     const label = `frame ${this.#number} ${this.machine.name} ${content}`;
     // Owned by nobody: the frame leaves the sender's queue even when the receiver is paused or gone.
     const arrive = () => {
