@@ -69,7 +69,12 @@ function ask(
 }
 
 /** Sends raw bytes, with a pause after each piece, and collects what comes until the server closes. */
-function raw(port: number, text: string | readonly string[], secure = false): Promise<string> {
+function raw(
+  port: number,
+  text: string | readonly string[],
+  secure = false,
+  { readsLate = false } = {},
+): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = secure
       ? tlsConnect({ port, host: 'localhost', ca: authority.cert })
@@ -81,10 +86,12 @@ function raw(port: number, text: string | readonly string[], secure = false): Pr
     socket.on('close', () => resolve(received));
     socket.on('error', reject);
     socket.setNoDelay().once(secure ? 'secureConnect' : 'connect', async () => {
+      if (readsLate) socket.pause();
       for (const piece of [text].flat()) {
         socket.write(piece);
         await sleep(10);
       }
+      socket.resume();
     });
   });
 }
@@ -215,6 +222,17 @@ describe.each([false, true])('a connection that ceases to be plain loses nothing
       return { status: 200, headers: [], body: `<${body}>` };
     });
     expect((await raw(port, pieces, secure)).match(/<\w*>/g)).toEqual(['<a>', '<bc>', '<z>']);
+  });
+
+  test('behind answers that are not read yet', async () => {
+    const { port } = await listen(({ body }) => {
+      const answer = (bytes: number) => ({ status: 200, headers: [], body: `<${body}>`.padEnd(bytes) });
+      return `${body}` === '0' ? sleep(100, answer(8_000_000)) : answer(30_000);
+    });
+    const bodies = Array.from({ length: 20 }, (_, number) => `${number}`);
+    const pieces = [post('a') + post('b'), ...bodies.map(post), LAST];
+    const received = await raw(port, pieces, secure, { readsLate: true });
+    expect(received.match(/(?<=<)\w*(?=>)/g)).toEqual(['a', 'b', ...bodies, 'z']);
   });
 });
 
@@ -359,6 +377,18 @@ describe('closing', () => {
       expect(received).toBeGreaterThan(body.length);
     },
   );
+
+  test('a request that waits unread behind the last answer does not reset the connection', async () => {
+    const body = Buffer.alloc(3_000_000, 'x');
+    const listener = await listen(async () => {
+      await sleep(50);
+      void listener.close();
+      return { status: 200, headers: [], body };
+    });
+    const unread = `POST / HTTP/1.1\r\ncontent-length: 1000000\r\n\r\n${'y'.repeat(1_000_000)}`;
+    const received = await raw(listener.port, ['GET / HTTP/1.1\r\n\r\n', unread]);
+    expect(received.length).toBeGreaterThan(body.length);
+  });
 
   test.each([100, 20_000_000])(
     'a body of %i bytes is let go of when it has left, not before',
