@@ -34,14 +34,9 @@ export class Churn {
     this.#changes = planet.changes?.(power);
   }
 
-  /** How often another region came to write in the place of one that was given up. */
-  get replacements(): number {
-    return this.#countOf('write regions replaced');
-  }
-
-  /** How often the write region moved in any way. */
+  /** How often somebody was told that the write region has moved, in any way. */
   get moves(): number {
-    return this.replacements + this.#countOf('write regions moved');
+    return this.#countOf('write regions replaced') + this.#countOf('write regions moved');
   }
 
   #countOf(name: string): number {

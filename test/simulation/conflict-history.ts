@@ -13,6 +13,8 @@ import type { Violations } from './violations.ts';
 export interface ConflictJudgement {
   readonly ledger: Ledger;
   readonly swarm: Swarm;
+  /** Those that are left at the end. */
+  readonly regions: readonly string[];
   readonly violations: Violations;
 }
 
@@ -28,12 +30,12 @@ const RECOMPUTED_UNIQUE_MAX = 40;
  * many writes of items that had given way to others it was worked out what they carry.
  */
 export function judgeConflicts(judgement: ConflictJudgement): number {
-  const { swarm, ledger } = judgement;
+  const { swarm, ledger, regions } = judgement;
   if (swarm.conflicts === 'lastWriter') return 0;
   let givenWay = 0;
   for (const partition of ledger.partitions()) {
     // What only a lost disk held has no effect any more.
-    const log = ledger.log(swarm.regions[0] ?? '', partition);
+    const log = ledger.log(regions[0] ?? '', partition);
     const { entries } = log;
     if (swarm.conflicts === 'procedure') judgeDecisions(entries, judgement);
     if (swarm.uniqueValues === 0) judgeLosers(entries, judgement);

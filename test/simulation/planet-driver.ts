@@ -3,7 +3,7 @@ import { LogDamagedError } from '../../src/log/index.ts';
 import { ViewsForgetfulError } from '../../src/partition/index.ts';
 import { DiskOutdatedError } from '../../src/replication/index.ts';
 import { Churn } from './churn.ts';
-import type { PlanetUnderTest, RegionUnderTest } from './region-under-test.ts';
+import type { PlanetUnderTest, RegionUnderTest, Succession } from './region-under-test.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedNetwork } from './simulated-network.ts';
 import type { SimulatedMachine, SimulatedRuntime } from './simulated-runtime.ts';
@@ -354,6 +354,16 @@ export class PlanetDriver {
   /** How often the region lost its disk: what it promised before the last time it promised no more. */
   wipes(name: string): number {
     return this.#of(name).wipes;
+  }
+
+  get successions(): readonly Succession[] {
+    return this.#options.planet.successions ?? [];
+  }
+
+  /** Where one region writes at a time: whether one of those was given up, or lost its disk. */
+  get hasLostWriter(): boolean {
+    const isLost = ({ from, isForced }: Succession) => isForced || this.wipes(from) > 0;
+    return this.successions.some(isLost) || this.wipes(this.names[0] ?? '') > 0;
   }
 
   setSkew(name: string, skewMs: number): void {

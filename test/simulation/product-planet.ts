@@ -102,6 +102,7 @@ export async function makeProductPlanet(
     },
     isOffline: (name) => findRegion(directory.state, name)?.phase === 'offline',
     serves: (name) => findRegion(directory.state, name)?.phase === undefined,
+    successions: roster.successions,
     changes: (power) => roster.changes(power),
     async open(name, opening, onFailed) {
       const { log, store } = await media.of(name).mount(opening);

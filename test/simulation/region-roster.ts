@@ -9,7 +9,7 @@ import {
   type Region,
   RegionChanges,
 } from '../../src/server/index.ts';
-import type { RegionPower } from './region-under-test.ts';
+import type { RegionPower, Succession } from './region-under-test.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';
 
 export interface RegionRosterOptions {
@@ -37,6 +37,7 @@ export class RegionRoster {
   readonly #opened = new Map<string, Opened>();
   readonly #caughtUp = new Map<string, Origin>();
   readonly #admission: Omit<AdmissionOptions, 'runtime'>;
+  readonly successions: Succession[] = [];
   #endLast: () => void = () => undefined;
 
   constructor(options: RegionRosterOptions) {
@@ -51,6 +52,19 @@ export class RegionRoster {
       latest,
       ask: async (name) => latest(name),
     };
+    this.#followSuccessions();
+  }
+
+  /** By the account, and not by who asked for them: a server may end before it has answered. */
+  #followSuccessions(): void {
+    const { directory } = this.#options;
+    const first = () => directory.state.regions[0]?.name ?? '';
+    let from = first();
+    directory.onChange(() => {
+      if (first() === from) return;
+      this.successions.push({ from, isForced: findRegion(directory.state, from)?.phase === 'offline' });
+      from = first();
+    });
   }
 
   /** Whether the region's storage life has all that was there when it began. */

@@ -121,6 +121,8 @@ export interface PlanetUnderTest {
   serves?(region: string): boolean;
   /** Whether the region was given up, though it may come back; none is unless given. */
   isOffline?(region: string): boolean;
+  /** Each time that another region came to be the first; never unless given. */
+  readonly successions?: readonly Succession[];
   /**
    * Regions that come and go; undefined: they stay. Called anew, it forgets what was under way, as a server
    * does that ends in the middle, and `resume` goes on.
@@ -154,4 +156,11 @@ export interface PlanetUnderTest {
   copyDisk?(region: string): () => void;
   /** The region, which has no power, gets an empty disk: its next life writes under another origin. */
   wipe(region: string): Promise<void>;
+}
+
+/** The first region of the account, which writes where only one does, makes way for another. */
+export interface Succession {
+  readonly from: string;
+  /** It was given up, with whatever it had not passed on. */
+  readonly isForced: boolean;
 }

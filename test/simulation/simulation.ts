@@ -177,14 +177,14 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
       forwardedAfterMs: FORWARDED_AFTER_MS,
       needsLeases,
     });
-    counts.set('conflicts of items that gave way', judgeConflicts({ ledger, swarm, violations }));
+    counts.set('conflicts of items that gave way', judgeConflicts({ ...world, ledger, regions }));
     counts.set('counters judged', judgeCounters({ records: workload.records, driver, ledger, violations }));
     judgeOneOrder(world, driver, workload.records);
     judgeTokens(workload.records, violations);
     const asked = valuesAsked(workload.records);
     judgeQueries(workload.queries, { ledger, violations, wipes, needsLeases, asked });
     judgeLevel({ records: workload.records, swarm, ledger, violations, wipes, driver });
-    if (swarm.account !== 'multi' && driver.churn.replacements === 0) judgeOneWriter(world, driver, ledger);
+    if (swarm.account !== 'multi' && !driver.hasLostWriter) judgeOneWriter(world, ledger);
     for (const [name, count] of countTraps({ ledger, records: workload.records, regions })) {
       counts.set(name, count);
     }
@@ -312,7 +312,7 @@ function judgeOneOrder(
 ): void {
   const [writer = ''] = swarm.regions;
   if (swarm.account === 'multi' || swarm.defaultTtl !== undefined || driver.wipes(writer) > 0) return;
-  const hasMoved = driver.churn.moves > 0;
+  const hasMoved = driver.successions.length > 0;
   if (hasMoved && swarm.account !== 'strong') return;
   const isOrdered = ({ region }: OperationRecord) => swarm.account === 'strong' || region === writer;
   const isHere = ({ region, isVoid }: OperationRecord) => region === writer && !isVoid;
@@ -323,8 +323,7 @@ function judgeOneOrder(
 }
 
 /** I15: where one region writes at a time, whoever writes has seen all that was written before. */
-function judgeOneWriter({ violations, counts }: World, driver: PlanetDriver, ledger: Ledger): void {
-  if (driver.names.some((name) => driver.wipes(name) > 0)) return;
+function judgeOneWriter({ violations, counts }: World, ledger: Ledger): void {
   counts.set('histories of one writer at a time judged', 1);
   for (const number of ledger.partitions()) {
     const entries = ledger.universe(number);
