@@ -4,11 +4,12 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Excerpt, formatExcerpt, parseExcerpt } from './excerpt.ts';
 import { makeProductPlanet } from './product-planet.ts';
+import { SeedJournal } from './seed-journal.ts';
 import { SeedTally } from './seed-tally.ts';
 import { type SeedRange, type SeedReport, SeedWorkers, serveSeeds } from './seed-workers.ts';
 import { shrink } from './shrinking.ts';
-import { type SimulationResult, simulate } from './simulation.ts';
-import { SCALES, type ScaleName } from './swarm.ts';
+import { type SimulationResult, simulate, swarmOf } from './simulation.ts';
+import { hardshipOf, SCALES, type ScaleName } from './swarm.ts';
 
 /*
  * Many seeds, on as many cores as one likes. Prints what was found, made as short as it gets, with the one
@@ -21,6 +22,7 @@ const HELP = `npm run sim -- [options]
   --from K       the first one (default 0)
   --scale NAME   full (default): 5 regions, at least 2,000 requests and 20 faults a seed; small or brief
   --then-full N  afterwards as many at full scale, by the same processes: they are warm then
+  --journal FILE with --seeds: notes each seed there, and plays those that it lacks, the hardest first
   --jobs N       how many processes (default: one for each core)
   --twice        runs each seed twice and compares the stories
   --trace        prints every event of the first seed
@@ -40,6 +42,7 @@ const { values } = parseArgs({
     twice: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     story: { type: 'boolean', default: false },
+    journal: { type: 'string' },
     only: { type: 'string' },
     'no-shrink': { type: 'boolean', default: false },
     worker: { type: 'boolean', default: false },
@@ -132,14 +135,45 @@ async function runAll(): Promise<number> {
   }
 }
 
+function* inOrder({ from, seeds }: SeedRange): Generator<number> {
+  for (let seed = from; seed < from + seeds; seed++) yield seed;
+}
+
+/** After a mending all seeds are played anew: what fails had better fail in the first hour. */
+function hardestFirst(range: SeedRange, played: readonly SeedReport[]): Iterator<number> {
+  const done = new Set(played.map(({ seed }) => seed));
+  return [...inOrder(range)]
+    .filter((seed) => !done.has(seed))
+    .map((seed) => ({ seed, hardship: hardshipOf(swarmOf(seed, SCALES[range.scale])) }))
+    .sort((a, b) => b.hardship - a.hardship)
+    .map(({ seed }) => seed)
+    .values();
+}
+
+function openJournal({ from, seeds, scale }: SeedRange): SeedJournal | undefined {
+  if (values.journal === undefined) return undefined;
+  if (!Number.isFinite(seeds) || values['then-full'] !== '0') {
+    throw new Error('--journal needs --seeds, and does not go with --then-full');
+  }
+  return new SeedJournal(values.journal, `program ${programHash()}, ${seeds} ${scale} seeds from ${from}`);
+}
+
 /** Whether every promise was kept, and the worlds had in them what they should. */
 async function runRange(workers: SeedWorkers, range: SeedRange): Promise<boolean> {
-  const tally = new SeedTally(range);
+  const journal = openJournal(range);
+  const earlier = journal?.earlier ?? [];
+  const tally = new SeedTally({ ...range, earlierMs: earlier.at(-1)?.elapsedMs ?? 0 });
+  const count = (one: SeedReport) => {
+    show(one);
+    tally.add(one);
+  };
+  for (const one of earlier) count(one);
+  const order = journal === undefined ? inOrder(range) : hardestFirst(range, earlier);
   const progress = setInterval(() => console.error(tally.progress()), 1_000 * SECONDS_BETWEEN_LINES);
   try {
-    await workers.play(range, (one) => {
-      show(one);
-      tally.add(one);
+    await workers.play(order, range, (one) => {
+      count(one);
+      journal?.add({ ...one, elapsedMs: tally.elapsedMs });
     });
   } finally {
     clearInterval(progress);

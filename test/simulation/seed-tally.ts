@@ -7,6 +7,8 @@ export interface SeedTallyOptions {
   /** How many were asked for; may be infinite. */
   readonly seeds: number;
   readonly scale: ScaleName;
+  /** What earlier runs took whose seeds count too. */
+  readonly earlierMs: number;
 }
 
 /** What many seeds came to, in whatever order they come in. */
@@ -44,7 +46,7 @@ export class SeedTally {
   }
 
   get elapsedMs(): number {
-    return performance.now() - this.#startMs;
+    return performance.now() - this.#startMs + this.#options.earlierMs;
   }
 
   /** The lowest seed that failed. */

@@ -49,12 +49,15 @@ export class SeedWorkers {
   }
 
   /** Resolves when every seed is played; rejects when a worker ends before its time. */
-  async play(range: SeedRange, onReport: (report: SeedReport) => void): Promise<void> {
-    const { from, seeds, scale, isOver } = range;
-    const end = from + seeds;
-    let next = from;
+  async play(
+    seeds: Iterator<number>,
+    { scale, isOver }: Pick<SeedRange, 'scale' | 'isOver'>,
+    onReport: (report: SeedReport) => void,
+  ): Promise<void> {
     const work = async (worker: ChildProcess) => {
-      while (next < end && !isOver()) onReport(await ask(worker, { seed: next++, scale }));
+      for (let next = seeds.next(); next.done !== true && !isOver(); next = seeds.next()) {
+        onReport(await ask(worker, { seed: next.value, scale }));
+      }
     };
     await Promise.all(this.#workers.map(work));
   }

@@ -71,6 +71,11 @@ const SIMULATED_MS_MAX = 3_600_000;
 /** Reads with a token wait about this long before another region is asked. */
 const FORWARDED_AFTER_MS = 900;
 
+/** The world that a seed draws. */
+export function swarmOf(seed: number, scale: Scale): Swarm {
+  return drawSwarm(new SeededRandom(seed).split('swarm'), scale);
+}
+
 /** One seed, from the start of all regions to the judgement. */
 export async function simulate(options: SimulationOptions): Promise<SimulationResult> {
   const trace = new Trace(options.traceSink);
@@ -78,7 +83,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const runtime = new SimulatedRuntime({ random: random.split('runtime'), trace });
   const network = new SimulatedNetwork({ runtime, random: random.split('network') });
   const { scale = SCALES.small, excerpt = {} } = options;
-  const drawn = drawSwarm(random.split('swarm'), scale);
+  const drawn = swarmOf(options.seed, scale);
   const adjusted = options.adjust?.(drawn) ?? drawn;
   const swarm = { ...adjusted, regions: adjusted.regions.slice(0, excerpt.regions) };
   network.setAllLinks(swarm.link);

@@ -309,3 +309,13 @@ export function addChurn(
 export function isTimeCausal(swarm: Swarm): boolean {
   return 2 * swarm.skewMsMax < DRIFT_LIMIT_MS && !swarm.faults.has('drift');
 }
+
+/** After these nothing is as it was: rare mistakes hide where several of them meet. */
+const UPHEAVALS: readonly Fault[] = [...CHURN, ...LATER_FAULTS, 'wipe', 'bitFlip', 'split'];
+
+/** A guess at how likely a world is to find what others have not; only for comparing. */
+export function hardshipOf({ faults, account, conflicts, uniqueValues }: Swarm): number {
+  const rules = [account !== 'multi', conflicts !== 'lastWriter', uniqueValues > 0];
+  const upheavals = UPHEAVALS.filter((fault) => faults.has(fault));
+  return faults.size + 3 * (upheavals.length + rules.filter(Boolean).length);
+}
