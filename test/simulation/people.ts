@@ -1,4 +1,4 @@
-import { DatabaseError } from '../../src/errors/index.ts';
+import { DatabaseError, type ErrorCode } from '../../src/errors/index.ts';
 import type { Ledger } from './ledger.ts';
 import type { PlanetDriver } from './planet-driver.ts';
 import type { Conflict, RegionUnderTest } from './region-under-test.ts';
@@ -16,6 +16,11 @@ export interface PeopleOptions {
 }
 
 const LOOK_EVERY_MS = 250;
+/**
+ * Somebody was faster; or the write region has yet to hear that others have caught up, and the entry stays
+ * for the next look.
+ */
+const HARMLESS: readonly ErrorCode[] = ['NotFound', 'StalenessBoundReached'];
 
 /** Those who look at the conflicts feed, and deal with what is in it. */
 export class People {
@@ -107,8 +112,7 @@ export class People {
       await region.settle?.(id);
       this.#dealt += 1;
     } catch (error) {
-      // Somebody was faster.
-      if (!(error instanceof DatabaseError) || error.code !== 'NotFound') throw error;
+      if (!(error instanceof DatabaseError) || !HARMLESS.includes(error.code)) throw error;
     }
   }
 }
