@@ -26,6 +26,7 @@ export class Churn {
   readonly #leaving = new Set<string>();
   readonly counts = new Map<string, number>();
   #changes: RegionChanges | undefined;
+  #adding = 0;
 
   constructor(options: ChurnOptions) {
     this.#options = options;
@@ -48,7 +49,13 @@ export class Churn {
     const name = this.#fresh.shift();
     if (this.#changes === undefined || name === undefined || planet.regions.length >= REGIONS_MAX)
       return false;
-    return this.#attempt('regions added', (changes) => changes.add(name));
+    this.#adding += 1;
+    return this.#attempt('regions added', (changes) => changes.add(name).finally(() => this.#adding--));
+  }
+
+  /** Whether a region was asked for that may not be there yet. */
+  get isAdding(): boolean {
+    return this.#adding > 0;
   }
 
   remove(name: string): boolean {

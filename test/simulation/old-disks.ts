@@ -18,12 +18,15 @@ const COUNT_AFTER_MS = 2_000;
 /**
  * Copies of the regions' disks. One is put back at any time, with one exception: where the region has written
  * something itself that the copy does not have, all others have to know of it, so that the region finds out
- * whoever it meets first. (Where only some know of it there is a hole: see decision 005.)
+ * whoever it meets first. Nor is a region added until then, for that one knows nothing. (Where only some know
+ * of it there is a hole: see decision 005.)
  */
 export class OldDisks {
   readonly #driver: PlanetDriver;
   readonly #runtime: SimulatedRuntime;
   readonly #copies = new Map<string, Copy>();
+  /** The region that got the last copy, if that lacks writes of its own. */
+  #forgetful: string | undefined;
 
   constructor({ driver, runtime }: { readonly driver: PlanetDriver; readonly runtime: SimulatedRuntime }) {
     this.#driver = driver;
@@ -41,6 +44,7 @@ export class OldDisks {
       const copy = this.#copies.get(name);
       if (copy === undefined || !this.#isOutdated(name, copy)) continue;
       this.#copies.delete(name);
+      this.#forgetful = this.#lacking(name, copy).length > 0 ? name : undefined;
       driver.putBack(name, copy.putBack);
       return { powerless: name };
     }
@@ -58,22 +62,38 @@ export class OldDisks {
     return {};
   }
 
+  /** Whether a region gives its writes numbers that others had, and has not found out yet. */
+  get areNumbersReused(): boolean {
+    const name = this.#forgetful;
+    return name !== undefined && this.#driver.names.includes(name) && this.#driver.isOutdated(name);
+  }
+
   /** Whether there is a copy of the disk that the region still has. */
   #isOfUse(name: string): boolean {
     return this.#copies.get(name)?.wipes === this.#driver.wipes(name);
   }
 
-  #isOutdated(name: string, { least, most }: Copy): boolean {
+  #isOutdated(name: string, copy: Copy): boolean {
+    const { most } = copy;
     const open = this.#driver.open();
     const region = open.find((life) => life.name === name)?.region;
     if (region === undefined || most === undefined || !this.#isOfUse(name)) return false;
     const { origin } = region;
     const ownIn = (one: RegionUnderTest, number: PartitionNumber) =>
       one.partition(number)?.vector.get(origin) ?? 0;
-    const hasAll = (number: PartitionNumber) => ownIn(region, number) <= (least.get(number) ?? 0);
-    return [...most].every(
-      ([number, n]) => hasAll(number) || open.every((life) => ownIn(life.region, number) > n),
-    );
+    const isKnownToAll = (number: PartitionNumber) => {
+      const copied = most.get(number) ?? Math.max(...most.values());
+      return !this.#driver.churn.isAdding && open.every((life) => ownIn(life.region, number) > copied);
+    };
+    return this.#lacking(name, copy).every(isKnownToAll);
+  }
+
+  /** Where the copy may lack writes of the region's own. A partition that it has not is the child of one. */
+  #lacking(name: string, { least }: Copy): PartitionNumber[] {
+    const region = this.#driver.life(name)?.region;
+    return [...(region === undefined ? [] : ownWrites(region))]
+      .filter(([number, n]) => n > (least.get(number) ?? Math.min(...least.values())))
+      .map(([number]) => number);
   }
 }
 

@@ -74,7 +74,7 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
       driver.setSkew(one, chance.between(-swarm.skewMsMax, swarm.skewMsMax));
       return () => undefined;
     case 'addRegion':
-      return driver.churn.add() ? () => undefined : undefined;
+      return !context.oldDisks.areNumbersReused && driver.churn.add() ? () => undefined : undefined;
     case 'removeRegion':
       return driver.churn.remove(one) ? () => undefined : undefined;
     case 'failOver':
