@@ -86,10 +86,18 @@ export class Observer {
     return driver.open().filter(({ name }) => !driver.isOutdated(name));
   }
 
-  /** Follows the region's logs to their end, for the last time. */
-  async follow(life: RegionLife): Promise<void> {
-    const { region } = life;
-    if (region !== undefined) await this.#follow({ ...life, region });
+  /** Follows the region's logs, which may grow meanwhile, for the last time; whether to their end. */
+  async follow(life: RegionLife): Promise<boolean> {
+    const { driver, ledger } = this.#options;
+    const { region, name } = life;
+    if (region === undefined || driver.isOutdated(name)) return false;
+    const isRead = (number: PartitionNumber) =>
+      (region.partition(number)?.tail() ?? 0) <= ledger.log(name, number).entries.length;
+    for (let round = 0; round < FOLLOW_ROUNDS_MAX; round++) {
+      await this.#follow({ ...life, region });
+      if ([...region.partitionNumbers()].every(isRead)) return true;
+    }
+    return false;
   }
 
   async #follow(life: OpenLife): Promise<void> {

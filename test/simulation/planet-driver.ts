@@ -57,8 +57,11 @@ export interface PlanetDriverOptions {
   readonly violations: Violations;
   /** Called before the region can start again. */
   readonly onWiped: (region: string) => void;
-  /** The account gives the region up for good; called while it still has power, if it has. */
-  readonly onRemoved: (region: RegionLife) => Promise<void>;
+  /**
+   * The account gives the region up for good; called while it still has power, if it has. Resolves with
+   * whether its logs could be read to their ends.
+   */
+  readonly onRemoved: (region: RegionLife) => Promise<boolean>;
 }
 
 /** Starts, crashes and restarts regions, and knows which of them live. */
@@ -71,6 +74,7 @@ export class PlanetDriver {
   #replaced = 0;
   #foundOutdated = 0;
   #remembered = 0;
+  #removedUnread = 0;
   #hasOldDisks = false;
   readonly churn: Churn;
 
@@ -103,10 +107,22 @@ export class PlanetDriver {
   }
 
   async #takeAway(name: string): Promise<void> {
-    const { life } = this.#of(name);
-    if (life !== undefined) await Promise.race([this.#options.onRemoved(life), life.ended]);
+    const { onRemoved, onWiped, runtime } = this.#options;
+    const driven = this.#of(name);
+    const { life } = driven;
+    const isRead = life !== undefined && (await Promise.race([onRemoved(life), life.ended])) === true;
     this.crash(name);
-    this.#options.runtime.note(`${name} is taken away`);
+    runtime.note(`${name} is taken away`);
+    if (isRead) return;
+    // Nobody can tell any more what it showed last, as if it had lost its disk.
+    this.#removedUnread += 1;
+    driven.wipes += 1;
+    onWiped(name);
+  }
+
+  /** How many regions went without being judged: that has to be rare. */
+  get removedUnread(): number {
+    return this.#removedUnread;
   }
 
   get names(): readonly string[] {

@@ -226,6 +226,7 @@ function countAll(world: World, cast: Cast): void {
   counts.set('conflicts in the feed at the end', people.found);
   counts.set('conflicts dealt with', people.dealt);
   for (const [change, count] of driver.churn.counts) counts.set(change, count);
+  counts.set('regions removed unread', driver.removedUnread);
   counts.set('disks found damaged', driver.replaced);
   counts.set('disks found outdated', driver.foundOutdated);
   counts.set('views made anew for an older disk', driver.remembered);
