@@ -71,14 +71,15 @@ export async function awaitAdmission(
   if (isJoining()) await directory.execute({ kind: 'admitRegion', region, origin });
 }
 
+/** Those of whom one has to be heard: who has everything or, when no such region is left, anything. */
 async function eldersAmong(options: AdmissionOptions, others: readonly string[]): Promise<Set<string>> {
-  const elders = new Set<string>();
   const { state } = options.directory;
+  const elders: RegionRecord[] = [];
   for (const other of state.regions) {
-    if (!others.includes(other.name) || !isKnowing(state, other)) continue;
-    if (!(await isIgnorant(options, other.name))) elders.add(other.name);
+    if (others.includes(other.name) && !(await isIgnorant(options, other.name))) elders.push(other);
   }
-  return elders;
+  const knowing = elders.filter((elder) => isKnowing(state, elder));
+  return new Set((knowing.length > 0 ? knowing : elders).map(({ name }) => name));
 }
 
 /** Whether the region has everything that was ever answered, as far as the account's level promises it. */

@@ -296,6 +296,23 @@ describe('the write region', () => {
     expect(await planet.refusal(planet.read('A', 'x')), 'it holds no lease').toBe('ServiceUnavailable');
     expect(await planet.until(planet.read('C', 'x'))).toBe(3);
   });
+
+  test.each([{}, { consistency: STRONG }])(
+    'with an empty disk waits for an offline one (%j)',
+    async (plan) => {
+      await begin({ ...plan, regions: ['A', 'B'] });
+      await planet.until(planet.write('A', 'x', 1));
+      await planet.run(500);
+      await planet.until(planet.changes.takeOffline('B'));
+      planet.crash('B');
+      await planet.until(planet.replaceDisk('A'));
+      expect(planet.isAdmitted('A'), 'it would say that there is nothing').toBe(false);
+      await planet.start('B');
+      await planet.run(10_000);
+      expect(planet.isAdmitted('A')).toBe(true);
+      expect(await planet.until(planet.read('A', 'x'))).toBe(1);
+    },
+  );
 });
 
 describe('when the server ends in the middle', () => {

@@ -155,6 +155,19 @@ export class RegionPlanet {
     };
   }
 
+  /** Gives the region an empty disk and starts it; resolves when it is admitted, or that takes long. */
+  async replaceDisk(region: string): Promise<void> {
+    const hosts = this.#hosts();
+    this.crash(region);
+    await hosts.clear(region);
+    await this.directory.execute({ kind: 'renewOrigin', region });
+    await hosts.join(region);
+  }
+
+  isAdmitted(name: string): boolean {
+    return this.#node(name).isAdmitted;
+  }
+
   admit(name: string): void {
     const node = this.#node(name);
     node.isAdmitted = true;
