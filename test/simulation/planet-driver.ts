@@ -44,6 +44,8 @@ interface DrivenRegion {
   began: ReadonlyMap<number, VersionVector> | undefined;
   /** Some of its writes have numbers that others had, and nobody may find out any more: see decision 005. */
   hasWrittenAnew: boolean;
+  /** What it had when it last lost power while it was open. */
+  last: ReadonlyMap<number, VersionVector>;
   /** When it opened the last time. */
   openSinceMs: number;
   /** Clients write elsewhere. */
@@ -99,6 +101,7 @@ export class PlanetDriver {
       had: undefined,
       began: undefined,
       hasWrittenAnew: false,
+      last: new Map(),
       openSinceMs: 0,
       isResting: false,
     };
@@ -154,6 +157,11 @@ export class PlanetDriver {
   countedOn(): readonly string[] {
     const { planet } = this.#options;
     return this.names.filter((name) => planet.isOffline?.(name) !== true);
+  }
+
+  /** By partition, what each region has, and had before its last crash: its answers may be on their way. */
+  vectors(): (readonly [number, VersionVector])[] {
+    return [...this.#regions.values()].flatMap(({ life, last }) => [...last, ...vectorsOf(life?.region)]);
   }
 
   /** Resolves when a region opens. */
@@ -303,6 +311,7 @@ export class PlanetDriver {
     if (life === undefined) return;
     this.#options.runtime.note(`${name} crashes`);
     driven.hasWrittenAnew ||= hasWrittenAnew(driven);
+    if (life.region !== undefined) driven.last = vectorsOf(life.region);
     driven.life = undefined;
     life.machine.halt();
     this.#options.network.crash(life.machine);

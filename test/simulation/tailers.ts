@@ -178,13 +178,10 @@ export class Tailers {
   }
 
   #noteBeginning({ began }: Tailer): void {
-    for (const { region } of this.#options.driver.open()) {
-      for (const number of region.partitionNumbers()) {
-        const vector = began.get(number) ?? new VersionVector();
-        const there = region.partition(number)?.vector;
-        if (there !== undefined) vector.join(there);
-        began.set(number, vector);
-      }
+    for (const [number, there] of this.#options.driver.vectors()) {
+      const vector = began.get(number) ?? new VersionVector();
+      vector.join(there);
+      began.set(number, vector);
     }
   }
 
