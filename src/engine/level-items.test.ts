@@ -58,6 +58,7 @@ class Regions {
     const regions = this.#names.map((name) => ({ name, phase: name === 'D' ? 'offline' : undefined }));
     return {
       state: { consistency: { level: this.#level }, containers: {}, regions },
+      onChange: () => () => undefined,
     } as unknown as Directory;
   }
 

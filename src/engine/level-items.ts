@@ -5,6 +5,7 @@
 import {
   type ConsistencyLevel,
   type Directory,
+  findRegion,
   isStronger,
   type PartitionRecord,
   servingRegions,
@@ -174,6 +175,26 @@ export class LevelItems implements Items {
    */
   afterCommit<A extends AnswerHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
     if (this.#options.gate.kind !== 'strong') return answering;
+    return this.#unlessGivenUp(this.#onceCommitted(answering, context));
+  }
+
+  /**
+   * The successor of a region that is given up goes on without what was under way there. That is committed
+   * too when the region is back, but as a concurrent write: two clients would be told that they came first.
+   */
+  #unlessGivenUp<A>(answering: Promise<A>): Promise<A> {
+    const { directory, region } = this.#options;
+    return new Promise((resolve, reject) => {
+      const stopListening = directory.onChange(() => {
+        if (findRegion(directory.state, region)?.phase !== 'offline') return;
+        const message = `The region '${region}' was taken offline; the outcome of the operation is unknown.`;
+        reject(new DatabaseError('RequestTimeout', message));
+      });
+      void answering.then(resolve, reject).then(stopListening);
+    });
+  }
+
+  #onceCommitted<A extends AnswerHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
     return answering.then(
       async (answer) => {
         await this.#committed(answer);

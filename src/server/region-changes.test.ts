@@ -284,6 +284,23 @@ describe('the write region', () => {
     expect((await follow('C', after.etag)).ids).toEqual(['y']);
   });
 
+  test('of a Strong account that was replaced acknowledges nothing when it is back', async () => {
+    await begin({ consistency: STRONG, operationTimeoutMs: 30_000 });
+    const create = (region: string) =>
+      planet
+        .items(region)
+        .create({ path: PATH, partitionKey: undefined, body: Buffer.from('{"id":"x","pk":"x"}') });
+    planet.isolate('A');
+    const late = create('A');
+    late.catch(() => undefined);
+    await planet.run(100);
+    await planet.until(planet.changes.takeOffline('A'));
+    await planet.until(create('B'));
+    planet.heal();
+    await planet.until(planet.changes.bringOnline('A'));
+    expect(await planet.refusal(late), 'only one of them made the item').toBe('RequestTimeout');
+  });
+
   test('of a Strong account is replaced without losing what was answered', async () => {
     await begin({ consistency: STRONG });
     await planet.until(planet.write('A', 'x', 1));

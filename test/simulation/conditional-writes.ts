@@ -35,11 +35,13 @@ export interface ConditionalVerdict {
 
 /**
  * Writes under If-Match make items registers with compare-and-set. `records`: those that one order of all
- * writes is promised to, in the order of their requests.
+ * writes is promised to, in the order of their requests. `replaced`: write regions that were given up. What
+ * they never acknowledged may come back as a concurrent write, whose condition nobody looks at again.
  */
 export function judgeConditional(
   records: readonly OperationRecord[],
   violations: Violations,
+  replaced: ReadonlySet<string>,
 ): ConditionalVerdict {
   judgeSuccessors(records, violations);
   // The items of one transaction have one etag.
@@ -58,7 +60,7 @@ export function judgeConditional(
   for (const [name, all] of ofItem) {
     if (judged + givenUp >= ITEMS_MAX) break;
     const isConditional = all.some(({ request }) => request.ifMatch !== undefined);
-    const history = all.flatMap((record) => registerOf(record, valueByEtag));
+    const history = all.flatMap((record) => registerOf(record, valueByEtag, replaced.has(record.region)));
     const unknown = history.filter(({ completedAtMs }) => completedAtMs === Number.POSITIVE_INFINITY);
     if (!isConditional || history.length > OPERATIONS_MAX || unknown.length > UNKNOWN_MAX) continue;
     const verdict = checkLinearizable(history, SPECIFICATION, STATES_MAX);
@@ -89,6 +91,7 @@ function judgeSuccessors(records: readonly OperationRecord[], violations: Violat
 function registerOf(
   { request, outcome, invokedAtMs, completedAtMs, partition, key }: OperationRecord,
   valueByEtag: ReadonlyMap<string, string>,
+  mayBeLate: boolean,
 ): ConditionalWrite[] {
   const { kind, value = '', ifMatch } = request;
   const isUpsert = kind === 'upsert';
@@ -110,5 +113,6 @@ function registerOf(
   }
   if (kind === 'read') return [];
   const open = { invokedAtMs, completedAtMs: Number.POSITIVE_INFINITY, isUpsert };
+  if (mayBeLate) return [{ ...open, kind: 'write', value }];
   return [{ ...open, kind: 'write', value, expected: kind === 'create' ? '' : expected }];
 }

@@ -323,7 +323,8 @@ function judgeOneOrder(
   const isOrdered = ({ region }: OperationRecord) => swarm.account === 'strong' || region === writer;
   const isHere = ({ region, isVoid }: OperationRecord) => region === writer && !isVoid;
   if (!hasMoved) counts.set('transactions on lists judged', judgeLists(records.filter(isHere), violations));
-  const { judged, givenUp } = judgeConditional(records.filter(isOrdered), violations);
+  const replaced = new Set(driver.successions.flatMap(({ from, isForced }) => (isForced ? [from] : [])));
+  const { judged, givenUp } = judgeConditional(records.filter(isOrdered), violations, replaced);
   counts.set('compare-and-set histories judged', judged);
   counts.set('compare-and-set histories given up', givenUp);
 }
