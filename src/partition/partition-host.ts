@@ -295,7 +295,10 @@ export class PartitionHost implements PartitionTable {
   #retire(partition: Partition): void {
     const cancel = this.#options.runtime.after(RETIRED_VIEWS_MS, () => {
       this.#retiring.delete(cancel);
-      this.#forgetViews(partition).catch(this.#options.onFailed);
+      this.#forgetViews(partition).catch((error: unknown) => {
+        // A stop does not wait for this, and closes the store: the next start removes the rest.
+        if (!this.#isStopped) this.#options.onFailed(error);
+      });
     });
     this.#retiring.add(cancel);
   }

@@ -11,6 +11,8 @@ import { SCALES } from './swarm.ts';
 const REGRESSIONS: readonly number[] = [232, 3855, 93122];
 /** The same for worlds of full size. */
 const FULL_REGRESSIONS: readonly number[] = [119, 140, 314, 705, 88042];
+/** And for brief ones. */
+const BRIEF_REGRESSIONS: readonly number[] = [40052001, 40109300, 60004055];
 
 const play = (options: Pick<SimulationOptions, 'seed' | 'scale'>) =>
   simulate({ ...options, makePlanet: makeProductPlanet });
@@ -21,6 +23,10 @@ test.each(REGRESSIONS)('every promise holds under faults: seed %i', async (seed)
 
 test.each(FULL_REGRESSIONS)('every promise holds under faults: full seed %i', async (seed) => {
   expect((await play({ seed, scale: SCALES.full })).violations).toEqual([]);
+});
+
+test.each(BRIEF_REGRESSIONS)('every promise holds under faults: brief seed %i', async (seed) => {
+  expect((await play({ seed, scale: SCALES.brief })).violations).toEqual([]);
 });
 
 test('one seed is one story', async () => {
