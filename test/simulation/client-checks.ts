@@ -37,7 +37,7 @@ export function judgeLevel({ records: all, swarm, ledger, violations, wipes, dri
   const writer = driver.names[0] ?? '';
   const isSingle = swarm.account !== 'multi';
   // Where the only region that writes lost its disk, writes that nobody else had are lost, tokens and all.
-  if (isSingle && swarm.account !== 'strong' && driver.hasLostWriter) return;
+  if (isSingle && (swarm.account === 'strong' ? driver.hasLostQuorum : driver.hasLostWriter)) return;
   for (const partition of ledger.partitions()) {
     const here = records.filter((record) => record.partition === partition);
     const changes = new Map<string, LoggedChange>();

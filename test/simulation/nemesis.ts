@@ -4,6 +4,9 @@ import type { SeededRandom } from './seeded-random.ts';
 import { type StrikeContext, strike } from './strikes.ts';
 import type { Fault } from './swarm.ts';
 
+/** Cut after cut can keep the last region from ever serving, and requests from ending. */
+const UNPACED_MS_MAX = 400_000;
+
 export interface NemesisOptions extends Omit<StrikeContext, 'oldDisks'> {
   readonly random: SeededRandom;
   readonly excerpt: Excerpt;
@@ -81,8 +84,9 @@ export class Nemesis {
 
   /** Where requests come slowly, faults wait for them. */
   get #isDue(): boolean {
-    const { swarm, progress } = this.#options;
-    return swarm.strikes === Number.POSITIVE_INFINITY || this.count <= swarm.strikes * progress();
+    const { swarm, progress, runtime } = this.#options;
+    if (swarm.strikes === Number.POSITIVE_INFINITY) return runtime.elapsedMs < UNPACED_MS_MAX;
+    return this.count <= swarm.strikes * progress();
   }
 
   async #haunt(fault: Fault, meanMs: number): Promise<void> {

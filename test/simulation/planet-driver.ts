@@ -78,6 +78,7 @@ export class PlanetDriver {
   #remembered = 0;
   #removedUnread = 0;
   #hasOldDisks = false;
+  #hasLostQuorum = false;
   readonly churn: Churn;
 
   constructor(options: PlanetDriverOptions & { readonly skewMs: readonly number[] }) {
@@ -323,6 +324,7 @@ export class PlanetDriver {
   async wipe(name: string): Promise<void> {
     this.crash(name);
     this.#options.runtime.note(`${name} is wiped`);
+    this.#hasLostQuorum ||= this.#options.planet.isQuorumAlone?.(name) === true;
     const driven = this.#of(name);
     driven.wipes += 1;
     driven.isDamaged = false;
@@ -389,6 +391,11 @@ export class PlanetDriver {
   get hasLostWriter(): boolean {
     const isLost = ({ from, isForced }: Succession) => isForced || this.wipes(from) > 0;
     return this.successions.some(isLost) || this.wipes(this.names[0] ?? '') > 0;
+  }
+
+  /** Whether a region lost its disk that was the whole quorum set: then Strong loses writes too. */
+  get hasLostQuorum(): boolean {
+    return this.#hasLostQuorum;
   }
 
   setSkew(name: string, skewMs: number): void {

@@ -102,6 +102,7 @@ export async function makeProductPlanet(
     },
     isOffline: (name) => findRegion(directory.state, name)?.phase === 'offline',
     serves: (name) => findRegion(directory.state, name)?.phase === undefined,
+    isQuorumAlone: (name) => roster.isQuorumAlone(name),
     successions: roster.successions,
     changes: (power) => roster.changes(power),
     async open(name, opening, onFailed) {

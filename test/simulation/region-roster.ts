@@ -74,6 +74,12 @@ export class RegionRoster {
     return this.#caughtUp.get(name) === findRegion(directory.state, name)?.origin;
   }
 
+  /** Whether the quorum set is this region and no other: those were taken offline, and are not back in it. */
+  isQuorumAlone(name: string): boolean {
+    const { state } = this.#options.directory;
+    return state.quorum.origins.every((origin) => origin === findRegion(state, name)?.origin);
+  }
+
   /** Resolves when the region, which was just opened, may answer clients. */
   enter(region: Region, machine: SimulatedMachine): Promise<void> {
     this.#opened.set(region.name, { region, machine, isAdmitted: this.isKnowing(region.name) });

@@ -121,6 +121,8 @@ export interface PlanetUnderTest {
   serves?(region: string): boolean;
   /** Whether the region was given up, though it may come back; none is unless given. */
   isOffline?(region: string): boolean;
+  /** Whether no other region has to have a Strong write before it is answered; false unless given. */
+  isQuorumAlone?(region: string): boolean;
   /** Each time that another region came to be the first; never unless given. */
   readonly successions?: readonly Succession[];
   /**

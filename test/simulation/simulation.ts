@@ -227,6 +227,7 @@ function countAll(world: World, cast: Cast): void {
   counts.set('conflicts dealt with', people.dealt);
   for (const [change, count] of driver.churn.counts) counts.set(change, count);
   counts.set('regions removed unread', driver.removedUnread);
+  if (world.swarm.account === 'strong') counts.set('quorum sets lost whole', Number(driver.hasLostQuorum));
   counts.set('disks found damaged', driver.replaced);
   counts.set('disks found outdated', driver.foundOutdated);
   counts.set('views made anew for an older disk', driver.remembered);
@@ -319,7 +320,7 @@ function judgeOneOrder(
   const [writer = ''] = swarm.regions;
   if (swarm.account === 'multi' || swarm.defaultTtl !== undefined || driver.wipes(writer) > 0) return;
   const hasMoved = driver.successions.length > 0;
-  if (hasMoved && swarm.account !== 'strong') return;
+  if (hasMoved && (swarm.account !== 'strong' || driver.hasLostQuorum)) return;
   const isOrdered = ({ region }: OperationRecord) => swarm.account === 'strong' || region === writer;
   const isHere = ({ region, isVoid }: OperationRecord) => region === writer && !isVoid;
   if (!hasMoved) counts.set('transactions on lists judged', judgeLists(records.filter(isHere), violations));
