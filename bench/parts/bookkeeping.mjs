@@ -1,5 +1,6 @@
 // What several write regions cost a write in its own region: vectors, contexts and tokens that name them all, and
 // with the links up what it takes to send the write on and to hear that it has arrived.
+import { runInTurns } from '../lib/in-turns.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { processTree } from '../lib/process-figures.mjs';
 import { startOrrery } from '../lib/servers.mjs';
@@ -7,27 +8,25 @@ import { median } from '../lib/statistics.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
 const ITEMS = 1000;
-/** Each round measures everything, one after the other: what else the machine does strikes all of it. */
+/** Each with new processes: no two are compiled quite alike. */
 const ROUNDS = 3;
 const FIRST_REGION = 'West US';
 const ONE = { regions: 1, flags: ['--write', 'single', '--isolation', 'process'] };
 const SEVERAL = { regions: 3, flags: ['--write', 'multi', '--isolation', 'process'] };
-/** Of what one region can do: so many writes leave the other regions room on the same machine. */
-const SHARED_RATE = 0.25;
+/** So many writes a second leave the other regions room on the same machine. */
+const SHARED_RATE = 2_000;
 
 export async function measureBookkeeping({ seconds }) {
   const rounds = [];
   for (let round = 0; round < ROUNDS; round++) {
     const single = await startFirst(ONE, seconds);
-    const alone = await single.upsert({});
-    const rate = SHARED_RATE * alone.perSecond;
-    const aloneAtRate = await single.upsert({ rate });
-    await single.dispose();
     const linked = await startFirst(SEVERAL, seconds);
-    const linkedAtRate = await linked.upsert({ rate });
+    // Both go through the same, so that neither is warmer when they are compared.
+    const aloneAtRate = await runLoad({ ...single.upserts, rate: SHARED_RATE });
+    const linkedAtRate = await runLoad({ ...linked.upserts, rate: SHARED_RATE });
     await isolateFirst(linked.server);
-    const cutOff = await linked.upsert({});
-    await linked.dispose();
+    const [alone, cutOff] = await runInTurns([single.upserts, linked.upserts], seconds);
+    await Promise.all([single.server.dispose(), linked.server.dispose()]);
     rounds.push({ alone, cutOff, aloneAtRate, linkedAtRate });
   }
   const ratio = (of) => median(rounds.map(of));
@@ -51,11 +50,7 @@ async function startFirst({ regions, flags }, seconds) {
   const [, first] = processTree(server.pid);
   const common = { port: server.regionPort(0), serverPid: first, seconds, containerLink, items: ITEMS };
   await runLoad({ ...common, scenario: 'create', count: ITEMS });
-  return {
-    server,
-    upsert: (how) => runLoad({ ...common, ...how, scenario: 'upsert' }),
-    dispose: () => server.dispose(),
-  };
+  return { server, upserts: { ...common, scenario: 'upsert' } };
 }
 
 async function isolateFirst(server) {
