@@ -1,7 +1,7 @@
 import { assert, type ByteReader, type ByteWriter, type Json } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
 import { decodePath, encodePath } from '../resource/index.ts';
-import type { DeadIncarnation, ItemState, StoredPatch, StoredPut } from './item-state.ts';
+import type { DeadIncarnation, ItemState, PutMarks, StoredPatch, StoredPut } from './item-state.ts';
 import type { Loser } from './operation.ts';
 import type { Counter, PendingEdit, PlacedEdit } from './pending-edit.ts';
 
@@ -235,12 +235,12 @@ export function decodePutHead(reader: ByteReader): PutHead {
   const patch = (flags & PUT_PATCH) !== 0 ? decodePatch(reader, flags) : undefined;
   const head = { dot, time, priority, ttl, patch };
   if ((flags & (PUT_KEEPS | PUT_UNINDEXED | PUT_CONTESTS_DELETES)) === 0) return head;
-  return {
-    ...head,
+  const marks: PutMarks = {
     ...((flags & PUT_KEEPS) === 0 ? {} : { keeps: true }),
     ...((flags & PUT_UNINDEXED) === 0 ? {} : { isUnindexed: true }),
     ...((flags & PUT_CONTESTS_DELETES) === 0 ? {} : { contestsDeletes: true }),
   };
+  return Object.assign(head, marks);
 }
 
 function decodePatch(reader: ByteReader, flags: number): StoredPatch {

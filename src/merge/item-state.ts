@@ -254,7 +254,7 @@ function applyPut(state: ItemState, put: Put): ItemState {
   if (isPatch(put)) return applyPatch(state, put, rivals);
   const { dot, time, incarnation, priority, ttl, body } = put;
   const plain: StoredPut = { dot, time, incarnation, priority, ttl, body };
-  const stored = isUnmarked(put) ? plain : { ...plain, ...marksOf(put) };
+  const stored = isUnmarked(put) ? plain : Object.assign(plain, marksOf(put));
   if (rivals.length === 0) return { siblings: [stored], dead: state.dead };
   const rest = left(state, rivals, state.dead, put);
   return { ...rest, siblings: sorted([...rest.siblings, stored]) };
@@ -274,7 +274,7 @@ function applyPatch(state: ItemState, put: PatchPut, rivals: readonly StoredPut[
   const isAlone = present === undefined || (put.keeps === true && isContested(state.pending ?? [], put));
   const kept = { base: isAlone ? dot : patch.base, context, merged: undefined };
   const plain: StoredPut = { dot, time, incarnation, priority, ttl, body, patch: kept };
-  const stored = isUnmarked(put) ? plain : { ...plain, ...marksOf(put) };
+  const stored = isUnmarked(put) ? plain : Object.assign(plain, marksOf(put));
   const rest = left(state, rivals, state.dead, isAlone ? { ...put, patch: undefined } : put);
   const siblings = sorted([...rest.siblings, stored]);
   if (isAlone) return withPending({ siblings, dead: rest.dead }, rest.pending);
@@ -282,14 +282,18 @@ function applyPatch(state: ItemState, put: PatchPut, rivals: readonly StoredPut[
   return withPending({ siblings, dead: rest.dead }, pending);
 }
 
-/** What few writes have. */
+/** What not all writes have. */
 export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed'>;
 
 export function isUnmarked({ keeps, contestsDeletes, isUnindexed }: PutMarks): boolean {
   return keeps !== true && contestsDeletes !== true && isUnindexed !== true;
 }
 
-/** The marks alone; those that a write does not have are left out. */
+/**
+ * The marks alone; those that a write does not have are left out.
+ * Assign them to a new put rather than spreading both: on Node.js 20 each such copy gets a hidden class of
+ * its own, and every write of an account with one write region has a mark.
+ */
 export function marksOf({ keeps, contestsDeletes, isUnindexed }: PutMarks): PutMarks {
   return {
     ...(keeps === true ? { keeps } : {}),

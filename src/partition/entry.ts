@@ -286,7 +286,7 @@ function decodeFields(reader: ByteReader, kind: number, head: EntryHead): ItemOp
   const keeps = (flags & FLAG_KEEPS) === 0 ? undefined : (true as const);
   const isUnindexed = (flags & FLAG_UNINDEXED) === 0 ? undefined : (true as const);
   const contestsDeletes = (flags & FLAG_CONTESTS_DELETES) === 0 ? undefined : (true as const);
-  return { ...put, keeps, losers, isUnindexed, contestsDeletes };
+  return Object.assign(put, { keeps, losers, isUnindexed, contestsDeletes });
 }
 
 function decodePatch(reader: ByteReader) {

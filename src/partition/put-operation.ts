@@ -42,8 +42,8 @@ function putOperation(
   const { dot, context, time } = head;
   const plain = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
   if (isUnmarked(fields)) return plain;
-  const put = { ...plain, ...marksOf(fields) };
-  return fields.keeps === true ? { ...put, losers: keptLosers(covered) } : put;
+  const put = Object.assign(plain, marksOf(fields));
+  return fields.keeps === true ? Object.assign(put, { losers: keptLosers(covered) }) : put;
 }
 
 /** Ends what is there. */

@@ -19,5 +19,5 @@ export function readPut(reader: ByteReader, incarnation: Incarnation): StoredPut
   const head = decodePutHead(reader);
   const { dot, time, priority, ttl, patch } = head;
   const put = { dot, time, incarnation, priority, ttl, patch, body: reader.rest() };
-  return isUnmarked(head) ? put : { ...put, ...marksOf(head) };
+  return isUnmarked(head) ? put : Object.assign(put, marksOf(head));
 }

@@ -219,7 +219,7 @@ export class Transaction {
     const { priority, ttl } = intent;
     const dot = { origin: stamp.origin, n: stamp.n };
     const put = { dot, time: stamp.time, incarnation, priority, ttl, body };
-    return { put: isUnmarked(intent) ? put : { ...put, ...marksOf(intent) }, parsed };
+    return { put: isUnmarked(intent) ? put : Object.assign(put, marksOf(intent)), parsed };
   }
 
   /**
