@@ -5,23 +5,22 @@
  *                     hold a read lease still, has a write durably (commit-positions.ts, quorum.ts); others
  *                     read while they hold a lease, and show nothing that is not committed everywhere.
  *   BoundedStaleness  each write region refuses writes that would leave another one more than K operations or
- *                     T seconds behind; the others read while a lease says that this is kept.
+ *                     T seconds behind; the others read while a lease says that this is kept (arrears.ts).
  *   the others        nothing.
  *
  * The account's state, the other regions' positions and the time are handed in; what leaves here are the
  * answers to `ask`, committed positions for those who pull, and proposals for the quorum set.
  */
-import { assert } from '../base/index.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { type AgeListener, Arrears, type ArrearsOptions, type Backlog } from './arrears.ts';
 import { CommitPositions, type CommitWait } from './commit-positions.ts';
 import { LeaseHolder } from './lease-holder.ts';
 import { boundedLeaseMs } from './lease-terms.ts';
 import { leftOf } from './lost-writes.ts';
-import { OwnWrites } from './own-writes.ts';
 import { Quorum, type QuorumView } from './quorum.ts';
 import { Reports } from './reports.ts';
 
@@ -43,7 +42,7 @@ export interface LevelDemand {
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
 }
 
-export interface LevelsOptions {
+export interface LevelsOptions extends Pick<ArrearsOptions, 'heardBefore'> {
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
   readonly self: Origin;
   readonly table: PartitionTable;
@@ -53,11 +52,6 @@ export interface LevelsOptions {
    * what is committed, until `begin`.
    */
   readonly awaitsBeginning?: boolean;
-  /**
-   * How many of our writes `origin` had as far as was heard before this region started; 0 when nothing is on
-   * record. No lease may rest on it: its disk may be another one by now.
-   */
-  readonly heardBefore: (partition: PartitionNumber, origin: Origin) => number;
   /** Asks the directory for another quorum set; rejects when it is refused or nobody knows. */
   readonly changeQuorum: (expectedEpoch: number, origins: readonly Origin[]) => Promise<unknown>;
 }
@@ -65,13 +59,6 @@ export interface LevelsOptions {
 export interface LeaseStatus {
   readonly held: boolean;
   readonly expiresInMs: number;
-}
-
-/** Why a write may not be accepted now. */
-export interface Backlog {
-  readonly origin: Origin;
-  readonly operations: number;
-  readonly ms: number;
 }
 
 export class Levels {
@@ -82,7 +69,7 @@ export class Levels {
   readonly #commits = new Map<PartitionNumber, CommitPositions>();
   /** Partitions in which something waits to be committed. */
   readonly #pending = new Set<PartitionNumber>();
-  readonly #own = new Map<PartitionNumber, OwnWrites>();
+  readonly #arrears: Arrears;
   /** What was there before this life began to count: it may be committed, and nobody can tell. */
   readonly #floors = new Map<PartitionNumber, VersionVector>();
   readonly #committedListeners = new Set<(partition: PartitionNumber) => void>();
@@ -93,6 +80,12 @@ export class Levels {
   constructor(options: LevelsOptions) {
     this.#options = options;
     this.#quorum = new Quorum(options.self);
+    this.#arrears = new Arrears({
+      ...options,
+      reports: this.reports,
+      nowMs: () => this.#nowMs(),
+      writers: () => this.#demand.writers,
+    });
     this.#hasBegun = options.awaitsBeginning !== true;
     this.#demand = options.demand();
     this.#configure();
@@ -177,8 +170,7 @@ export class Levels {
     const vector = this.#options.table.get(number)?.vector;
     if (vector === undefined) return;
     if (parent !== undefined) this.reports.inherit(number, parent);
-    const own = parent === undefined ? undefined : this.#own.get(parent)?.copy();
-    this.#own.set(number, own ?? new OwnWrites(vector.get(this.#options.self), this.#nowMs()));
+    this.#arrears.opened(number, vector.get(this.#options.self), parent);
     if (this.#demand.kind !== 'strong') return;
     const positions = parent === undefined ? undefined : this.#commits.get(parent)?.moveOn();
     if (positions === undefined) this.#track(number);
@@ -202,13 +194,12 @@ export class Levels {
 
   /** Partitions have more that is durable. */
   durable(numbers: readonly PartitionNumber[]): void {
-    const nowMs = this.#nowMs();
     // Nobody can lack what one region alone has.
     const hasOthers = this.#demand.everybody.length > 1;
     for (const number of numbers) {
       const vector = this.#options.table.get(number)?.vector;
       if (vector === undefined) continue;
-      if (hasOthers) this.#own.get(number)?.note(vector.get(this.#options.self), nowMs);
+      if (hasOthers) this.#arrears.durable(number, vector.get(this.#options.self));
       if (this.#demand.kind === 'strong') this.#noteDurable(number);
     }
   }
@@ -224,7 +215,7 @@ export class Levels {
 
   dropped(number: PartitionNumber): void {
     this.reports.forget(number);
-    this.#own.delete(number);
+    this.#arrears.dropped(number);
     this.#commits.get(number)?.release();
     this.#commits.delete(number);
     this.#pending.delete(number);
@@ -238,56 +229,22 @@ export class Levels {
    * milliseconds from our writes' becoming durable here to this moment, for those that it now turns out to
    * have, and for how many of them that holds.
    */
-  reported(
-    partition: PartitionNumber,
-    origin: Origin,
-    vector: VersionVector,
-    onSeen: (ms: number, count: number) => void,
-  ): boolean {
-    const { self } = this.#options;
-    const nowMs = this.#nowMs();
-    const before = this.#acknowledged(partition, origin);
-    if (!this.reports.learn(partition, origin, vector, nowMs)) return false;
-    const own = this.#own.get(partition);
-    const after = vector.get(self);
-    if (own !== undefined && after > before) {
-      own.each(before, after, (atMs, count) => onSeen(nowMs - atMs, count));
-      own.prune(this.#acknowledgedByAll(partition));
+  reported(partition: PartitionNumber, origin: Origin, vector: VersionVector, onSeen: AgeListener): boolean {
+    const before = this.#arrears.acknowledged(partition, origin);
+    if (!this.reports.learn(partition, origin, vector, this.#nowMs())) return false;
+    const after = vector.get(this.#options.self);
+    if (after > before) {
+      this.#arrears.ages(partition, before, after, onSeen);
+      // Also those that have yet to join: how old is what they lack counts from the day they do.
+      this.#arrears.prune(partition, this.#demand.everybody);
     }
     if (this.#demand.kind === 'strong') this.#recompute(partition);
     return true;
   }
 
-  /**
-   * How many of our writes `origin` has on its disk. What it had once it still has, whoever is a member by
-   * now: a region with an older disk is refused before it asks for a lease, and one that lost its disk is
-   * another origin.
-   */
-  #acknowledged(partition: PartitionNumber, origin: Origin): number {
-    const { self, table } = this.#options;
-    const restedOn = table.get(partition)?.knownOf(origin)?.get(self) ?? 0;
-    return Math.max(restedOn, this.reports.knownCount(partition, origin, self));
-  }
-
-  /**
-   * Tells how many of our writes `origin` is not known to have, by the milliseconds since they became durable
-   * here. Those from before this region started are left out.
-   */
-  lacking(origin: Origin, tell: (ms: number, count: number) => void): void {
-    const nowMs = this.#nowMs();
-    for (const [partition, own] of this.#own) {
-      const acknowledged = this.#acknowledged(partition, origin);
-      own.each(acknowledged, Number.POSITIVE_INFINITY, (atMs, count) => tell(nowMs - atMs, count));
-    }
-  }
-
-  #acknowledgedByAll(partition: PartitionNumber): number {
-    let least = Number.POSITIVE_INFINITY;
-    // Also by those that have yet to join: how old is what they lack counts from the day they do.
-    for (const origin of this.#demand.everybody) {
-      if (origin !== this.#options.self) least = Math.min(least, this.#acknowledged(partition, origin));
-    }
-    return least;
+  /** See Arrears. */
+  lacking(origin: Origin, tell: AgeListener): void {
+    this.#arrears.lacking(origin, tell);
   }
 
   /** What each other member is known to have is forgotten: the membership changed. */
@@ -349,16 +306,7 @@ export class Levels {
     if (!this.#isWriter || !this.#demand.members.includes(origin)) return 0;
     if (this.#demand.kind === 'strong') return this.#quorum.ask(origin, this.#nowMs(), this.#view);
     if (this.#demand.kind === 'none') return 0;
-    return boundedLeaseMs(this.#oldestLacking(origin), this.#demand.lagMsMax);
-  }
-
-  #oldestLacking(origin: Origin): number {
-    const nowMs = this.#nowMs();
-    let oldest = 0;
-    for (const [partition, own] of this.#own) {
-      oldest = Math.max(oldest, own.ageAfter(this.#acknowledged(partition, origin), nowMs));
-    }
-    return oldest;
+    return boundedLeaseMs(this.#arrears.oldestMs(origin), this.#demand.lagMsMax);
   }
 
   readonly #view: QuorumView = {
@@ -475,18 +423,11 @@ export class Levels {
   /** Why another write of this region must wait; undefined when it need not. `head`: own writes so far. */
   backlog(partition: PartitionNumber, head: number): Backlog | undefined {
     if (this.#demand.kind !== 'bounded') return undefined;
-    const nowMs = this.#nowMs();
-    const own = this.#own.get(partition);
-    assert(own !== undefined, 'partitions are known before they are written to');
-    for (const origin of this.#demand.members) {
+    const { members, operationsMax, lagMsMax } = this.#demand;
+    for (const origin of members) {
       if (origin === this.#options.self) continue;
-      const acknowledged =
-        this.#acknowledged(partition, origin) || this.#options.heardBefore(partition, origin);
-      const operations = head - acknowledged;
-      const ms = own.waitingMs(acknowledged, nowMs);
-      if (operations >= this.#demand.operationsMax || ms >= this.#demand.lagMsMax) {
-        return { origin, operations, ms };
-      }
+      const backlog = this.#arrears.backlog(partition, origin, head);
+      if (backlog.operations >= operationsMax || backlog.ms >= lagMsMax) return backlog;
     }
     return undefined;
   }

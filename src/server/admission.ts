@@ -43,20 +43,17 @@ export async function awaitAdmission(
   region: string,
   isWanted: () => boolean,
 ): Promise<void> {
-  const { runtime, directory, marks, latest, ask } = options;
+  const { runtime, directory, marks, latest } = options;
   const isJoining = () => findRegion(directory.state, region)?.phase === 'joining';
   if (!isJoining() && !(await isIgnorant(options, region))) return;
+  const { origin } = findRegion(directory.state, region) ?? {};
   const learn = async () => {
-    for (;;) {
-      const others = directory.state.regions.map(({ name }) => name).filter((name) => name !== region);
-      const elders = await eldersAmong(options, others);
-      const answers = await Promise.all(others.map(ask));
-      const hasAnswered = others.some((other, at) => elders.has(other) && answers[at] !== undefined);
-      // The silence of those who know something is not the same as their knowing nothing. Where every region
-      // has lost its disk there is nothing to be learnt.
-      if (hasAnswered || elders.size === 0 || !isWanted()) return answers;
+    while (isWanted()) {
+      const answers = await hearOthers(options, region);
+      if (answers !== undefined) return answers;
       await sleep(runtime, POLL_MS);
     }
+    return [];
   };
   await catchUp({
     runtime,
@@ -65,26 +62,49 @@ export async function awaitAdmission(
     epoch: () => directory.state.epoch,
     isWanted,
   });
-  const { origin } = findRegion(directory.state, region) ?? {};
-  if (origin === undefined) return;
+  if (origin === undefined || findRegion(directory.state, region)?.origin !== origin) return;
   await marks.set(region, origin);
   if (isJoining()) await directory.execute({ kind: 'admitRegion', region, origin });
 }
 
-/** Those of whom one has to be heard: who has everything or, when no such region is left, anything. */
-async function eldersAmong(options: AdmissionOptions, others: readonly string[]): Promise<Set<string>> {
+/**
+ * What the region has to catch up with; undefined while somebody is silent who has to be heard. That is a
+ * witness, which has everything, or else all that have anything: any may be the last to have a write.
+ */
+async function hearOthers(options: AdmissionOptions, region: string): Promise<RegionStatus[] | undefined> {
   const { state } = options.directory;
-  const elders: RegionRecord[] = [];
-  for (const other of state.regions) {
-    if (others.includes(other.name) && !(await isIgnorant(options, other.name))) elders.push(other);
-  }
-  const knowing = elders.filter((elder) => isKnowing(state, elder));
-  return new Set((knowing.length > 0 ? knowing : elders).map(({ name }) => name));
+  const others = await Promise.all(
+    state.regions
+      .filter(({ name }) => name !== region)
+      .map(async (record) => ({
+        record,
+        isElder: !(await isIgnorant(options, record.name)),
+        status: await options.ask(record.name),
+      })),
+  );
+  const hasWitness = others.some(
+    ({ record, isElder, status }) => isElder && isKnowing(state, record) && status !== undefined,
+  );
+  const counted = others.filter(({ record }) => !hasWitness || record.phase !== 'offline');
+  const silent = counted.filter(({ status }) => status === undefined);
+  const mustWait = vouchesAlone(state, region)
+    ? silent.some(({ record }) => !hasWitness || record.phase === undefined)
+    : silent.some(({ isElder }) => !hasWitness && isElder);
+  return mustWait ? undefined : counted.flatMap(({ status }) => status ?? []);
+}
+
+/**
+ * Whether the level rests on this region alone: no lease keeps it from showing what is stale, and a write of
+ * its last life that turned up later would be concurrent with its new ones. It has to hear all that serve.
+ */
+function vouchesAlone({ consistency, multipleWriteRegions, regions }: AccountState, region: string): boolean {
+  const needsLeases = consistency.level === 'Strong' || consistency.level === 'BoundedStaleness';
+  return needsLeases && !multipleWriteRegions && regions[0]?.name === region;
 }
 
 /** Whether the region has everything that was ever answered, as far as the account's level promises it. */
-function isKnowing({ consistency, quorum }: AccountState, { origin }: RegionRecord): boolean {
-  return consistency.level !== 'Strong' || quorum.origins.includes(origin);
+function isKnowing({ consistency, quorum }: AccountState, { origin, phase }: RegionRecord): boolean {
+  return phase === undefined && (consistency.level !== 'Strong' || quorum.origins.includes(origin));
 }
 
 /** Whether the region's storage life is new, and has not caught up with the others yet. */

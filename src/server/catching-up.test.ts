@@ -73,12 +73,30 @@ test('where a range was split, those in its place have to have what it had', asy
   expect(runtime.monotonicMs()).toBe(400);
 });
 
-test('a region that does not get there gives up', async () => {
+test('what only a region has that has fallen silent is no goal for ever', async () => {
+  const runtime = runtimeOf(() => undefined);
+  const others = async () => [at([1, 3]), runtime.monotonicMs() < 100 ? at([2, 7]) : undefined];
+  await catchUp({ runtime, own: () => at([1, 3]), others, epoch: () => 1 });
+  expect(runtime.monotonicMs()).toBeLessThan(10_000);
+});
+
+test('a region takes the time it needs, however far the others go meanwhile', async () => {
+  const runtime = runtimeOf(() => undefined);
+  const own = () => at([1, 1 + runtime.monotonicMs()]);
+  const others = async () => [at([1, 700_000 + runtime.monotonicMs()])];
+  await catchUp({ runtime, own, others, epoch: () => 1 });
+  expect(runtime.monotonicMs()).toBe(700_000);
+});
+
+test('a region that is stopped while it asks has not caught up with nobody', async () => {
+  let asked = 0;
+  const runtime = runtimeOf(() => undefined);
   const waiting = catchUp({
-    runtime: runtimeOf(() => undefined),
-    own: () => undefined,
-    others: async () => [at([1, 1])],
-    epoch: () => 1,
+    runtime,
+    own: () => at(),
+    others: async () => (++asked === 1 ? [at([1, 1])] : []),
+    epoch: () => runtime.monotonicMs(),
+    isWanted: () => asked < 2,
   });
   await expect(waiting).rejects.toMatchObject({ code: 'ServiceUnavailable' });
 });

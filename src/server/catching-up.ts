@@ -5,7 +5,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 
 const POLL_MS = 20;
-const PATIENCE_MS = 600_000;
+const ASK_AGAIN_MS = 5_000;
 
 /** How far a region has come. */
 export type Progress = Pick<RegionStatus, 'partitions'>;
@@ -34,25 +34,26 @@ export interface CatchingUp {
  * Waits until a region has everything that the others had when it asked: until then its writes could not
  * say what they have seen, and collection elsewhere relies on that they do. It asks again when the membership
  * changes meanwhile: one of those others may have lost its disk, and with it writes that nobody has any more.
- * So it does when a range is split.
- * @throws DatabaseError `ServiceUnavailable` when it does not get there within ten minutes, or was stopped.
+ * So it does when a range is split. And now and then it asks what would do instead, since the only one to
+ * have a write may have fallen silent.
+ * @throws DatabaseError `ServiceUnavailable` when it was stopped.
  */
 export async function catchUp(options: CatchingUp): Promise<void> {
   const { runtime, own, others, epoch, isWanted = () => true } = options;
-  const deadlineMs = runtime.monotonicMs() + PATIENCE_MS;
-  let askedIn = epoch();
-  let goals = goalsOf(await others());
+  const ask = async () => ({ epoch: epoch(), goals: goalsOf(await others()), atMs: runtime.monotonicMs() });
+  let first = await ask();
+  let last = first;
   for (;;) {
+    const status = own();
+    if (epoch() !== first.epoch || (status !== undefined && hasOtherRanges(status, first.goals))) {
+      first = await ask();
+      last = first;
+    } else if (runtime.monotonicMs() - last.atMs >= ASK_AGAIN_MS) last = await ask();
+    // Only now: who is stopped while it asks gets no answers, and has all of none.
     if (!isWanted())
       throw new DatabaseError('ServiceUnavailable', 'The region was stopped while it caught up.');
-    const status = own();
-    if (epoch() !== askedIn || (status !== undefined && hasOtherRanges(status, goals))) {
-      askedIn = epoch();
-      goals = goalsOf(await others());
-    }
-    if (isThere(own(), goals)) return;
-    if (runtime.monotonicMs() > deadlineMs)
-      throw new DatabaseError('ServiceUnavailable', 'The region does not catch up.');
+    const reached = own();
+    if (isThere(reached, first.goals) || isThere(reached, last.goals)) return;
     await sleep(runtime, POLL_MS);
   }
 }

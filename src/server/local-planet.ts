@@ -17,7 +17,7 @@ import { FaultBook } from './fault-book.ts';
 import { LocalRegion, type LocalRegionOptions } from './local-region.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
 import { damageReport, openUndamaged } from './region-damage.ts';
-import { patiently } from './start-patience.ts';
+import { patiently, SERVER_PATIENCE_MS } from './start-patience.ts';
 
 export interface LocalPlanetOptions
   extends Omit<
@@ -163,7 +163,7 @@ export class LocalPlanet implements Planet {
   /** Whoever has to learn from a region that is damaged would keep all others from serving. */
   #admitAmong(damages: ReadonlyMap<string, unknown>, region: string): Promise<void> {
     const admission = this.#admit(region);
-    return damages.size === 0 ? admission : patiently(this.#admission.runtime, admission);
+    return patiently(this.#admission.runtime, admission, damages.size === 0 ? SERVER_PATIENCE_MS : undefined);
   }
 
   async #admit(region: string): Promise<void> {

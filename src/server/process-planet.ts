@@ -28,7 +28,7 @@ import { latencyOf } from './latency.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
 import { damageReport, openUndamaged, RegionDamagedError } from './region-damage.ts';
 import { wipeRegion } from './region-files.ts';
-import { patiently } from './start-patience.ts';
+import { patiently, SERVER_PATIENCE_MS } from './start-patience.ts';
 import { Turns } from './turns.ts';
 
 export interface ProcessPlanetOptions {
@@ -225,7 +225,7 @@ export class ProcessPlanet implements Planet {
     try {
       const admission = this.#admit(region);
       // Whoever has to learn from a region that is damaged would keep all others from serving.
-      await (damages.size === 0 ? admission : patiently(this.#options.runtime, admission));
+      await patiently(this.#options.runtime, admission, damages.size === 0 ? SERVER_PATIENCE_MS : undefined);
     } catch (error) {
       // One that finds out from the others that its disk is an old copy ends by itself: it has been reported.
       await Promise.race([child.exited, sleep(this.#options.runtime, EXIT_PATIENCE_MS)]);

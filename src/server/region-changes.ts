@@ -4,7 +4,13 @@
  * region that was given up does nothing any more. After a restart `resume` goes on wherever the account was
  * left.
  */
-import { type Directory, displayedRegionName, findRegion, servingRegions } from '../account/index.ts';
+import {
+  type Directory,
+  displayedRegionName,
+  findRegion,
+  type RegionRecord,
+  servingRegions,
+} from '../account/index.ts';
 import type { RegionStatus } from '../api/fault/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
@@ -94,6 +100,7 @@ export class RegionChanges {
         `The region '${region}' does not answer. Start it, or remove it by force and lose what only it has.`,
       );
     }
+    if (!isForced && before !== undefined) await this.#demandWayBack(before);
     await directory.execute({ kind: 'beginRemoval', region });
     const others = () => servingRegions(directory.state).map(({ name }) => name);
     const isDrained = isThere && (await this.#isDrained(region, others, REMOVAL_MS));
@@ -107,6 +114,18 @@ export class RegionChanges {
     }
     await this.#dismiss(region);
     return { isDrained };
+  }
+
+  /** A removal can fail, and only the write region lets a region into the quorum set again. */
+  async #demandWayBack({ name, origin }: RegionRecord): Promise<void> {
+    const { directory, hosts } = this.#options;
+    const { consistency, quorum, regions } = directory.state;
+    if (consistency.level !== 'Strong' || !quorum.origins.includes(origin)) return;
+    if ((await hosts.status(regions[0]?.name ?? ''))?.isServing === true) return;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `The region '${name}' stays: the write region does not serve, and it may have to take over.`,
+    );
   }
 
   async #dismiss(region: string): Promise<void> {
@@ -198,10 +217,20 @@ export class RegionChanges {
   async #successorOf(region: string): Promise<string> {
     const { directory, hosts } = this.#options;
     const { consistency, quorum } = directory.state;
+    const fit = new Map<string, RegionStatus>();
     for (const { name, origin } of servingRegions(directory.state)) {
       const isKnowing = consistency.level !== 'Strong' || quorum.origins.includes(origin);
-      if (name !== region && isKnowing && (await hosts.status(name))?.isServing === true) return name;
+      const status = name !== region && isKnowing ? await hosts.status(name) : undefined;
+      if (status?.isServing !== true) continue;
+      if (consistency.level !== 'BoundedStaleness') return name;
+      fit.set(name, status);
     }
+    // A write region reads without a lease: one that is cut off would show what is older than the bound.
+    for (const name of fit.keys()) {
+      if (await this.#hasAllOf(name, async () => [...fit.values()], INHERIT_MS)) return name;
+    }
+    const [first] = fit.keys();
+    if (first !== undefined) return first;
     throw new DatabaseError(
       'ServiceUnavailable',
       `No region is well enough to write in the place of '${region}'.`,
@@ -251,7 +280,9 @@ export class RegionChanges {
     for (;;) {
       const source = await hosts.status(region);
       const isOver = runtime.monotonicMs() >= deadlineMs;
-      if (source !== undefined && source.revision >= revision && source.isSettled) {
+      // A write region with an empty disk does not know yet what it wrote.
+      const isWhole = source?.isServing === true || region !== directory.state.regions[0]?.name;
+      if (source !== undefined && source.revision >= revision && source.isSettled && isWhole) {
         const heirs = into().filter((name) => name !== region);
         const whole = (await this.#ask(heirs)).filter((heir) => hasAllOf(heir, source));
         if (whole.length > 0 && (isOver || whole.length === heirs.length)) return true;

@@ -105,8 +105,8 @@ class RegionNode implements Region {
       table: this.#host,
       demand: () => levelDemand(directory.state),
       awaitsBeginning: options.awaitsAdmission ?? false,
-      heardBefore: (partition, origin) =>
-        this.#host.get(partition)?.horizon.heardOf(origin)?.get(this.origin) ?? 0,
+      heardBefore: (partition, origin, writer) =>
+        this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,
       changeQuorum: (expectedEpoch, origins) =>
         directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
     });
