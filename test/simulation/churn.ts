@@ -26,7 +26,7 @@ export class Churn {
   readonly #leaving = new Set<string>();
   readonly counts = new Map<string, number>();
   #changes: RegionChanges | undefined;
-  #adding = 0;
+  readonly #adding = new Set<string>();
 
   constructor(options: ChurnOptions) {
     this.#options = options;
@@ -49,13 +49,15 @@ export class Churn {
     const name = this.#fresh.shift();
     if (this.#changes === undefined || name === undefined || planet.regions.length >= REGIONS_MAX)
       return false;
-    this.#adding += 1;
-    return this.#attempt('regions added', (changes) => changes.add(name).finally(() => this.#adding--));
+    this.#adding.add(name);
+    return this.#attempt('regions added', (changes) =>
+      changes.add(name).finally(() => this.#adding.delete(name)),
+    );
   }
 
   /** Whether a region was asked for that may not be there yet. */
   get isAdding(): boolean {
-    return this.#adding > 0;
+    return this.#adding.size > 0;
   }
 
   remove(name: string): boolean {
@@ -82,8 +84,13 @@ export class Churn {
     const { planet, power } = this.#options;
     if (this.#changes === undefined || this.#under.size === 0) return false;
     this.#under.clear();
+    // Who asked for these gets no answer: they are added when the server has resumed, or never.
+    const cutShort = [...this.#adding];
+    const forget = () => {
+      for (const name of cutShort) this.#adding.delete(name);
+    };
     this.#changes = planet.changes?.(power);
-    return this.#attempt('changes cut short', (changes) => changes.resume());
+    return this.#attempt('changes cut short', (changes) => changes.resume().finally(forget));
   }
 
   /** Resolves when nothing is under way, and every region does its part again. */

@@ -37,20 +37,21 @@ export function judgeLevel({ records: all, swarm, ledger, violations, wipes, dri
   const writer = driver.names[0] ?? '';
   const isSingle = swarm.account !== 'multi';
   // Where the only region that writes lost its disk, writes that nobody else had are lost, tokens and all.
-  if (isSingle && (swarm.account === 'strong' ? driver.hasLostQuorum : driver.hasLostWriter)) return;
+  const hasLost = isSingle && (swarm.account === 'strong' ? driver.hasLostQuorum : driver.hasLostWriter);
   for (const partition of ledger.partitions()) {
     const here = records.filter((record) => record.partition === partition);
     const changes = new Map<string, LoggedChange>();
     for (const change of ledger.changes(partition)) {
       if (change.operation.kind === 'put') changes.set(valueIn(change), change);
     }
-    if (swarm.tokens === 'own') judgeSessions(here, changes, { swarm, violations, wipes });
+    if (swarm.tokens === 'own' && !hasLost) judgeSessions(here, changes, { swarm, violations, wipes });
     judgeTransactions(here, ledger.changes(partition), violations);
     if (swarm.account === 'strong') {
-      const problem = linearizabilityViolation(here.flatMap((record) => registerOf(record)));
+      const before = here.flatMap((record) => asKnownAt(record, driver.quorumLostAtMs));
+      const problem = linearizabilityViolation(before.flatMap((record) => registerOf(record)));
       if (problem !== undefined) violations.report('I16 what the level promises', problem);
     }
-    if (swarm.account === 'bounded') {
+    if (swarm.account === 'bounded' && !hasLost) {
       const log = ledger.log(writer, partition);
       const positions = new Map<string, number>();
       for (const { changes: ofEntry } of log.entries) {
@@ -72,6 +73,12 @@ function promised(record: OperationRecord): OperationRecord[] {
   if (record.request.kind === 'read') return [];
   if (record.outcome?.kind !== 'ok') return [record];
   return [{ ...record, outcome: { kind: 'unknown', reason: 'an older disk' } }];
+}
+
+/** The request in a history that ends at that time. */
+function asKnownAt(record: OperationRecord, endMs: number): OperationRecord[] {
+  if (record.invokedAtMs > endMs) return [];
+  return [record.completedAtMs > endMs ? { ...record, outcome: undefined } : record];
 }
 
 /** Transactions are in the logs whole or not at all, and who reads several items at once sees them so. */

@@ -48,6 +48,7 @@ async function judge({ followedAtMs, wipedAtMs, readAtMs, value }: Telling): Pro
   const lost = { ...recordOf('upsert', 'v2', [2, 3]), region: 'wiped', outcome: undefined };
   const read = { ...recordOf('read', undefined, readAtMs), outcome: { kind: 'ok', etag, value, token: '' } };
   judgeHistory([written, lost, read] as OperationRecord[], {
+    mustLast: () => true,
     ledger,
     violations,
     regions: ['here', 'wiped'],

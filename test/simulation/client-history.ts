@@ -82,7 +82,9 @@ export interface HistoryJudgement {
   readonly ledger: Ledger;
   readonly violations: Violations;
   readonly regions: readonly string[];
-  /** How often a region lost its disk, with all that it had promised until then and not passed on. */
+  /** Whether the write has to be there in the end, if it was acknowledged. */
+  readonly mustLast: (record: OperationRecord) => boolean;
+  /** How often a region's logs were lost, by which its answers until then would be judged. */
   readonly wipes: (region: string) => number;
   /** Reads with a token that took this long or longer may have been answered by another region. */
   readonly forwardedAfterMs: number;
@@ -143,7 +145,7 @@ function judgePuts(records: readonly OperationRecord[], judgement: HistoryJudgem
         'I4 nothing out of thin air, nothing twice',
         `${describe(record)} was refused, yet it happened`,
       );
-    } else if (record.outcome.kind === 'ok' && isPromise(record, judgement)) {
+    } else if (record.outcome.kind === 'ok' && judgement.mustLast(record)) {
       judgeAcknowledgedPut(record, found, judgement);
     }
   }

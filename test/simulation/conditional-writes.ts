@@ -35,13 +35,13 @@ export interface ConditionalVerdict {
 
 /**
  * Writes under If-Match make items registers with compare-and-set. `records`: those that one order of all
- * writes is promised to, in the order of their requests. `replaced`: write regions that were given up. What
- * they never acknowledged may come back as a concurrent write, whose condition nobody looks at again.
+ * writes is promised to, in the order of their requests. `mayBeLate`: asked of a write region that was given
+ * up later. What that never acknowledged may come back as a concurrent write, its condition unchecked.
  */
 export function judgeConditional(
   records: readonly OperationRecord[],
   violations: Violations,
-  replaced: ReadonlySet<string>,
+  mayBeLate: (record: OperationRecord) => boolean,
 ): ConditionalVerdict {
   judgeSuccessors(records, violations);
   // The items of one transaction have one etag.
@@ -60,7 +60,7 @@ export function judgeConditional(
   for (const [name, all] of ofItem) {
     if (judged + givenUp >= ITEMS_MAX) break;
     const isConditional = all.some(({ request }) => request.ifMatch !== undefined);
-    const history = all.flatMap((record) => registerOf(record, valueByEtag, replaced.has(record.region)));
+    const history = all.flatMap((record) => registerOf(record, valueByEtag, mayBeLate(record)));
     const unknown = history.filter(({ completedAtMs }) => completedAtMs === Number.POSITIVE_INFINITY);
     if (!isConditional || history.length > OPERATIONS_MAX || unknown.length > UNKNOWN_MAX) continue;
     const verdict = checkLinearizable(history, SPECIFICATION, STATES_MAX);

@@ -16,6 +16,8 @@ export function counterOf(partitionKey: string): ItemName {
 export interface CounterJudgement {
   readonly records: readonly OperationRecord[];
   readonly driver: PlanetDriver;
+  /** Whether the write has to be there in the end, if it was acknowledged. */
+  readonly mustLast: (record: OperationRecord) => boolean;
   readonly ledger: Ledger;
   readonly violations: Violations;
 }
@@ -24,7 +26,7 @@ export interface CounterJudgement {
  * At the end, when every region has everything: each counter says how many increments were acknowledged, and
  * perhaps some of those that nobody knows of. How many counters there were.
  */
-export function judgeCounters({ records, driver, ledger, violations }: CounterJudgement): number {
+export function judgeCounters({ records, driver, mustLast, ledger, violations }: CounterJudgement): number {
   const decided = new Set<string>();
   for (const partition of ledger.partitions()) {
     for (const { key, operation } of ledger.changes(partition)) {
@@ -43,7 +45,7 @@ export function judgeCounters({ records, driver, ledger, violations }: CounterJu
       if (record.outcome?.kind === 'refused') return [{ by: 1, isAcknowledged: false }];
       // What a region promised it may have taken with its disk. Patches that were made while another region
       // took over may be conflicts, and people chose among them.
-      const isKept = record.wipes === driver.wipes(record.region) && !decided.has(record.key);
+      const isKept = mustLast(record) && !decided.has(record.key);
       const isPromise = record.outcome?.kind === 'ok' && isKept;
       return [{ by: 1, isAcknowledged: isPromise ? true : undefined }];
     });

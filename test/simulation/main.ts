@@ -155,7 +155,8 @@ function openJournal({ from, seeds, scale }: SeedRange): SeedJournal | undefined
   if (!Number.isFinite(seeds) || values['then-full'] !== '0') {
     throw new Error('--journal needs --seeds, and does not go with --then-full');
   }
-  return new SeedJournal(values.journal, `program ${programHash()}, ${seeds} ${scale} seeds from ${from}`);
+  const subject = `program ${programHash()}, ${seeds} ${scale} seeds from ${from}`;
+  return new SeedJournal(values.journal, values.twice ? `${subject}, twice` : subject);
 }
 
 /** Whether every promise was kept, and the worlds had in them what they should. */
@@ -181,7 +182,9 @@ async function runRange(workers: SeedWorkers, range: SeedRange): Promise<boolean
   const first = tally.firstFailed;
   if (first !== undefined) await showShortest(first, range.scale);
   console.log(`\n${tally.summary(range.from).join('\n')}`);
-  return tally.isGreen;
+  const isUnfinished = journal !== undefined && tally.left > 0;
+  if (isUnfinished) console.log(`unfinished: ${tally.left} seeds are left for the same command`);
+  return tally.isGreen && !isUnfinished;
 }
 
 if (values.help) console.log(HELP);

@@ -33,6 +33,8 @@ interface DrivenRegion {
   life: Life | undefined;
   lives: number;
   wipes: number;
+  /** It was removed before its logs were read to their ends: nobody can tell what it showed last. */
+  isUnread: boolean;
   /** Done when the region may start again with an empty disk. */
   wiping: Promise<void>;
   skewMs: number;
@@ -76,9 +78,8 @@ export class PlanetDriver {
   #replaced = 0;
   #foundOutdated = 0;
   #remembered = 0;
-  #removedUnread = 0;
   #hasOldDisks = false;
-  #hasLostQuorum = false;
+  #quorumLostAtMs = Number.POSITIVE_INFINITY;
   readonly churn: Churn;
 
   constructor(options: PlanetDriverOptions & { readonly skewMs: readonly number[] }) {
@@ -96,6 +97,7 @@ export class PlanetDriver {
       life: undefined,
       lives: 0,
       wipes: 0,
+      isUnread: false,
       wiping: Promise.resolve(),
       skewMs,
       isDamaged: false,
@@ -118,15 +120,15 @@ export class PlanetDriver {
     this.crash(name);
     runtime.note(`${name} is taken away`);
     if (isRead) return;
-    // Nobody can tell any more what it showed last, as if it had lost its disk.
-    this.#removedUnread += 1;
-    driven.wipes += 1;
+    driven.isUnread = true;
+    // An older copy that was not found out yet is as good as a lost disk.
+    if (driven.had !== undefined) driven.wipes += 1;
     onWiped(name);
   }
 
   /** How many regions went without being judged: that has to be rare. */
   get removedUnread(): number {
-    return this.#removedUnread;
+    return [...this.#regions.values()].filter(({ isUnread }) => isUnread).length;
   }
 
   get names(): readonly string[] {
@@ -324,7 +326,7 @@ export class PlanetDriver {
   async wipe(name: string): Promise<void> {
     this.crash(name);
     this.#options.runtime.note(`${name} is wiped`);
-    this.#hasLostQuorum ||= this.#options.planet.isQuorumAlone?.(name) === true;
+    this.#noteLoss(name);
     const driven = this.#of(name);
     driven.wipes += 1;
     driven.isDamaged = false;
@@ -335,6 +337,16 @@ export class PlanetDriver {
     this.#options.onWiped(name);
     driven.wiping = this.#options.planet.wipe(name);
     await driven.wiping;
+  }
+
+  /** The region's disk goes: Strong survives that, unless it was the quorum set and had something alone. */
+  #noteLoss(name: string): void {
+    const { planet, runtime } = this.#options;
+    if (this.hasLostQuorum || planet.isQuorumAlone?.(name) !== true) return;
+    const others = this.open().map(({ region }) => vectorsOf(region));
+    const isElsewhere = ([number, vector]: [number, VersionVector]) =>
+      others.some((other) => other.get(number)?.coversAll(vector));
+    if (![...this.#of(name).last].every(isElsewhere)) this.#quorumLostAtMs = runtime.elapsedMs;
   }
 
   /** Cuts the power and takes away what the region makes of its logs. */
@@ -359,6 +371,7 @@ export class PlanetDriver {
     const had = vectorsOf(this.#of(name).life?.region);
     this.crash(name);
     this.#options.runtime.note(`${name} gets an older disk`);
+    this.#noteLoss(name);
     const driven = this.#of(name);
     driven.wipes += 1;
     driven.had = had;
@@ -383,6 +396,11 @@ export class PlanetDriver {
     return this.#of(name).wipes;
   }
 
+  /** How often the logs that its answers are judged by were lost: with a disk, or at its removal. */
+  logsLost(name: string): number {
+    return this.wipes(name) + Number(this.#of(name).isUnread);
+  }
+
   get successions(): readonly Succession[] {
     return this.#options.planet.successions ?? [];
   }
@@ -393,9 +411,13 @@ export class PlanetDriver {
     return this.successions.some(isLost) || this.wipes(this.names[0] ?? '') > 0;
   }
 
-  /** Whether a region lost its disk that was the whole quorum set: then Strong loses writes too. */
+  /** When the whole quorum set lost writes with its disk, so that Strong lost them too; infinite for never. */
+  get quorumLostAtMs(): number {
+    return this.#quorumLostAtMs;
+  }
+
   get hasLostQuorum(): boolean {
-    return this.#hasLostQuorum;
+    return Number.isFinite(this.#quorumLostAtMs);
   }
 
   setSkew(name: string, skewMs: number): void {

@@ -93,6 +93,7 @@ export async function makeProductPlanet(
   const roster = new RegionRoster({
     directory,
     machine,
+    nowMs: () => runtime.elapsedMs,
     lose: (name) => media.lose(name),
     admitsAtOnce: planted.admitsAtOnce === true,
   });

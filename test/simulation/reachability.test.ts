@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import { reachedTooSeldom } from './reachability.ts';
+import { excusedTooOften, reachedTooSeldom } from './reachability.ts';
 
 test('every test run plays enough worlds to be held to what they must have met', () => {
   const [, seeds] = /--seeds (\d+) --scale brief/.exec(manifest.scripts['test:sim']) ?? [];
@@ -14,4 +14,10 @@ test('every test run plays enough worlds to be held to what they must have met',
   expect(names).not.toContain('account multi');
   // However rare: once at least.
   expect(names).toContain('ranges split without waiting for a region');
+});
+
+test('a run that leaves much unjudged is told so', () => {
+  const totals = new Map([['regions removed unread', 100]]);
+  expect(excusedTooOften(totals, 500)).toEqual(['regions removed unread']);
+  expect(excusedTooOften(totals, 20_000)).toEqual([]);
 });

@@ -191,3 +191,14 @@ export function reachedTooSeldom(
   }
   return missing;
 }
+
+/** What lets some answers go unjudged, and how often at most in a thousand seeds. */
+const EXCUSES_PER_THOUSAND = { 'regions removed unread': 50, 'quorum sets lost whole': 20 };
+
+/** The names of those that so many seeds had more often. */
+export function excusedTooOften(totals: ReadonlyMap<string, number>, seeds: number): string[] {
+  if (seeds < SEEDS_MIN) return [];
+  return Object.entries(EXCUSES_PER_THOUSAND)
+    .filter(([name, most]) => (totals.get(name) ?? 0) > (most * seeds) / 1000)
+    .map(([name]) => name);
+}

@@ -16,6 +16,8 @@ export interface RegionRosterOptions {
   readonly directory: Directory;
   /** Where the account's server runs. */
   readonly machine: SimulatedMachine;
+  /** The time of the simulation, which no machine has. */
+  readonly nowMs: () => number;
   /** Takes the region's disk away. */
   readonly lose: (region: string) => void;
   /** The planted mistake: regions are admitted before they know anything. */
@@ -62,7 +64,8 @@ export class RegionRoster {
     let from = first();
     directory.onChange(() => {
       if (first() === from) return;
-      this.successions.push({ from, isForced: findRegion(directory.state, from)?.phase === 'offline' });
+      const isForced = findRegion(directory.state, from)?.phase === 'offline';
+      this.successions.push({ from, isForced, atMs: this.#options.nowMs() });
       from = first();
     });
   }

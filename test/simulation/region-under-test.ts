@@ -162,6 +162,7 @@ export interface PlanetUnderTest {
 
 /** The first region of the account, which writes where only one does, makes way for another. */
 export interface Succession {
+  readonly atMs: number;
   readonly from: string;
   /** It was given up, with whatever it had not passed on. */
   readonly isForced: boolean;

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { reachedTooSeldom } from './reachability.ts';
+import { excusedTooOften, reachedTooSeldom } from './reachability.ts';
 import type { SeedReport } from './seed-workers.ts';
 import { SCALES, type ScaleName } from './swarm.ts';
 
@@ -49,14 +49,19 @@ export class SeedTally {
     return performance.now() - this.#startMs + this.#options.earlierMs;
   }
 
+  /** How many of those that were asked for have not been played. */
+  get left(): number {
+    return this.#options.seeds - this.#digests.size;
+  }
+
   /** The lowest seed that failed. */
   get firstFailed(): number | undefined {
     return this.#failed.toSorted((a, b) => a - b)[0];
   }
 
-  /** Nothing failed, nothing was met too seldom, and every seed did as much as it should. */
+  /** Nothing failed, was met too seldom or excused too often, and every seed did as much as it should. */
   get isGreen(): boolean {
-    return this.#failed.length + this.#tooShort.length + this.#missing().length === 0;
+    return this.#failed.length + this.#flaws().length === 0;
   }
 
   /** One line. */
@@ -64,7 +69,7 @@ export class SeedTally {
     const { seeds } = this.#options;
     const played = this.#digests.size;
     const perSecond = (1_000 * played) / this.elapsedMs;
-    const left = Math.ceil((seeds - played) / perSecond / 60);
+    const left = Math.ceil(this.left / perSecond / 60);
     const rest = Number.isFinite(left) ? `, ${left} min left` : '';
     const of = Number.isFinite(seeds) ? ` of ${seeds}` : '';
     return `${played}${of} seeds, ${this.#failed.length} failed, ${perSecond.toFixed(2)} a second${rest}`;
@@ -79,14 +84,20 @@ export class SeedTally {
       `${played} seeds from ${from}: ${played - failed} passed, ${failed} failed, ${seconds} s`,
       ...counts.map(([name, count]) => `  ${name.padEnd(40)} ${count}`),
       ...['requests', 'strikes'].map((name) => `  fewest ${name} of a seed: ${this.#fewest.get(name)}`),
-      ...this.#tooShort.map((line) => `  ${line}`),
-      ...this.#missing().map(({ name, count, least }) => `  ${name}: ${count} times, expected ${least}`),
+      ...this.#flaws().map((line) => `  ${line}`),
       `  stories ${this.#stories()}`,
     ];
   }
 
-  #missing() {
-    return reachedTooSeldom(this.#totals, { seeds: this.#digests.size, scale: this.#options.scale });
+  /** Why the seeds prove less than they should, in words. */
+  #flaws(): string[] {
+    const seeds = this.#digests.size;
+    const missing = reachedTooSeldom(this.#totals, { seeds, scale: this.#options.scale });
+    return [
+      ...this.#tooShort,
+      ...missing.map(({ name, count, least }) => `${name}: ${count} times, expected ${least}`),
+      ...excusedTooOften(this.#totals, seeds).map((name) => `${name}: too often, too little was judged`),
+    ];
   }
 
   /** Hash of all stories: the same seeds of the same code tell the same ones. */

@@ -171,28 +171,7 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
     await becomesSettled(world, observer, people);
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
-    const wipes = (region: string) => driver.wipes(region);
-    const needsLeases = swarm.account === 'strong' || swarm.account === 'bounded';
-    const regions = driver.names;
-    judgeHistory(workload.records, {
-      ledger,
-      violations,
-      regions,
-      wipes,
-      forwardedAfterMs: FORWARDED_AFTER_MS,
-      needsLeases,
-    });
-    counts.set('conflicts of items that gave way', judgeConflicts({ ...world, ledger, regions }));
-    counts.set('counters judged', judgeCounters({ records: workload.records, driver, ledger, violations }));
-    judgeOneOrder(world, driver, workload.records);
-    judgeTokens(workload.records, violations);
-    const asked = valuesAsked(workload.records);
-    judgeQueries(workload.queries, { ledger, violations, wipes, needsLeases, asked });
-    judgeLevel({ records: workload.records, swarm, ledger, violations, wipes, driver });
-    if (swarm.account !== 'multi' && !driver.hasLostWriter) judgeOneWriter(world, ledger);
-    for (const [name, count] of countTraps({ ledger, records: workload.records, regions })) {
-      counts.set(name, count);
-    }
+    judgeClients(world, { driver, ledger, workload });
   }
   for (const { region } of driver.open()) await region.close();
 
@@ -209,6 +188,29 @@ interface Cast {
   readonly tailers: Tailers;
   readonly nemesis: Nemesis;
   readonly people: People;
+}
+
+/** All that clients were told, now that every region has everything. */
+function judgeClients(world: World, cast: Pick<Cast, 'driver' | 'ledger' | 'workload'>): void {
+  const { swarm, violations, counts } = world;
+  const { driver, ledger, workload } = cast;
+  const { records } = workload;
+  const wipes = (region: string) => driver.logsLost(region);
+  const outlastsDisks = swarm.account === 'strong' && !driver.hasLostQuorum;
+  const mustLast = (record: OperationRecord) =>
+    record.wipes === driver.wipes(record.region) || (outlastsDisks && !record.isVoid);
+  const needsLeases = swarm.account === 'strong' || swarm.account === 'bounded';
+  const regions = driver.names;
+  const judgement = { ledger, violations, regions, wipes, mustLast, needsLeases };
+  judgeHistory(records, { ...judgement, forwardedAfterMs: FORWARDED_AFTER_MS });
+  counts.set('conflicts of items that gave way', judgeConflicts({ ...world, ledger, regions }));
+  counts.set('counters judged', judgeCounters({ ...judgement, records, driver }));
+  judgeOneOrder(world, driver, records);
+  judgeTokens(records, violations);
+  judgeQueries(workload.queries, { ...judgement, asked: valuesAsked(records) });
+  judgeLevel({ ...judgement, records, swarm, driver });
+  if (swarm.account !== 'multi' && !driver.hasLostWriter) judgeOneWriter(world, ledger);
+  for (const [name, count] of countTraps({ ledger, records, regions })) counts.set(name, count);
 }
 
 /** How much of everything there was. */
@@ -324,8 +326,9 @@ function judgeOneOrder(
   const isOrdered = ({ region }: OperationRecord) => swarm.account === 'strong' || region === writer;
   const isHere = ({ region, isVoid }: OperationRecord) => region === writer && !isVoid;
   if (!hasMoved) counts.set('transactions on lists judged', judgeLists(records.filter(isHere), violations));
-  const replaced = new Set(driver.successions.flatMap(({ from, isForced }) => (isForced ? [from] : [])));
-  const { judged, givenUp } = judgeConditional(records.filter(isOrdered), violations, replaced);
+  const mayBeLate = ({ region, invokedAtMs }: OperationRecord) =>
+    driver.successions.some(({ from, isForced, atMs }) => isForced && from === region && invokedAtMs <= atMs);
+  const { judged, givenUp } = judgeConditional(records.filter(isOrdered), violations, mayBeLate);
   counts.set('compare-and-set histories judged', judged);
   counts.set('compare-and-set histories given up', givenUp);
 }
