@@ -59,12 +59,16 @@ export class PeerClocks {
   readonly #offsets = new Map<Origin, ClockOffset>();
   /** Of regions that others know better: used as long as they are not heard themselves. */
   readonly #hearsay = new Map<Origin, ClockOffset>();
+  readonly #late = new ClockOffset();
+  readonly #onRead: (() => void) | undefined;
   #ceiling = Number.POSITIVE_INFINITY;
   #floor = Number.NEGATIVE_INFINITY;
   #lowestOther = Number.POSITIVE_INFINITY;
   #standing: ClockStanding = 'right';
 
-  constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>) {
+  /** `onRead`: called when a reading has been taken into account. */
+  constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>, onRead?: () => void) {
+    this.#onRead = onRead;
     this.#runtime = runtime;
   }
 
@@ -76,6 +80,19 @@ export class PeerClocks {
     this.#read(this.#offsets, { origin, wallMs });
     for (const other of others) this.#read(this.#hearsay, other);
     this.#refresh();
+    this.#onRead?.();
+  }
+
+  /** A reading that took long corrects nothing, but says that it is at least so late. */
+  noteLate(wallMs: number): void {
+    const monotonicMs = this.#runtime.monotonicMs();
+    if (Number.isFinite(wallMs)) this.#late.note(wallMs - monotonicMs, monotonicMs);
+  }
+
+  /** Whether another region's clock bears out that `earliestMs` is not far ahead. */
+  get isConfirmed(): boolean {
+    if (this.#offsets.size > 0) return true;
+    return this.#runtime.nowMs() <= this.#late.ms + this.#runtime.monotonicMs() + DEVIATION_MS_MAX;
   }
 
   #read(offsets: Map<Origin, ClockOffset>, { origin, wallMs }: ClockReading): void {

@@ -45,6 +45,8 @@ export interface EngineOptions {
   readonly sessionPatienceMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
   readonly roomPatienceMs: number;
+  /** Resolves when the clock may date writes; undefined when it may. */
+  readonly clockCheck?: () => Promise<void> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
 }
@@ -140,10 +142,11 @@ function createScriptOperations(
   forwarder: Forwarder | undefined,
 ): ScriptOperations {
   const { host } = options;
+  const room = () => options.clockCheck?.() ?? host.room();
   return new ScriptOperations({
     ...options,
     containers,
-    items: new ItemOperations({ ...options, containers, forwarder, room: () => host.room() }),
+    items: new ItemOperations({ ...options, containers, forwarder, room }),
     openSource: openSourceOf(host),
   });
 }

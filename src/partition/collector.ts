@@ -32,6 +32,8 @@ export interface Stability {
 
 export interface CollectorOptions {
   readonly store: Store;
+  /** Whether the clock is trusted to take expired items away, for good and everywhere. Default: it is. */
+  readonly mayExpire?: () => boolean;
   /** Resolves when others had their turn on this thread. */
   readonly turn: () => Promise<void>;
   /** Resolves when the store has caught up enough for work that nobody waits for; undefined when it has. */
@@ -59,7 +61,7 @@ export class Collector {
       const horizon = { vector: stable, origins: members() };
       partition.horizon.hear(horizon);
       if (!isCollectible) continue;
-      if (hasTtl) await this.#expire(partition, stable, isOurs);
+      if (hasTtl && this.#options.mayExpire?.() !== false) await this.#expire(partition, stable, isOurs);
       if (partition.unique !== undefined) {
         const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
         await this.#endItems(partition, partition.unsettled.suppressed(), isLost);

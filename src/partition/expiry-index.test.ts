@@ -95,3 +95,21 @@ test('expired items that carry more conflicts along than fit one entry go in sev
   expect(keys.map((key) => partition.lookup(key)?.visible)).toEqual(keys.map(() => undefined));
   expect(partition.tail() - before).toBeGreaterThan(1);
 });
+
+test('a stop while the deadlines are put in order is no failure', async () => {
+  const failures: unknown[] = [];
+  const onFailed = (reason: unknown) => void failures.push(reason);
+  const { host, partition, store } = await PartitionNode.open({
+    number: NUMBER,
+    origin: 1,
+    host: { onFailed },
+  });
+  const clear = store.clear.bind(store);
+  store.clear = async (from, to) => {
+    await host.abandon();
+    await store.close();
+    await clear(from, to);
+  };
+  await host.setDefaultTtl(partition, 10);
+  expect(failures).toEqual([]);
+});

@@ -9,7 +9,7 @@ import { type Cancel, type Runtime, Turns } from '../runtime/index.ts';
 import type { Store } from '../store/index.ts';
 import { type ItemVersions, readVersions } from './all-versions.ts';
 import type { ChangesRequest } from './change-scan.ts';
-import { Collector } from './collector.ts';
+import { Collector, type CollectorOptions } from './collector.ts';
 import type { Descent } from './descent.ts';
 import { buildExpiryIndex, hasExpiryIndex } from './expiry-index.ts';
 import { IndexCompactor } from './index-compactor.ts';
@@ -26,7 +26,7 @@ import { storedPartitions } from './stored-partitions.ts';
 import { VectorMemory } from './vector-views.ts';
 import { ViewFeeder } from './view-feeder.ts';
 
-export interface PartitionHostOptions {
+export interface PartitionHostOptions extends Pick<CollectorOptions, 'mayExpire'> {
   readonly runtime: Runtime;
   readonly log: Log;
   readonly store: Store;
@@ -118,7 +118,7 @@ export class PartitionHost implements PartitionTable {
       turn: new Turns(options.runtime).begin(),
     };
     this.#collector = new Collector({
-      store: options.store,
+      ...options,
       turn: this.#means.turn,
       room: () => this.#feeder.room(BACKGROUND_SHARE),
     });
@@ -295,13 +295,15 @@ export class PartitionHost implements PartitionTable {
   #retire(partition: Partition): void {
     const cancel = this.#options.runtime.after(RETIRED_VIEWS_MS, () => {
       this.#retiring.delete(cancel);
-      this.#forgetViews(partition).catch((error: unknown) => {
-        // A stop does not wait for this, and closes the store: the next start removes the rest.
-        if (!this.#isStopped) this.#options.onFailed(error);
-      });
+      this.#forgetViews(partition).catch(this.#failUnlessStopped);
     });
     this.#retiring.add(cancel);
   }
+
+  /** For work that a stop does not wait for, closing the store under it: the next start does the rest. */
+  readonly #failUnlessStopped = (error: unknown): void => {
+    if (!this.#isStopped) this.#options.onFailed(error);
+  };
 
   async #forgetViews(partition: Partition): Promise<void> {
     partition.cache.clear();
@@ -371,7 +373,7 @@ export class PartitionHost implements PartitionTable {
   async setDefaultTtl(partition: Partition, defaultTtl: number | undefined): Promise<void> {
     if (partition.isEnded) return;
     const { expiry } = partition;
-    const { store, onFailed } = this.#options;
+    const { store } = this.#options;
     expiry.defaultTtl = defaultTtl;
     if (defaultTtl === undefined && expiry.isIndexed) {
       expiry.isIndexed = false;
@@ -379,7 +381,7 @@ export class PartitionHost implements PartitionTable {
     } else if (defaultTtl !== undefined && !expiry.isIndexed) {
       const build = { partition, store, batchEnd: () => this.#feeder.batchEnd() };
       expiry.building = buildExpiryIndex(build)
-        .catch(onFailed)
+        .catch(this.#failUnlessStopped)
         .finally(() => {
           expiry.building = undefined;
         });

@@ -357,6 +357,7 @@ export class Replication {
   #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs }: Answer): void {
     const roundTripMs = this.#nowMs() - askedAtMs;
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);
+    else this.#options.clocks?.noteLate(wallMs);
     this.#visibility.measured(source, roundTripMs);
     if (leaseMs > 0) this.#options.levels.take(source, askedAtMs, leaseMs);
   }

@@ -63,3 +63,25 @@ test('a region whose clock is an hour behind follows the others', async () => {
   await planet.until(planet.write('A', 'x', 1));
   expect(Math.abs(await ageMs('A', 'x'))).toBeLessThan(35_000);
 });
+
+test.each([HOUR, -HOUR])('a clock that is %i ms wrong at the start dates no write', async (skewMs) => {
+  planet = await RegionPlanet.open({ multipleWriteRegions: true, container: { defaultTtl: 60 } });
+  planet.crash('A');
+  await planet.start('A', { skewMs });
+  await planet.until(planet.write('A', 'x', 1));
+  await planet.run(2_000);
+  expect(Math.abs(await ageMs('B', 'x'))).toBeLessThan(35_000);
+});
+
+test('over slow links a fast clock takes no item away before its time, and a right one does after', async () => {
+  const link = { delayMs: 700 };
+  planet = await RegionPlanet.open({ multipleWriteRegions: true, container: { defaultTtl: 60 }, link });
+  await planet.until(planet.write('A', 'x', 1));
+  planet.crash('A');
+  await planet.start('A', { skewMs: HOUR });
+  await planet.run(20_000);
+  expect(await planet.until(planet.read('B', 'x'))).toBe(1);
+  planet.machine('A').setSkew(0);
+  await planet.run(60_000);
+  expect(planet.region('B').status().partitions).toMatchObject([{ vector: [[1, 2]] }]);
+});

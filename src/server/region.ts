@@ -12,7 +12,7 @@ import {
 } from '../account/index.ts';
 import type { PartitionStatus } from '../api/fault/index.ts';
 import { assert } from '../base/index.ts';
-import { HybridClock, type Origin, PeerClocks } from '../causality/index.ts';
+import { HybridClock, type Origin } from '../causality/index.ts';
 import {
   createEngine,
   createForwarder,
@@ -28,6 +28,7 @@ import { type Partition, PartitionHost, type PartitionTable } from '../partition
 import { Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener, Runtime } from '../runtime/index.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { RegionClock } from './region-clock.ts';
 import type {
   NodeMetrics,
   NodeStatus,
@@ -65,7 +66,7 @@ class RegionNode implements Region {
   readonly #splits: Splits;
   readonly #book: StabilityBook;
   readonly #levels: Levels;
-  readonly #clocks: PeerClocks;
+  readonly #clock: RegionClock;
   readonly #hybridClock: HybridClock;
   readonly runtime: Runtime;
   readonly #removals: (() => void)[] = [];
@@ -82,8 +83,8 @@ class RegionNode implements Region {
     const { log, store, directory, region, onFailed } = options;
     this.#options = options;
     this.#isAdmitted = options.awaitsAdmission !== true;
-    this.#clocks = new PeerClocks(options.runtime);
-    this.runtime = withWallClock(options.runtime, this.#clocks);
+    this.#clock = new RegionClock(options.runtime);
+    this.runtime = this.#clock.runtime;
     const { runtime } = this;
     this.#hybridClock = new HybridClock(runtime);
     this.name = region;
@@ -94,7 +95,8 @@ class RegionNode implements Region {
       log,
       store,
       clock: this.#hybridClock,
-      expiryMs: () => this.#clocks.earliestMs(),
+      expiryMs: () => this.#clock.peers.earliestMs(),
+      mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
       ...memory,
       admitWrite: (partition, head) => this.#admitWrite(partition, head),
       onFailed,
@@ -134,6 +136,7 @@ class RegionNode implements Region {
         if (!this.#isStopped) onFailed(reason);
       },
       sessionPatienceMs: SESSION_PATIENCE_MS,
+      clockCheck: () => this.#clock.checking,
       roomPatienceMs: ROOM_PATIENCE_MS,
     });
     this.#splits = new Splits({
@@ -174,6 +177,7 @@ class RegionNode implements Region {
       this.#removals.push(this.#host.onDropped((number) => this.#book.forget(number)));
       await this.#dropForgotten();
       for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
+      if (directory.state.regions.length > 1) this.#clock.beginCheck();
       this.#replication = await this.#startReplication();
       // Last: who asks is answered by what the account's level promises, which replication keeps count of.
       this.#forwardListener = await serveForwarding(
@@ -225,7 +229,7 @@ class RegionNode implements Region {
       retired: () => directory.state.retiredOrigins,
       table: this.#host,
       levels: this.#levels,
-      clocks: this.#clocks,
+      clocks: this.#clock.peers,
       onReport: (partition, origin, vector) =>
         this.#book.observe(partition, origin, directory.state.epoch, vector.clone()),
       onFailure: onFailed,
@@ -294,7 +298,7 @@ class RegionNode implements Region {
    */
   #decidesConflicts(partition: Partition): boolean {
     // While the region opens nobody counts yet what the others lack of its writes.
-    if (this.#replication === undefined) return false;
+    if (this.#replication === undefined || this.#clock.checking !== undefined) return false;
     const { state } = this.#options.directory;
     if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
       return false;
@@ -325,7 +329,8 @@ class RegionNode implements Region {
 
   #scheduleCollection(): void {
     this.#cancelCollection = this.#options.runtime.after(COLLECT_EVERY_MS, () => {
-      this.#watchClock();
+      const news = this.#clock.news();
+      if (news !== undefined) this.#options.warn?.(`region ${this.name}: ${news}`);
       // That this region decides conflicts from now on may rest on what others reported.
       this.#parts.decideConflicts();
       void this.#attempt(this.#splits.tick());
@@ -339,23 +344,6 @@ class RegionNode implements Region {
 
   #silenceMs(region: string): number | undefined {
     return this.#replication?.status().peers.find((peer) => peer.region === region)?.lastHeardMs;
-  }
-
-  /** Says once when the clock goes wrong, and once when it is right again. */
-  #watchClock(): void {
-    const standing = this.#clocks.change();
-    if (standing === undefined) return;
-    const aheadMs = Math.round(this.#clocks.correctionMs);
-    const what = {
-      wrong:
-        `its wall clock is ${Math.abs(aheadMs)} ms too far ${aheadMs > 0 ? 'ahead of' : 'behind'} those ` +
-        'of most regions and is not believed; set it right',
-      doubted:
-        'its wall clock is more than half a minute from that of the only other region, and nobody can tell ' +
-        'which is wrong; set it right',
-      right: 'its wall clock is believed again',
-    };
-    this.#options.warn?.(`region ${this.name}: ${what[standing]}`);
   }
 
   collect(): Promise<void> {
@@ -403,7 +391,7 @@ class RegionNode implements Region {
       peers: this.#replication?.status().peers ?? [],
       lease: this.#levels.needsLeases ? this.#levels.lease() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
-      clockCorrectionMs: this.#clocks.correctionMs,
+      clockCorrectionMs: this.#clock.peers.correctionMs,
       clockRefusals: this.#hybridClock.refused,
       ...this.#host.memory(),
     };
@@ -460,20 +448,10 @@ class RegionNode implements Region {
     this.#isStopped = true;
     this.#cancelCollection();
     for (const remove of this.#removals) remove();
+    this.#clock.endCheck();
     this.#splits.stop();
     this.#parts.stop();
     this.#forwarder.close();
     await this.#forwardListener?.close();
   }
-}
-
-function withWallClock(base: Runtime, clocks: PeerClocks): Runtime {
-  return {
-    nowMs: () => clocks.nowMs(),
-    monotonicMs: () => base.monotonicMs(),
-    random: () => base.random(),
-    uuid: () => base.uuid(),
-    after: (delayMs, task) => base.after(delayMs, task),
-    soon: (task) => base.soon(task),
-  };
 }
