@@ -18,6 +18,7 @@ import { type Dot, sameDot, type VersionVector } from '../causality/index.ts';
 import { isAtOrAbove, type PathEdit, removeAt, setAt, valueAt } from '../resource/index.ts';
 import { exactSum } from './exact-sum.ts';
 import type { Patch, Put } from './operation.ts';
+import { PathTree } from './path-tree.ts';
 
 /** A number that patches added to. */
 export interface Counter {
@@ -212,11 +213,10 @@ export function applyPending(
   const fresh = placedOf(pending).filter(({ dot }) => !isSeenBy(dot, shown));
   // New edits may have replaced what the body shows in their place, even those that lose: then what is around
   // them, and beats them, is put there again. Beside all that, what it may uncover.
-  const around = survivors.filter((one) =>
-    fresh.some((other) => isAtOrAbove(one.path, other.path) && !survivors.includes(other)),
-  );
-  const places = [...fresh, ...around];
-  const due = survivors.filter((one) => places.some((other) => isAtOrAbove(other.path, one.path)));
+  const [surviving, byPlace] = [new Set(survivors), new PathTree(survivors)];
+  const around = fresh.flatMap((one) => (surviving.has(one) ? [] : byPlace.atOrAbove(one.path)));
+  const places = new PathTree(new Set([...fresh, ...around]));
+  const due = survivors.filter(({ path }) => places.atOrAbove(path).length > 0);
   for (const { path, value } of due.sort(compareOrder)) {
     if (!isJsonObject(valueAt(item, path.slice(0, -1)))) continue;
     if (value === undefined) removeAt(item, path);
@@ -241,10 +241,11 @@ function shownCounters(
   chosen: (edit: PlacedEdit) => boolean = () => true,
 ): CountEdit[] {
   const counts = pending.filter((one) => one.kind === 'count');
+  let byPlace: PathTree<PlacedEdit> | undefined;
   for (const edit of survivors.filter(chosen)) {
-    const inside = survivors.filter((one) => one.path.length > edit.path.length);
     for (const counter of edit.counters) {
-      if (inside.some(({ path }) => isAtOrAbove(path, counter.path))) continue;
+      byPlace ??= new PathTree(survivors);
+      if (byPlace.atOrAbove(counter.path).some(({ path }) => path.length > edit.path.length)) continue;
       counts.push({ kind: 'count', base: edit.base, ...counter });
     }
   }
@@ -255,14 +256,13 @@ function shownCounters(
 function survivorsOf(pending: readonly PendingEdit[], compare: Ranking): PlacedEdit[] {
   const placed = placedOf(pending);
   placed.sort((a, b) => a.path.length - b.path.length || compare(b, a));
-  const survivors: PlacedEdit[] = [];
-  for (const edit of placed) {
-    const isBeaten = survivors.some(
-      (over) => isAtOrAbove(over.path, edit.path) && !isSeenBy(over.dot, edit) && compare(over, edit) > 0,
-    );
-    if (!isBeaten) survivors.push(edit);
-  }
-  return survivors;
+  const survivors = new PathTree<PlacedEdit>();
+  return placed.filter((edit) => {
+    const beats = (over: PlacedEdit) => !isSeenBy(over.dot, edit) && compare(over, edit) > 0;
+    if (survivors.atOrAbove(edit.path).some(beats)) return false;
+    survivors.add(edit);
+    return true;
+  });
 }
 
 function placedOf(pending: readonly PendingEdit[]): PlacedEdit[] {
