@@ -150,7 +150,7 @@ export class Replication {
   #opened(number: PartitionNumber, parent?: PartitionNumber): void {
     const { levels, onReport } = this.#options;
     levels.opened(number, parent);
-    this.#told.open(number, this.#options.table.get(number)?.vector);
+    this.#told.open(number, this.#options.table.get(number)?.vector, parent);
     for (const link of this.#links.values()) link.subscribe(number);
     for (const feed of this.#feeds) feed.markOpened(number);
     // Nobody tells again what they told of the parent.

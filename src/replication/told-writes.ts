@@ -42,14 +42,26 @@ export function lossOf(of: {
 export class ToldWrites {
   readonly #self: Origin;
   readonly #told = new Map<PartitionNumber, number>();
+  /** What is told of a range reaches those that take its place, too. */
+  readonly #parents = new Map<PartitionNumber, PartitionNumber>();
 
   constructor(self: Origin) {
     this.#self = self;
   }
 
-  /** A partition that is open with `applied`, before anything is written. */
-  open(partition: PartitionNumber, applied: VersionVector | undefined): void {
-    this.note(partition, applied?.get(this.#self) ?? 0);
+  /**
+   * A partition that is open with `applied`, before anything is written. One that takes the place of `parent`
+   * begins with writes of this life, which nobody need have been told.
+   */
+  open(partition: PartitionNumber, applied: VersionVector | undefined, parent?: PartitionNumber): void {
+    const isHeir = parent !== undefined && this.#told.has(parent);
+    if (isHeir) this.#parents.set(partition, parent);
+    this.note(partition, isHeir ? 0 : (applied?.get(this.#self) ?? 0));
+  }
+
+  #toldOf(partition: PartitionNumber | undefined): number {
+    if (partition === undefined) return 0;
+    return Math.max(this.#told.get(partition) ?? 0, this.#toldOf(this.#parents.get(partition)));
   }
 
   /** The n-th own write is being sent. */
@@ -59,8 +71,8 @@ export class ToldWrites {
 
   /** What is wrong when the region with origin `peer` has `vector`; undefined for nothing. */
   problem(partition: PartitionNumber, peer: Origin, vector: VersionVector): DiskOutdatedError | undefined {
-    const [told, known] = [this.#told.get(partition), vector.get(this.#self)];
-    if (told === undefined || known <= told) return undefined;
+    const [told, known] = [this.#toldOf(partition), vector.get(this.#self)];
+    if (!this.#told.has(partition) || known <= told) return undefined;
     return new DiskOutdatedError(
       `this region told ${told} of its own writes to partition ${partition}, and the region with origin ` +
         `${peer} has ${known}`,

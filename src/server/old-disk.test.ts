@@ -181,3 +181,21 @@ test('a copy that lacks nothing that anybody was told is as good as the disk', a
   expect(planet.failures).toEqual([]);
   for (const name of planet.names) expect(await read(name, 'later')).toBe('later');
 });
+
+test('it is found out although its range was split after it had used the numbers again', async () => {
+  const restore = planet.copyDisk('A');
+  await write('lost');
+  await planet.run(1_000);
+  planet.crash('A');
+  restore();
+  planet.isolate('A');
+  await planet.start('A');
+  await write('in its place');
+  const [containerRid = ''] = Object.keys(planet.directory.state.containers);
+  await planet.until(planet.directory.execute({ kind: 'beginSplit', containerRid, rangeId: '0' }));
+  await planet.run(5_000);
+  expect(planet.region('A').status().partitions).toHaveLength(2);
+  planet.heal();
+  await planet.run(5_000);
+  expect(planet.failures[0]).toBeInstanceOf(DiskOutdatedError);
+});
