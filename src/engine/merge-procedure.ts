@@ -13,7 +13,12 @@ import { extractPartitionKey, partitionKeyRange } from '../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../script/index.ts';
 import type { ContainerHandle } from './container-handle.ts';
 import { parseJson } from './item-decision.ts';
-import { type ScriptScope, ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
+import {
+  type ScriptScope,
+  ScriptTransaction,
+  type ScriptTransactionOptions,
+  trimSlashes,
+} from './script-transaction.ts';
 
 export interface MergeOptions extends ScriptTransactionOptions {
   readonly directory: Directory;
@@ -38,7 +43,7 @@ export type MergeOutcome =
 
 /** The procedure that the container's policy names, by link, id or rid; undefined when there is none now. */
 export function findMergeProcedure(directory: Directory, handle: ContainerHandle): ScriptRecord | undefined {
-  const link = (handle.mergeProcedure ?? '').replace(/^\/+|\/+$/g, '');
+  const link = trimSlashes(handle.mergeProcedure ?? '');
   const named = /^dbs\/([^/]+)\/colls\/([^/]+)\/sprocs\/([^/]+)$/.exec(link);
   if (named === null) return directory.findScript(handle.record.rid, 'storedProcedure', link);
   const [, database = '', container = '', id = ''] = named;

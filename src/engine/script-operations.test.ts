@@ -62,6 +62,19 @@ describe('stored procedures', () => {
     await expect(run(tell, [nested(100_000)])).rejects.toEqual(refused('BadRequest', 'nested too deeply'));
   });
 
+  test('get large answers a few at a time, all of them and in order', async () => {
+    await create({ id: 'big', k: 'k', text: 'x'.repeat(1 << 20) });
+    let turns = 0;
+    beforeAnswer = async () => void turns++;
+    const { value } = await run(`function () {
+      var seen = [];
+      getContext().getResponse().setBody(seen);
+      for (let n = 0; n < 6; n++) __.readDocument(__.getAltLink() + '/docs/big', () => seen.push(n));
+    }`);
+    expect(value).toEqual([0, 1, 2, 3, 4, 5]);
+    expect(turns).toBeGreaterThan(1);
+  });
+
   test('write several items at once, and see their own writes in reads and queries', async () => {
     await create({ id: 'old', k: 'k', n: 1 });
     const { value } = await run(`function () {

@@ -66,6 +66,8 @@ const WRITTEN_BYTES_MAX = 4 << 20;
 const PAGE_SIZE = 100;
 const PAGE_SIZE_MAX = 1000;
 const PAGE_BYTES_MAX = 2 << 20;
+/** After so much the script gets what was answered: its limits of memory and time hold only while it runs. */
+const TURN = { bytes: 4 << 20, ms: 100 };
 const NO_PLACE = Buffer.alloc(0);
 
 export class ScriptTransaction {
@@ -77,6 +79,7 @@ export class ScriptTransaction {
   /** What the script was shown of its own writes. */
   readonly #seen = new Map<ItemKey, StoredPut>();
   #writtenBytes = 0;
+  #readBytes = 0;
   #charge = 0;
 
   constructor(options: ScriptTransactionOptions, scope: ScriptScope) {
@@ -97,6 +100,8 @@ export class ScriptTransaction {
 
   /** Carries out what a script asked for, in order; see ScriptHost. */
   async answer(requests: readonly HostRequest[]): Promise<HostAnswer[]> {
+    const { runtime } = this.#options;
+    const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
     const answers: HostAnswer[] = [];
     for (const request of requests) {
       try {
@@ -109,6 +114,7 @@ export class ScriptTransaction {
           error: { number: error.kind.status, body: JSON.stringify({ Errors: [error.message] }) },
         });
       }
+      if (this.#readBytes >= end.bytes || runtime.monotonicMs() >= end.ms) break;
     }
     return answers;
   }
@@ -161,6 +167,7 @@ export class ScriptTransaction {
   #read(key: ItemKey): Json {
     const visible = requireVisible(this.get(key));
     this.#charge += readCharge(visible.body.length);
+    this.#readBytes += visible.body.length;
     return jsonOf(visible);
   }
 
@@ -241,6 +248,7 @@ export class ScriptTransaction {
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
       });
       this.#charge += page.charge + LOOKUP_CHARGE;
+      for (const row of page.rows) this.#readBytes += row.length;
       const feed = page.rows.map((row) => JSON.parse(row.toString()) as Json);
       const next = page.continuation && seal.seal(purpose, Buffer.from(page.continuation, 'base64url'));
       return { feed, continuation: next };
@@ -275,13 +283,18 @@ export class ScriptTransaction {
   /** What the link names below this container, without slashes at its ends; undefined if elsewhere. */
   #below(link: string): string | undefined {
     const { handle } = this.#scope;
-    const trimmed = link.replace(/^\/+|\/+$/g, '');
-    for (const owner of [handle.selfLink.replace(/\/+$/, ''), handle.path]) {
+    const trimmed = trimSlashes(link);
+    for (const owner of [trimSlashes(handle.selfLink), handle.path]) {
       if (trimmed === owner) return '';
       if (trimmed.startsWith(`${owner}/`)) return trimmed.slice(owner.length + 1);
     }
     return undefined;
   }
+}
+
+/** In linear time: without the look behind, each slash of a long run would begin another search. */
+export function trimSlashes(link: string): string {
+  return link.replace(/^\/+|(?<!\/)\/+$/g, '');
 }
 
 function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {

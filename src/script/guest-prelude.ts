@@ -54,6 +54,11 @@ function fail(error) {
   thrown = error;
 }
 
+// An async function fails by its promise.
+function watch(result) {
+  if (result && typeof result.then === 'function') result.then(undefined, fail);
+}
+
 function isAccepted() {
   if (now() - startedMs > input.acceptMs || requests >= input.requestsMax) hasRefused = true;
   return !hasRefused;
@@ -83,23 +88,23 @@ function errorOf(failure) {
 function deliver(entry, answer) {
   if (answer.error !== undefined) {
     if (!entry.callback) throw errorOf(answer.error);
-    entry.callback(errorOf(answer.error), undefined, {});
+    watch(entry.callback(errorOf(answer.error), undefined, {}));
     return;
   }
-  if (entry.callback) entry.settle(entry.callback, answer);
+  if (entry.callback) watch(entry.settle(entry.callback, answer));
 }
 
 function giveResource(callback, answer) {
   var resource = answer.resource;
-  callback(undefined, resource, resource === undefined ? {} : { etag: resource._etag });
+  return callback(undefined, resource, resource === undefined ? {} : { etag: resource._etag });
 }
 
 function giveFeed(callback, answer) {
-  callback(undefined, answer.feed, { continuation: answer.continuation });
+  return callback(undefined, answer.feed, { continuation: answer.continuation });
 }
 
 function giveNothing(callback) {
-  callback(undefined, {});
+  return callback(undefined, {});
 }
 `;
 }
@@ -164,7 +169,7 @@ var context = {
   getCollection: function () { return collection; },
   getRequest: function () { return request; },
   getResponse: function () { return response; },
-  abort: function (error) { throw error; }
+  abort: function (error) { fail(error); throw error; }
 };
 function expose() {
   if (input.kind === 'function') return;
@@ -251,9 +256,7 @@ function run() {
   var entry = entryOf(input.source);
   var values = input.arguments;
   if (input.kind !== 'function') {
-    var result = entry.apply(undefined, values);
-    // An async function fails by its promise.
-    if (result && typeof result.then === 'function') result.then(undefined, fail);
+    watch(entry.apply(undefined, values));
     return;
   }
   // A function of queries runs over many rows in one call; what is left out of JSON is undefined.

@@ -316,3 +316,24 @@ test('runs can share an instance, each in a realm of its own', async () => {
   const run: ScriptRun = { kind: 'procedure', source, arguments: [], limits: SCRIPT_LIMITS };
   for (let n = 0; n < 20; n++) expect(await shared.run(run, async () => [])).toMatchObject({ body: 1 });
 });
+
+describe('a run fails', () => {
+  test.each([
+    ['whose abort is caught', `try { getContext().abort(Error('no')); } catch (error) {}`],
+    ['that aborts in a promise', `Promise.reject(Error('no')).catch((error) => getContext().abort(error));`],
+    ['whose async callback throws', `__.deleteDocument('x', async () => { throw Error('no'); });`],
+  ])('%s', async (_, body) => {
+    const { outcome } = await check(`function () { ${body} }`);
+    expect(outcome).toMatchObject({ reason: 'exception', message: expect.stringContaining('Error: no') });
+  });
+
+  test.each([
+    ['nothing', 'Object.prototype.toJSON = () => null;'],
+    [
+      'what nests too deeply',
+      `__.readDocument('x'); Array.prototype.join = () => '['.repeat(9e3) + ']'.repeat(9e3);`,
+    ],
+  ])('that reports %s', async (_, body) => {
+    expect((await check(`function () { ${body} }`)).outcome).toMatchObject({ reason: 'crash' });
+  });
+});

@@ -16,7 +16,7 @@ import {
   type QuickJSWASMModule,
   Scope,
 } from 'quickjs-emscripten-core';
-import type { JsonObject } from '../base/index.ts';
+import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import { compileWasm, createWasmMemory, type Runtime, type WasmModule } from '../runtime/index.ts';
 import { GUEST_PRELUDE } from './guest-prelude.ts';
 
@@ -28,6 +28,8 @@ const PAGE_BYTES = 64 << 10;
 const INITIAL_PAGES = 256;
 /** More would let deep recursion run into the end of the host's own stack first. */
 const STACK_BYTES = 256 << 10;
+/** Far more than any item or value has, far less than the host's stack bears. */
+const REPORT_DEPTH_MAX = 1024;
 
 export type SandboxRuntime = Pick<Runtime, 'nowMs' | 'monotonicMs' | 'random'>;
 
@@ -123,7 +125,10 @@ export class Sandbox {
       if (failure !== undefined) return failure;
       const { text: reported, failure: silence } = this.#invoke('report');
       if (silence !== undefined) return silence;
-      const report = JSON.parse(reported ?? '') as JsonObject;
+      const report = JSON.parse(reported ?? '') as Json;
+      if (!isJsonObject(report) || nestsDeeper(report, REPORT_DEPTH_MAX)) {
+        return this.#broken('What the script hands out is malformed, or nested too deeply.');
+      }
       return this.#isInterrupted ? TIME : { kind: 'report', report };
     } catch (error) {
       // An abort inside, or a host stack that ran out: the instance is in no known state.
@@ -169,6 +174,11 @@ export class Sandbox {
     if (this.#isInterrupted) return TIME;
     return this.#isFull() ? MEMORY : { kind: 'crash', message: message.slice(0, 200) };
   }
+}
+
+function nestsDeeper(value: Json | undefined, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return levels === 0 || Object.values(value).some((inner) => nestsDeeper(inner, levels - 1));
 }
 
 const TIME: SandboxReport = { kind: 'time', message: 'The script did not end within its time.' };

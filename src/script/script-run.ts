@@ -49,7 +49,10 @@ export type HostAnswer =
   | { readonly feed: readonly Json[]; readonly continuation: string | undefined }
   | { readonly error: { readonly number: number; readonly body: string } };
 
-/** The database as one run sees it. Must not reject for what the script did wrong: that is an answer. */
+/**
+ * The database as one run sees it. Must not reject for what the script did wrong: that is an answer. It may
+ * answer only the first few, and is asked for the rest again.
+ */
 export type ScriptHost = (requests: readonly HostRequest[]) => Promise<readonly HostAnswer[]>;
 
 export interface ScriptRun {

@@ -34,16 +34,20 @@ export async function runToEnd(
   let interrupts = limits.interrupts;
   let end: 'begin' | 'resume' = 'begin';
   let text = beginText(run);
+  let waiting: HostRequest[] = [];
   for (;;) {
     const timeMs = endMs - monotonicMs();
     if (timeMs <= 0) return failed('time', 'The script did not end within its time.');
     const { report, interruptsLeft } = await stepper.step(end, text, { timeMs, interrupts });
     if (report.kind !== 'report') return failed(report.kind, report.message);
-    const { asked } = report.report;
-    if (!Array.isArray(asked)) return outcomeOf(report.report);
+    const { asked, thrown } = report.report;
+    if (Array.isArray(asked)) waiting = waiting.concat(asked.map(requestOf));
+    else if (thrown !== undefined || waiting.length === 0) return outcomeOf(report.report);
     interrupts = interruptsLeft;
     end = 'resume';
-    text = JSON.stringify(await host(asked.map(requestOf)));
+    const answers = await host(waiting);
+    waiting = waiting.slice(answers.length);
+    text = JSON.stringify(answers);
   }
 }
 
