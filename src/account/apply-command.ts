@@ -23,7 +23,7 @@ import { type AccountLookups, AccountView, own } from './account-view.ts';
 import type { Command, CommandResult } from './command.ts';
 import { checkConsistencyPolicy } from './consistency-policy.ts';
 import { allot, type Decision, step } from './decision.ts';
-import { replaceQuorum, wholeQuorum } from './quorum.ts';
+import { replaceQuorum } from './quorum.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import type {
@@ -315,8 +315,8 @@ function changeConsistency(state: AccountState, command: Of<'changeConsistency'>
     multipleWriteRegions,
     isUnsafe: command.isUnsafe ?? false,
   });
-  // Nobody has kept the set while nothing rested on it.
-  const quorum = wholeQuorum(regions, state.quorum.epoch + 1);
+  // Nobody has kept the set while nothing rested on it: the others come in as they keep step.
+  const quorum = { epoch: state.quorum.epoch + 1, origins: regions.slice(0, 1).map(({ origin }) => origin) };
   const isTurnedOn = consistency.level === 'Strong' && state.consistency.level !== 'Strong';
   const fields = isTurnedOn ? { consistency, quorum } : { consistency };
   return { change: { ...step(state), fields }, result: consistency };

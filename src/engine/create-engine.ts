@@ -103,7 +103,7 @@ export function createEngine(given: EngineOptions): EngineParts {
     scripts: {
       ...createScriptResources({ ...options, containers }),
       execute: (execution) =>
-        timed.run('execute', () => items.afterCommit(scripts.execute(execution), execution), execution),
+        timed.run('execute', () => items.transact(() => scripts.execute(execution), execution), execution),
     },
   };
   return {

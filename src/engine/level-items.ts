@@ -9,6 +9,7 @@ import {
   isStronger,
   type PartitionRecord,
   servingRegions,
+  takesWrites,
 } from '../account/index.ts';
 import { DatabaseError, type ErrorCode } from '../errors/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
@@ -166,7 +167,19 @@ export class LevelItems implements Items {
 
   /** A batch that failed tells what is stored, too. */
   batch(request: BatchRequest): Promise<BatchAnswer> {
-    return this.afterCommit(this.#inner.batch(request), request);
+    const run = () => this.#inner.batch(request);
+    const reads = request.operations.some(({ kind }) => kind === 'read');
+    return reads ? this.transact(run, request) : this.afterCommit(run(), request);
+  }
+
+  /** A transaction that reads. One of several write regions needs a lease for that, and cannot pass it on. */
+  transact<A extends AnswerHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
+    const { gate, directory, region } = this.#options;
+    const needsLease = this.#levelOf(context) === 'BoundedStaleness' && takesWrites(directory.state, region);
+    if (gate.kind !== 'bounded' || !needsLease || gate.holdsLease()) return this.afterCommit(run(), context);
+    return Promise.reject(
+      new DatabaseError('ServiceUnavailable', `The region '${region}' holds no read lease.`),
+    );
   }
 
   /**

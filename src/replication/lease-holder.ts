@@ -8,7 +8,15 @@ export class LeaseHolder {
   /** Until when, by whoever gave it. */
   readonly #until = new Map<Origin, number>();
   #givers: readonly Origin[] = [];
+  #sinceMs = Number.NEGATIVE_INFINITY;
   #untilMs = Number.NEGATIVE_INFINITY;
+
+  /** The terms have changed: nothing counts that was asked for before, however late it comes. */
+  renounce(nowMs: number): void {
+    this.#sinceMs = nowMs;
+    this.#until.clear();
+    this.#refresh();
+  }
 
   /** From whom leases are needed: every other region that takes writes. None: always held. */
   need(givers: readonly Origin[]): void {
@@ -19,7 +27,7 @@ export class LeaseHolder {
 
   /** A lease of `leaseMs` came, asked for at `askedAtMs`. */
   take(giver: Origin, askedAtMs: number, leaseMs: number): void {
-    if (!this.#givers.includes(giver)) return;
+    if (!this.#givers.includes(giver) || askedAtMs < this.#sinceMs) return;
     // An answer that was late must not shorten what a later one gave.
     this.#until.set(giver, Math.max(this.#until.get(giver) ?? Number.NEGATIVE_INFINITY, askedAtMs + leaseMs));
     this.#refresh();

@@ -19,7 +19,7 @@ import type { Runtime } from '../runtime/index.ts';
 import { type AgeListener, Arrears, type ArrearsOptions, type Backlog } from './arrears.ts';
 import { CommitPositions, type CommitWait } from './commit-positions.ts';
 import { LeaseHolder } from './lease-holder.ts';
-import { boundedLeaseMs } from './lease-terms.ts';
+import { boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
 import { leftOf } from './lost-writes.ts';
 import { Quorum, type QuorumView } from './quorum.ts';
 import { Reports } from './reports.ts';
@@ -96,8 +96,10 @@ export class Levels {
    * account of it.
    */
   configure(): boolean {
-    const before = { kind: this.#demand.kind, isWriter: this.#isWriter };
+    const before = { ...this.#demand, isWriter: this.#isWriter };
     this.#demand = this.#options.demand();
+    const { kind, lagMsMax } = this.#demand;
+    if (kind !== before.kind || lagMsMax < before.lagMsMax) this.#holder.renounce(this.#nowMs());
     const isNewWriter = this.#isWriter && !before.isWriter;
     if (isNewWriter) this.#quorum.takeOver(this.#demand.everybody, this.#nowMs());
     this.#configure();
@@ -331,7 +333,10 @@ export class Levels {
 
   /** A lease came. */
   take(giver: Origin, askedAtMs: number, leaseMs: number): void {
-    this.#holder.take(giver, askedAtMs, leaseMs);
+    // The giver may hear of new terms later than this region.
+    const { kind, lagMsMax } = this.#demand;
+    const longestMs = kind === 'strong' ? STRONG_LEASE_MS : boundedLeaseMs(0, lagMsMax);
+    this.#holder.take(giver, askedAtMs, Math.min(leaseMs, longestMs));
   }
 
   /** Not held at levels that need none; held for ever where nobody has to give it. */

@@ -2,7 +2,6 @@ import { type AccountState, type Directory, findRegion, type RegionRecord } from
 import type { RegionStatus } from '../api/fault/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
-import { sleep } from '../runtime/index.ts';
 import { catchUp, needsCatchingUp } from './catching-up.ts';
 import { caughtUpOrigin, markCaughtUp } from './region-files.ts';
 
@@ -30,8 +29,6 @@ export function marksOn(disk: Disk, rootOf: (region: string) => string): CaughtU
   };
 }
 
-const POLL_MS = 50;
-
 /**
  * Resolves when a running region may answer clients: at once, unless it began a new storage life, or is to
  * join the others, and has not learnt yet what they know. Then the account lists it, if it did not.
@@ -47,18 +44,10 @@ export async function awaitAdmission(
   const isJoining = () => findRegion(directory.state, region)?.phase === 'joining';
   if (!isJoining() && !(await isIgnorant(options, region))) return;
   const { origin } = findRegion(directory.state, region) ?? {};
-  const learn = async () => {
-    while (isWanted()) {
-      const answers = await hearOthers(options, region);
-      if (answers !== undefined) return answers;
-      await sleep(runtime, POLL_MS);
-    }
-    return [];
-  };
   await catchUp({
     runtime,
     own: () => latest(region),
-    others: learn,
+    others: () => hearOthers(options, region),
     epoch: () => directory.state.epoch,
     isWanted,
   });

@@ -5,6 +5,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 
 const POLL_MS = 20;
+const SILENCE_POLL_MS = 50;
 const ASK_AGAIN_MS = 5_000;
 
 /** How far a region has come. */
@@ -23,7 +24,8 @@ export interface CatchingUp {
   readonly runtime: Runtime;
   /** How far the region itself has come; undefined: not known now. */
   readonly own: () => Progress | undefined;
-  readonly others: () => Promise<readonly (Progress | undefined)[]>;
+  /** Undefined while somebody is silent who has to be heard. */
+  readonly others: () => Promise<readonly (Progress | undefined)[] | undefined>;
   /** The account's membership epoch. */
   readonly epoch: () => number;
   /** False once the region was stopped meanwhile. */
@@ -40,21 +42,22 @@ export interface CatchingUp {
  */
 export async function catchUp(options: CatchingUp): Promise<void> {
   const { runtime, own, others, epoch, isWanted = () => true } = options;
-  const ask = async () => ({ epoch: epoch(), goals: goalsOf(await others()), atMs: runtime.monotonicMs() });
-  let first = await ask();
-  let last = first;
+  let [askedIn, askedAtMs] = [epoch(), 0];
+  // The first and the latest: either will do.
+  let goals: Map<string, VersionVector>[] = [];
   for (;;) {
     const status = own();
-    if (epoch() !== first.epoch || (status !== undefined && hasOtherRanges(status, first.goals))) {
-      first = await ask();
-      last = first;
-    } else if (runtime.monotonicMs() - last.atMs >= ASK_AGAIN_MS) last = await ask();
-    // Only now: who is stopped while it asks gets no answers, and has all of none.
+    const isOutdated = epoch() !== askedIn || goals.some((one) => status && hasOtherRanges(status, one));
+    if (isOutdated) goals = [];
+    if (goals.length === 0 || runtime.monotonicMs() - askedAtMs >= ASK_AGAIN_MS) {
+      [askedIn, askedAtMs] = [epoch(), runtime.monotonicMs()];
+      const answers = await others();
+      if (answers !== undefined) goals = [...goals.slice(0, 1), goalsOf(answers)];
+    }
     if (!isWanted())
       throw new DatabaseError('ServiceUnavailable', 'The region was stopped while it caught up.');
-    const reached = own();
-    if (isThere(reached, first.goals) || isThere(reached, last.goals)) return;
-    await sleep(runtime, POLL_MS);
+    if (goals.some((one) => isThere(status, one))) return;
+    await sleep(runtime, goals.length === 0 ? SILENCE_POLL_MS : POLL_MS);
   }
 }
 

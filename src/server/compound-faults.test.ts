@@ -114,6 +114,17 @@ describe('a region with an empty disk', () => {
     expect(await read('B')).toBe(2);
   });
 
+  test('needs no second answer from a region that it has heard', async () => {
+    await begin({ consistency: STRONG });
+    planet.isolate('A');
+    await replaceDisk('A');
+    planet.crash('C');
+    await planet.run(6_000);
+    planet.heal();
+    await planet.run(10_000);
+    expect(planet.isAdmitted('A')).toBe(true);
+  });
+
   test('has no role to hand over before it has caught up', async () => {
     await begin({ consistency: BOUNDED });
     planet.isolate('B');
@@ -163,6 +174,20 @@ describe('the staleness bound', () => {
     expect(seen).toContain(2);
   });
 
+  test('holds for what batches and procedures read in a write region that is cut off', async () => {
+    await begin({ consistency: BOUNDED, multipleWriteRegions: true });
+    const { items, scripts } = planet.region('C').engine;
+    await planet.until(scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 's', body: '() => {}' }));
+    planet.isolate('C');
+    await planet.run(10_000);
+    const scope = { path: PATH, partitionKey: ['p'] };
+    const batch = { ...scope, operations: [{ kind: 'read', id: 'x' }] } as const;
+    const execution = { ...scope, id: 's', arguments: [], isLogging: false };
+    expect(await planet.refusal(() => items.batch(batch))).toBe('ServiceUnavailable');
+    expect(await planet.refusal(() => scripts.execute(execution))).toBe('ServiceUnavailable');
+    expect(await planet.refusal(() => items.batch({ ...batch, consistency: 'Session' }))).toBeUndefined();
+  });
+
   test('goes before priority when the write region is lost', async () => {
     await begin({ consistency: BOUNDED });
     planet.isolate('B');
@@ -172,5 +197,32 @@ describe('the staleness bound', () => {
     await takeOffline('A');
     expect(await planet.refusal(planet.read('B', 'x'))).toBe('ServiceUnavailable');
     expect(await read('C')).toBe(2);
+  });
+});
+
+describe('when the level is raised', () => {
+  const raise = (consistency: typeof STRONG | typeof BOUNDED) =>
+    planet.until(planet.directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: true }));
+
+  test.each([STRONG, BOUNDED])('no longer lease from before is held at $level', async (consistency) => {
+    await begin({ consistency: { ...BOUNDED, stalenessSeconds: 300 } });
+    await raise(consistency);
+    await planet.run(5_000);
+    planet.isolate('C');
+    await write('A', 2);
+    await planet.run(6_000);
+    expect(await planet.refusal(planet.read('C', 'x'))).toBe('ServiceUnavailable');
+  });
+
+  test('no region is of the quorum set before it has what was answered', async () => {
+    await begin({});
+    planet.isolate('A');
+    await write('A', 2);
+    await raise(STRONG);
+    expect(await planet.refusal(planet.changes.takeOffline('A'))).toBe('ServiceUnavailable');
+    planet.heal();
+    await planet.run(5_000);
+    await takeOffline('A');
+    expect(await read('B')).toBe(2);
   });
 });
