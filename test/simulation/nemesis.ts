@@ -1,8 +1,8 @@
 import { type Excerpt, includes } from './excerpt.ts';
 import { OldDisks } from './old-disks.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import { type StrikeContext, strike } from './strikes.ts';
-import type { Fault } from './swarm.ts';
+import { afflict, type StrikeContext, strike } from './strikes.ts';
+import type { Fault, Ordeal } from './swarm.ts';
 
 /** Cut after cut can keep the last region from ever serving, and requests from ending. */
 const UNPACED_MS_MAX = 400_000;
@@ -19,8 +19,9 @@ export interface NemesisOptions extends Omit<StrikeContext, 'oldDisks'> {
 /** Lets each fault of the swarm strike at its own random moments, and undoes it after a while. */
 export class Nemesis {
   readonly #options: NemesisOptions;
-  readonly #strikes = new Map<Fault, number>();
+  readonly #strikes = new Map<string, number>();
   readonly #context: StrikeContext;
+  #ordeal: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: NemesisOptions) {
@@ -29,7 +30,7 @@ export class Nemesis {
   }
 
   /** How often each fault struck. */
-  get strikes(): ReadonlyMap<Fault, number> {
+  get strikes(): ReadonlyMap<string, number> {
     return this.#strikes;
   }
 
@@ -41,11 +42,27 @@ export class Nemesis {
   }
 
   start(): void {
-    for (const [fault, meanMs] of this.#options.swarm.faults) void this.#haunt(fault, meanMs);
+    const { faults, ordeal } = this.#options.swarm;
+    for (const [fault, meanMs] of faults) void this.#haunt(fault, meanMs);
+    if (ordeal !== undefined) this.#ordeal = this.#endure(ordeal);
+  }
+
+  async #endure(ordeal: Ordeal): Promise<void> {
+    const { runtime, random, excerpt, acts } = this.#options;
+    const act = 'ordeal.0';
+    await runtime.sleep(ordeal.atMs, act);
+    const undo = includes(excerpt, act) ? afflict(ordeal, this.#context, random.split(act)) : undefined;
+    if (undo === undefined) return;
+    this.#strikes.set(`long ${ordeal.kind}`, 1);
+    acts.push(act);
+    await runtime.sleep(ordeal.ms, act);
+    runtime.note(`long ${ordeal.kind} ends`);
+    undo();
   }
 
   /** No new strikes; puts everything right: links (all, or enough of them), disks, machines, power. */
   async stop(): Promise<void> {
+    if (this.#ordeal !== undefined) await this.#ordeal;
     this.#isStopped = true;
     const { network, swarm, driver, runtime } = this.#options;
     runtime.note('faults end');

@@ -411,7 +411,7 @@ export class PlanetDriver {
     return this.successions.some(isLost) || this.wipes(this.names[0] ?? '') > 0;
   }
 
-  /** When the whole quorum set lost writes with its disk, so that Strong lost them too; infinite for never. */
+  /** When the whole quorum set lost writes with its disk, and Strong with it; infinite for never. */
   get quorumLostAtMs(): number {
     return this.#quorumLostAtMs;
   }

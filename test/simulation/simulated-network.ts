@@ -177,9 +177,14 @@ export class SimulatedNetwork {
       }
       // The far side accepts in an event of its own, then the answer travels back.
       const arrival = { delayMs: this.delayOf(machine.name, there), label: `connect from ${machine.name}` };
+      if (arrival.delayMs > CONNECT_TIMEOUT_MS) {
+        refuse(CONNECT_TIMEOUT_MS);
+        return;
+      }
       this.#runtime.schedule(arrival, () => {
         const listening = this.#listening.get(address);
         const back = this.delayOf(there, machine.name);
+        if (back > CONNECT_TIMEOUT_MS) return refuse(CONNECT_WAY_MS_MAX);
         if (listening === undefined || listening.machine.isHalted) return refuse(back);
         if (this.isCut(there, machine.name)) return refuse(CONNECT_TIMEOUT_MS);
         const [near, far] = this.#pair(machine, listening.machine);

@@ -4,7 +4,7 @@ import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedNetwork } from './simulated-network.ts';
 import type { SimulatedRuntime } from './simulated-runtime.ts';
-import type { Fault, Swarm } from './swarm.ts';
+import type { Fault, Ordeal, Swarm } from './swarm.ts';
 
 export interface StrikeContext {
   readonly oldDisks: OldDisks;
@@ -88,6 +88,23 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
     default:
       return strikeDisk(fault, context, { name: one, chance });
   }
+}
+
+/** The same for an ordeal. */
+export function afflict(
+  { kind, ms }: Ordeal,
+  context: StrikeContext,
+  chance: SeededRandom,
+): Undo | undefined {
+  const { driver, network, runtime, swarm } = context;
+  const [one = '', ...others] = chance.shuffled(driver.names);
+  runtime.note(`long ${kind} ${one}`);
+  if (kind === 'pause') return pause(driver, one);
+  const links = bothWays(others.map((other): Link => [one, other]));
+  for (const link of links) network.setLink(...link, { ...swarm.link, delayMs: ms / 2 });
+  return () => {
+    for (const link of links) network.setLink(...link, swarm.link);
+  };
 }
 
 function strikeDisk(

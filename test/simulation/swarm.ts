@@ -40,7 +40,7 @@ export interface Scale {
   /** Fewest and most. */
   readonly regions: readonly [number, number];
   readonly requests: readonly [number, number];
-  /** Share of worlds that are long: with up to three times as many requests. */
+  /** Share of worlds that are long: with up to three times as many requests. As many have an ordeal. */
   readonly longShare: number;
   /** Requests go on until so many faults have struck. */
   readonly strikesMin: number;
@@ -84,6 +84,13 @@ export type ScaleName = keyof typeof SCALES;
 
 /** Several write regions at level Session, or one: at level Session, Strong or BoundedStaleness. */
 export type AccountKind = 'multi' | 'single' | 'strong' | 'bounded';
+
+/** From `atMs` on and for `ms`, a region is paused, or all that it sends and gets takes half of that. */
+export interface Ordeal {
+  readonly kind: 'pause' | 'delay';
+  readonly atMs: number;
+  readonly ms: number;
+}
 
 /** What BoundedStaleness promises in simulations. */
 export const BOUND = { operations: 50, ms: 5_000 } as const;
@@ -133,6 +140,8 @@ export interface Swarm {
   readonly tokens: 'anybody' | 'own';
   readonly link: LinkQuality;
   readonly linkWhenDegraded: LinkQuality;
+  /** One fault that may outlast all requests and every time-out; few worlds have one, for what it costs. */
+  readonly ordeal: Ordeal | undefined;
   /** Initial wall-clock error of each region. */
   readonly skewMs: readonly number[];
   /** The farthest that a clock may be wrong, ever. */
@@ -236,6 +245,7 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
     },
     skewMs: regions.map(() => random.between(-skewMsMax, skewMsMax)),
     skewMsMax,
+    ordeal: drawOrdeal(random.split('ordeal'), scale, durationMs),
     faults: drawFaults(random, { account, durationMs, faultMs, hasFileLogs, scale, strikes }),
     withBatch: random.pick([0, 0.1, 0.4]),
     withQuery: random.pick([0, 0.02, 0.1]),
@@ -247,6 +257,12 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
     // Drawn last, so that seeds from before there were any have the worlds they had.
     uniqueValues: account === 'multi' && random.chance(0.3) ? random.integer(2, 8) : 0,
   };
+}
+
+function drawOrdeal(random: SeededRandom, { longShare }: Scale, durationMs: number): Ordeal | undefined {
+  if (!random.chance(longShare)) return undefined;
+  const kind = random.pick<Ordeal['kind']>(['pause', 'delay']);
+  return { kind, atMs: random.between(0, durationMs / 2), ms: random.logarithmic(4_000, 120_000) };
 }
 
 function drawDelay(random: SeededRandom): { delayMs: number; jitterMs: number } {
@@ -314,8 +330,8 @@ export function isTimeCausal(swarm: Swarm): boolean {
 const UPHEAVALS: readonly Fault[] = [...CHURN, ...LATER_FAULTS, 'wipe', 'bitFlip', 'split'];
 
 /** A guess at how likely a world is to find what others have not; only for comparing. */
-export function hardshipOf({ faults, account, conflicts, uniqueValues }: Swarm): number {
-  const rules = [account !== 'multi', conflicts !== 'lastWriter', uniqueValues > 0];
+export function hardshipOf({ faults, account, conflicts, uniqueValues, ordeal }: Swarm): number {
+  const rules = [account !== 'multi', conflicts !== 'lastWriter', uniqueValues > 0, ordeal !== undefined];
   const upheavals = UPHEAVALS.filter((fault) => faults.has(fault));
   return faults.size + 3 * (upheavals.length + rules.filter(Boolean).length);
 }
