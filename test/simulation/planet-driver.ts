@@ -274,7 +274,8 @@ export class PlanetDriver {
     const region = life?.region;
     const isBack = ([number, vector]: [number, VersionVector]) =>
       region?.partition(number)?.vector.coversAll(vector) === true;
-    if (![...had].every(isBack)) return true;
+    // As many writes under the same numbers are not those that it had.
+    if (hasWrittenAnew(driven) || ![...had].every(isBack)) return true;
     this.#options.runtime.note(`${name} has again what it had`);
     driven.had = undefined;
     return false;

@@ -184,7 +184,7 @@ export class SimulatedNetwork {
       this.#runtime.schedule(arrival, () => {
         const listening = this.#listening.get(address);
         const back = this.delayOf(there, machine.name);
-        if (back > CONNECT_TIMEOUT_MS) return refuse(CONNECT_WAY_MS_MAX);
+        if (back > CONNECT_TIMEOUT_MS) return refuse(CONNECT_TIMEOUT_MS);
         if (listening === undefined || listening.machine.isHalted) return refuse(back);
         if (this.isCut(there, machine.name)) return refuse(CONNECT_TIMEOUT_MS);
         const [near, far] = this.#pair(machine, listening.machine);
