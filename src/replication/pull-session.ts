@@ -22,7 +22,7 @@ export const ASK_TICKS = 2;
  */
 export const SILENCE_TICKS = 8;
 /** Ticks for the way there and back on the longest of links. */
-const WELCOME_TICKS = 40;
+export const WELCOME_TICKS = 40;
 /** Ticks without any entry frame although the source says it sent more: the last ones were lost. */
 const TAIL_TICKS = 40;
 /** Rows in one frame; keeps frames small when thousands of partitions are told of at once. */

@@ -2,7 +2,7 @@ import type { Origin, VersionVector } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import { type PartitionTable, peekDot, type ReplicatedPartition } from '../partition/index.ts';
 import { FrameSequence, ProtocolError } from './frame-sequence.ts';
-import { chunks, type Question, SILENCE_TICKS, type Told } from './pull-session.ts';
+import { chunks, type Question, SILENCE_TICKS, type Told, WELCOME_TICKS } from './pull-session.ts';
 import { SendWindow } from './send-window.ts';
 import {
   decodeMessage,
@@ -353,7 +353,9 @@ export class SourceSession {
   /** Call it at a steady pace. @throws ProtocolError when the puller is silent or frames stay away. */
   tick(): void {
     this.#ticks++;
-    if (++this.#silentTicks > SILENCE_TICKS) throw new ProtocolError('the puller fell silent');
+    // The first word may come a whole round trip after the channel was accepted.
+    const patience = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
+    if (++this.#silentTicks > patience) throw new ProtocolError('the puller fell silent');
     this.#control.tick();
     if (this.#peer === undefined) return;
     if (this.#ticks % ROWS_TICKS === 0) this.#sendRows();
