@@ -66,7 +66,7 @@ export class PeerClocks {
   #lowestOther = Number.POSITIVE_INFINITY;
   #standing: ClockStanding = 'right';
 
-  /** `onRead`: called when a reading has been taken into account. */
+  /** `onRead`: called after each reading that bears our clock out, or is enough to correct it. */
   constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>, onRead?: () => void) {
     this.#onRead = onRead;
     this.#runtime = runtime;
@@ -80,7 +80,8 @@ export class PeerClocks {
     this.#read(this.#offsets, { origin, wallMs });
     for (const other of others) this.#read(this.#hearsay, other);
     this.#refresh();
-    this.#onRead?.();
+    const agrees = Math.abs(wallMs - this.#runtime.nowMs()) <= DEVIATION_MS_MAX;
+    if (agrees || this.#knownCount > 1) this.#onRead?.();
   }
 
   /** A reading that took long corrects nothing, but says that it is at least so late. */
@@ -118,6 +119,10 @@ export class PeerClocks {
     for (const known of [this.#offsets, this.#hearsay])
       for (const origin of known.keys()) if (!origins.has(origin)) known.delete(origin);
     this.#refresh();
+  }
+
+  get #knownCount(): number {
+    return new Set([...this.#offsets.keys(), ...this.#hearsay.keys()]).size;
   }
 
   #refresh(): void {
@@ -172,7 +177,7 @@ export class PeerClocks {
     const slack = this.#standing === 'right' ? 0 : DEVIATION_MS_MAX - RETURN_MS_MAX;
     const isWrong = offset > this.#ceiling - slack || offset < this.#floor + slack;
     // Of more than two, most agree, or the others are further from each other than this one from them.
-    const isAlone = new Set([...this.#offsets.keys(), ...this.#hearsay.keys()]).size === 1;
+    const isAlone = this.#knownCount === 1;
     const isDoubted = isAlone && Math.abs(offset - this.#lowestOther) > DEVIATION_MS_MAX - slack;
     const standing = isWrong ? 'wrong' : isDoubted ? 'doubted' : 'right';
     if (standing === this.#standing) return undefined;

@@ -142,23 +142,28 @@ export class LevelItems implements Items {
   // --- writes ------------------------------------------------------------------------------------------
 
   create(write: ItemWrite): Promise<ItemAnswer> {
-    return this.afterCommit(this.#inner.create(write), write);
+    return this.#write(() => this.#inner.create(write), write);
   }
 
   upsert(write: ItemWrite): Promise<ItemAnswer> {
-    return this.afterCommit(this.#inner.upsert(write), write);
+    return this.#write(() => this.#inner.upsert(write), write);
   }
 
   replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
-    return this.afterCommit(this.#inner.replace(target, body), target);
+    return this.#write(() => this.#inner.replace(target, body), target);
   }
 
   patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
-    return this.afterCommit(this.#inner.patch(target, body), target);
+    return this.#write(() => this.#inner.patch(target, body), target);
   }
 
   delete(target: ItemTarget): Promise<ItemAnswer> {
-    return this.afterCommit(this.#inner.delete(target), target);
+    return this.#write(() => this.#inner.delete(target), target);
+  }
+
+  /** Triggers may read whatever they like. */
+  #write(run: () => Promise<ItemAnswer>, request: ItemWrite | ItemTarget): Promise<ItemAnswer> {
+    return request.triggers === undefined ? this.afterCommit(run(), request) : this.transact(run, request);
   }
 
   deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {

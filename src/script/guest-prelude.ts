@@ -300,7 +300,7 @@ return {
   },
   report: function () {
     if (isThrown) return stringify({ thrown: describe(thrown), log: log, hasRefused: hasRefused });
-    if (asked.length > 0) return '{"asked":[' + asked.splice(0).join(',') + ']}';
+    if (waiting.length > 0) return '{"asked":[' + asked.splice(0).join(',') + ']}';
     return stringify({
       body: response.getBody(), requestBody: request.getBody(), log: log, hasRefused: hasRefused
     });

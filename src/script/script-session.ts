@@ -40,9 +40,9 @@ export async function runToEnd(
     if (timeMs <= 0) return failed('time', 'The script did not end within its time.');
     const { report, interruptsLeft } = await stepper.step(end, text, { timeMs, interrupts });
     if (report.kind !== 'report') return failed(report.kind, report.message);
-    const { asked, thrown } = report.report;
-    if (Array.isArray(asked)) waiting = waiting.concat(asked.map(requestOf));
-    else if (thrown !== undefined || waiting.length === 0) return outcomeOf(report.report);
+    const { asked } = report.report;
+    if (!Array.isArray(asked)) return outcomeOf(report.report);
+    waiting = waiting.concat(asked.map(requestOf));
     interrupts = interruptsLeft;
     end = 'resume';
     const answers = await host(waiting);

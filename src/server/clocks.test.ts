@@ -85,3 +85,15 @@ test('over slow links a fast clock takes no item away before its time, and a rig
   await planet.run(60_000);
   expect(planet.region('B').status().partitions).toMatchObject([{ vector: [[1, 2]] }]);
 });
+
+test('when all start together, one clock that disagrees is not enough to go on', async () => {
+  planet = await RegionPlanet.open({ multipleWriteRegions: true });
+  for (const name of planet.names) planet.crash(name);
+  await planet.start('B');
+  await planet.start('A', { skewMs: HOUR });
+  const writing = planet.write('A', 'x', 1);
+  await planet.run(200);
+  await planet.start('C');
+  await planet.until(writing);
+  expect(Math.abs(await ageMs('A', 'x'))).toBeLessThan(35_000);
+});

@@ -144,6 +144,12 @@ test('at Strong a removal that is refused leaves the region fit to take over', a
   expect(await read('B')).toBe(1);
 });
 
+test('regions meet over links whose round trip is longer than any silence they bear', async () => {
+  await begin({ link: { delayMs: 1_400 } });
+  await planet.run(10_000);
+  expect(await read('B')).toBe(1);
+});
+
 describe('the staleness bound', () => {
   test('counts the writes of the write region before', async () => {
     await begin({ consistency: BOUNDED });
@@ -174,7 +180,7 @@ describe('the staleness bound', () => {
     expect(seen).toContain(2);
   });
 
-  test('holds for what batches and procedures read in a write region that is cut off', async () => {
+  test('holds for what batches and scripts read in a write region that is cut off', async () => {
     await begin({ consistency: BOUNDED, multipleWriteRegions: true });
     const { items, scripts } = planet.region('C').engine;
     await planet.until(scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 's', body: '() => {}' }));
@@ -182,6 +188,8 @@ describe('the staleness bound', () => {
     await planet.run(10_000);
     const scope = { path: PATH, partitionKey: ['p'] };
     const batch = { ...scope, operations: [{ kind: 'read', id: 'x' }] } as const;
+    const triggered = { ...scope, id: 'x', triggers: { pre: ['t'], post: [] } };
+    expect(await planet.refusal(() => items.delete(triggered))).toBe('ServiceUnavailable');
     const execution = { ...scope, id: 's', arguments: [], isLogging: false };
     expect(await planet.refusal(() => items.batch(batch))).toBe('ServiceUnavailable');
     expect(await planet.refusal(() => scripts.execute(execution))).toBe('ServiceUnavailable');
