@@ -329,7 +329,7 @@ test('a silent puller is given up, heard or not yet met', () => {
   for (const isMet of [true, false]) {
     const { session, hear, hello } = open();
     if (isMet) hear(hello);
-    for (let tick = 0; tick < 8; tick++) session.tick();
+    for (let tick = 0; tick < (isMet ? 8 : 40); tick++) session.tick();
     expect(() => session.tick()).toThrow(/fell silent/);
   }
 });

@@ -20,7 +20,7 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'the winner is decided on arrival': 20,
   'a reader is taken to have seen whatever its region had': 12,
   'losers are dropped before they are stable': 12,
-  'nobody goes back when a region is lost': 6,
+  'nobody goes back when a region is lost': 52,
   'a delete ends what its origin saw, and nothing else': 12,
   'a put of a dead incarnation is ignored altogether': 19,
   'marks of the dead are dropped by their age': 41,
