@@ -340,14 +340,20 @@ export class PlanetDriver {
     await driven.wiping;
   }
 
-  /** The region's disk goes: Strong survives that, unless it was the quorum set and had something alone. */
+  /**
+   * The region's disk goes, and with it what it had alone: of a removed region whose only heir it was, or at
+   * Strong, where it was the whole quorum set.
+   */
   #noteLoss(name: string): void {
     const { planet, runtime } = this.#options;
-    if (this.hasLostQuorum || planet.isQuorumAlone?.(name) !== true) return;
     const others = this.open().map(({ region }) => vectorsOf(region));
-    const isElsewhere = ([number, vector]: [number, VersionVector]) =>
-      others.some((other) => other.get(number)?.coversAll(vector));
-    if (![...this.#of(name).last].every(isElsewhere)) this.#quorumLostAtMs = runtime.elapsedMs;
+    const isElsewhere = ({ last }: DrivenRegion) =>
+      [...last].every(([number, vector]) => others.some((other) => other.get(number)?.coversAll(vector)));
+    if (isElsewhere(this.#of(name))) return;
+    for (const [other, driven] of this.#regions) {
+      if (!this.names.includes(other) && !isElsewhere(driven)) driven.wipes += 1;
+    }
+    if (!this.hasLostQuorum && planet.isQuorumAlone?.(name)) this.#quorumLostAtMs = runtime.elapsedMs;
   }
 
   /** Cuts the power and takes away what the region makes of its logs. */
