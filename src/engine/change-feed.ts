@@ -77,6 +77,8 @@ interface Page {
   isAll: boolean;
   /** Whether it waited already for a region that is behind. */
   hasWaited: boolean;
+  /** Only then has there been time to hear what the other regions have. */
+  hasWaitedInVain: boolean;
 }
 
 export class ChangeFeed {
@@ -115,7 +117,7 @@ export class ChangeFeed {
     for (const step of steps) {
       const reached = await this.#reach(step, page);
       if (typeof reached === 'object') return reached;
-      const from = reached ? step : page.hasWaited ? this.#withoutOffline(step) : undefined;
+      const from = reached ? step : page.hasWaitedInVain ? this.#withoutOffline(step) : undefined;
       read.push(from === undefined ? step : { ...step, place: await this.#readRange(from, page) });
       if (page.rows.length >= page.itemCountMax || page.bytes >= PAGE_BYTES_MAX || page.isOverdue()) break;
     }
@@ -145,6 +147,7 @@ export class ChangeFeed {
       bytes: 0,
       isAll: true,
       hasWaited: false,
+      hasWaitedInVain: false,
     };
   }
 
@@ -203,6 +206,7 @@ export class ChangeFeed {
     if (page.rows.length > 0 || (page.hasWaited && !isRefusable)) return false;
     page.hasWaited = true;
     if (await items.reach(partition, demand)) return true;
+    page.hasWaitedInVain = true;
     try {
       return (await items.forwardOrRefuse(step, demand, (forwarder, region) =>
         forwarder.call(region, { kind: 'changes', request }),
