@@ -109,10 +109,13 @@ export class ByteWriter {
  */
 export class ByteReader {
   readonly #buffer: Buffer;
+  /** Asking the buffer for it costs more than reading a byte does. */
+  readonly #length: number;
   #position: number;
 
   constructor(bytes: Uint8Array, position = 0) {
     this.#buffer = asBuffer(bytes);
+    this.#length = bytes.length;
     this.#position = position;
   }
 
@@ -121,7 +124,7 @@ export class ByteReader {
   }
 
   get remaining(): number {
-    return this.#buffer.length - this.#position;
+    return this.#length - this.#position;
   }
 
   u8(): number {
@@ -142,9 +145,15 @@ export class ByteReader {
   }
 
   uint(): number {
-    let value = 0;
-    let scale = 1;
-    for (let length = 1; length <= 8; length++) {
+    const first = this.u8();
+    // Apart, so that the many small numbers stay integers to the compiler.
+    return first < 0x80 ? first : this.#longUint(first);
+  }
+
+  #longUint(first: number): number {
+    let value = first & 0x7f;
+    let scale = 0x80;
+    for (let length = 2; length <= 8; length++) {
       const byte = this.u8();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
@@ -180,6 +189,6 @@ export class ByteReader {
   }
 
   #need(bytes: number): void {
-    if (this.#position + bytes > this.#buffer.length) throw new RangeError('read past the end');
+    if (this.#position + bytes > this.#length) throw new RangeError('read past the end');
   }
 }

@@ -97,8 +97,8 @@ function buriedOf({ dot, time, incarnation, body }: Omit<StoredPut, 'patch'>): L
  */
 function withReferred(losers: readonly Loser[], referred: readonly Referral[] | undefined): readonly Loser[] {
   if (referred === undefined) return losers;
-  const isMarked = ({ dot }: Loser) => referred.some(({ conflict }) => sameDot(conflict, dot));
-  return losers.map((loser) => (isMarked(loser) ? { ...loser, isReferred: true } : loser));
+  const lacksMark = ({ dot, isReferred }: Loser) => isReferred !== true && hasMark(referred, dot);
+  return losers.map((loser) => (lacksMark(loser) ? { ...loser, isReferred: true } : loser));
 }
 
 const NONE: readonly Loser[] = [];
@@ -119,7 +119,7 @@ function withConflicts(
 ): ItemState {
   const isSettle = operation.kind === 'settle';
   const marks = isSettle ? withSettlements(before.settled ?? [], operation) : (before.settled ?? []);
-  const isOpen = ({ dot }: { readonly dot: Dot }) => !marks.some(({ conflict }) => sameDot(conflict, dot));
+  const isOpen = ({ dot }: { readonly dot: Dot }) => !hasMark(marks, dot);
   const known = [...(before.conflicts ?? [])];
   for (const loser of isSettle ? NONE : (operation.losers ?? NONE)) {
     const place = known.findIndex(({ dot }) => sameDot(dot, loser.dot));
@@ -154,7 +154,7 @@ function joined(a: Loser, b: Loser): Loser {
 /** The state in which conflicts that nobody has settled are for people to decide. */
 function withReferrals(state: ItemState, { dot, conflicts: named }: Refer): ItemState {
   const { settled = [], withdrawn = [], conflicts = [], buried = [] } = state;
-  const isOpen = (conflict: Dot) => !settled.some((mark) => sameDot(mark.conflict, conflict));
+  const isOpen = (conflict: Dot) => !hasMark(settled, conflict);
   let { referred = [] } = state;
   for (const conflict of named.filter(isOpen)) {
     referred = withMark(referred, conflict, (known) => ({ conflict, refers: withDot(known?.refers, dot) }));
@@ -175,8 +175,7 @@ export function collectConflicts(
   const { conflicts = [], buried = [], settled = [], withdrawn = [], referred = [] } = before;
   const marks = settled.filter((mark) => !mark.settles.every(isStable));
   // Whoever writes from here on knows that it was settled, and so neither patches nor covers it.
-  const isMarked = ({ dot }: StoredPut) => marks.some(({ conflict }) => sameDot(conflict, dot));
-  const kept = withdrawn.filter(isMarked);
+  const kept = withdrawn.filter(({ dot }) => hasMark(marks, dot));
   const after = collectWrites(kept);
   // Also of a write that is alone: the item as a whole may yet lose its unique values.
   const present = [...conflicts, ...buried, ...after.siblings];
@@ -230,10 +229,27 @@ function withMark<M extends { readonly conflict: Dot }>(
   return [...others, make(known)].sort((a, b) => compareDots(a.conflict, b.conflict));
 }
 
+/** By bisection: while a region is away, an item may gather hundreds of conflicts and as many marks. */
+function hasMark(marks: readonly { readonly conflict: Dot }[], conflict: Dot): boolean {
+  let low = 0;
+  let high = marks.length;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    const order = compareDots((marks[middle] as (typeof marks)[number]).conflict, conflict);
+    if (order === 0) return true;
+    if (order < 0) low = middle + 1;
+    else high = middle;
+  }
+  return false;
+}
+
 function withDot(dots: readonly Dot[] = [], dot: Dot): readonly Dot[] {
   return [...dots, dot].sort(compareDots);
 }
 
 function sortedByDot(losers: readonly Loser[]): readonly Loser[] {
-  return losers.length < 2 ? losers : [...losers].sort((a, b) => compareDots(a.dot, b.dot));
+  const isSorted = losers.every(
+    (loser, place) => place === 0 || compareDots((losers[place - 1] as Loser).dot, loser.dot) <= 0,
+  );
+  return isSorted ? losers : losers.toSorted((a, b) => compareDots(a.dot, b.dot));
 }

@@ -37,8 +37,9 @@ const GROUP_ENTRIES = 16;
 const ENTRY_HEAD_BYTES_MAX = 20;
 
 export class BlockBuilder {
-  readonly #room: ByteRoom = { bytes: Buffer.allocUnsafeSlow(16_384), length: 0 };
-  readonly #list: ByteRoom = { bytes: Buffer.allocUnsafeSlow(4_096), length: 0 };
+  /** They begin small: the run of a quiet partition has a few postings. */
+  readonly #room: ByteRoom = { bytes: Buffer.allocUnsafe(1_024), length: 0 };
+  readonly #list: ByteRoom = { bytes: Buffer.allocUnsafe(256), length: 0 };
   #groups: number[] = [];
   #entries = 0;
   #lastTerm: TermText = '';
