@@ -15,8 +15,8 @@ export const GUEST_PRELUDE = `(function (now, random) {
 'use strict';
 var global = globalThis;
 var parse = JSON.parse, stringify = JSON.stringify;
-var asked = [], waiting = [], input, startedMs = 0, requests = 0, hasRefused = false;
-var thrown, isThrown = false, log = '', evaluate = eval;
+var asked = [], waiting = [], input, startedMs, requests, hasRefused, log;
+var thrown, isThrown = false, evaluate = eval;
 
 ${dateAndChance()}
 ${requestQueue()}
@@ -284,6 +284,9 @@ return {
   begin: function (text) {
     input = parse(text);
     startedMs = now();
+    requests = 0;
+    hasRefused = false;
+    log = '';
     request = message(input.requestBody, input.requestValues || {});
     if (input.operationType !== undefined) {
       request.getOperationType = function () { return input.operationType; };

@@ -310,11 +310,28 @@ describe('isolation', () => {
 });
 
 test('runs can share an instance, each in a realm of its own', async () => {
-  const shared = createInProcessRunner(runtime, await loadInstance(SCRIPT_LIMITS.memoryBytes));
+  const shared = createInProcessRunner(runtime, { instance: await loadInstance(SCRIPT_LIMITS.memoryBytes) });
   const source = `function () { globalThis.n = (globalThis.n || 0) + 1; ${SET}(n);
     if (n > 1) throw new Error('leaked'); }`;
   const run: ScriptRun = { kind: 'procedure', source, arguments: [], limits: SCRIPT_LIMITS };
   for (let n = 0; n < 20; n++) expect(await shared.run(run, async () => [])).toMatchObject({ body: 1 });
+});
+
+test('a realm that is used again has the limits and the log of its new run; one that failed is not', async () => {
+  const instance = await loadInstance(SCRIPT_LIMITS.memoryBytes);
+  const reusing = createInProcessRunner(runtime, { instance, reusesRealms: true });
+  const source = `function (fails) { globalThis.n = (globalThis.n || 0) + 1; ${SET}(n); console.log(n);
+    __.readDocument('x'); if (fails) throw Error('no'); }`;
+  const limits = { ...SCRIPT_LIMITS, requests: 1 };
+  const play = (fails: boolean) =>
+    reusing.run({ kind: 'procedure', source, arguments: [fails], limits, isLogging: true }, async () => [
+      { resource: {} },
+    ]);
+  expect(await play(false)).toMatchObject({ body: 1, log: '1', hasRefused: false });
+  expect(await play(false)).toMatchObject({ body: 2, log: '2', hasRefused: false });
+  expect(await play(true)).toMatchObject({ reason: 'exception' });
+  expect(await play(false)).toMatchObject({ body: 1 });
+  reusing.close();
 });
 
 describe('a run fails', () => {

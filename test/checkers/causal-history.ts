@@ -57,7 +57,7 @@ class CausalGraph {
   readonly #operations: readonly CausalOperation[];
   readonly #next: number[][];
   /** Of each operation, one bit for each operation that is causally before it. */
-  readonly #before: Uint32Array[] = [];
+  readonly #before: Int32Array[] = [];
   readonly #writes = new Map<string, number>();
   readonly #byKey = new Map<string, number[]>();
   readonly #deleted = new Set<string>();
@@ -71,7 +71,9 @@ class CausalGraph {
       if (kind === 'delete') this.#deleted.add(key);
       if (kind !== 'write' || value === undefined) continue;
       this.#writes.set(value, place);
-      this.#byKey.set(key, [...(this.#byKey.get(key) ?? []), place]);
+      const ofKey = this.#byKey.get(key);
+      if (ofKey === undefined) this.#byKey.set(key, [place]);
+      else ofKey.push(place);
     }
     this.#connect();
     this.#close();
@@ -115,16 +117,17 @@ class CausalGraph {
   /** Goes through the operations in causal order and joins what is before them. */
   #close(): void {
     const words = (this.#operations.length + 31) >> 5;
-    for (let place = 0; place < this.#operations.length; place++) this.#before.push(new Uint32Array(words));
+    const bits = new Int32Array(words * this.#operations.length);
+    for (let at = 0; at < bits.length; at += words) this.#before.push(bits.subarray(at, at + words));
     const order = sorted(this.#next);
     if (order === undefined) {
       this.problems.push('causality goes in a circle: something was read before it was written');
       return;
     }
     for (const place of order) {
-      const own = this.#before[place] as Uint32Array;
+      const own = this.#before[place] as Int32Array;
       for (const next of this.#next[place] ?? []) {
-        const theirs = this.#before[next] as Uint32Array;
+        const theirs = this.#before[next] as Int32Array;
         for (let word = 0; word < words; word++) theirs[word] = (theirs[word] ?? 0) | (own[word] ?? 0);
         theirs[place >> 5] = (theirs[place >> 5] ?? 0) | (1 << (place & 31));
       }

@@ -39,7 +39,7 @@ const INSTANCE = await loadInstance(SCRIPT_LIMITS.memoryBytes);
 const INTERRUPTS_MAX = 1_000;
 
 function impatientRunner(machine: SimulatedMachine): ScriptRunner {
-  const runner = createInProcessRunner(machine, INSTANCE);
+  const runner = createInProcessRunner(machine, { instance: INSTANCE });
   return {
     run: (run, host) => runner.run({ ...run, limits: { ...run.limits, interrupts: INTERRUPTS_MAX } }, host),
     close: () => runner.close(),

@@ -27,9 +27,10 @@ export function cellsOf(container: ContainerRecord, swarm: Swarm): readonly Cell
   if (!swarm.faults.has('split')) return container.partitions.map(wholePartition);
   return Array.from({ length: swarm.partitionKeys }, (_, place): Cell => {
     const epk = effectivePartitionKey(container.definition.partitionKey, [`p${place + 1}`]);
+    const prefix = `${epk}/`;
     return {
       number: FIRST_NUMBER + place,
-      holds: (key) => key.startsWith(`${epk}/`),
+      holds: (key) => key.startsWith(prefix),
       record: ({ partitions }) => partitions.find(({ range }) => epk >= range.min && epk < range.max),
     };
   });

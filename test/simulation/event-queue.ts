@@ -6,19 +6,34 @@ export interface TimedEvent {
   readonly sequence: number;
 }
 
-/** Events by (atMs, sequence), earliest first: a binary heap. */
+/** Events by (atMs, sequence), earliest first: a binary heap, and a row for those of the present moment. */
 export class EventQueue<E extends TimedEvent> {
   readonly #heap: E[] = [];
-
-  get size(): number {
-    return this.#heap.length;
-  }
+  /** In order. Half of all events are due at once, and would go all the way up the heap and down again. */
+  readonly #row: E[] = [];
+  /** Of the event that was taken last. */
+  #nowMs = 0;
 
   peek(): E | undefined {
-    return this.#heap[0];
+    const soonest = this.#heap[0];
+    const due = this.#row[0];
+    return due === undefined || (soonest !== undefined && isBefore(soonest, due)) ? soonest : due;
   }
 
   push(event: E): void {
+    const last = this.#row.at(-1);
+    if (event.atMs === this.#nowMs && (last === undefined || isBefore(last, event))) this.#row.push(event);
+    else this.#raise(event);
+  }
+
+  pop(): E | undefined {
+    const first = this.peek();
+    if (first === undefined) return undefined;
+    this.#nowMs = first.atMs;
+    return first === this.#row[0] ? this.#row.shift() : this.#popHeap();
+  }
+
+  #raise(event: E): void {
     const heap = this.#heap;
     let place = heap.length;
     heap.push(event);
@@ -32,7 +47,7 @@ export class EventQueue<E extends TimedEvent> {
     heap[place] = event;
   }
 
-  pop(): E | undefined {
+  #popHeap(): E | undefined {
     const heap = this.#heap;
     const first = heap[0];
     const last = heap.pop();

@@ -121,22 +121,19 @@ export class Observer {
     const tail = partition.tail();
     const last = this.#last.get(life.region)?.get(number);
     if (!isThorough && last?.tail === tail && this.#rounds < last.round + UNCHANGED_ROUNDS) return;
-    const everybodyHas = (dot: Dot) => this.#everybodyHas(number, dot);
+    const everybodyHas = this.#everybodyHas(number);
     if (!this.#options.ledger.judgeState(life.name, partition, everybodyHas)) return;
     this.#judged += 1;
     const ofLife = this.#last.get(life.region) ?? new Map<PartitionNumber, Judged>();
     this.#last.set(life.region, ofLife.set(number, { tail, round: this.#rounds }));
   }
 
-  /** Undefined when that cannot be said because a region is down. */
-  #everybodyHas(number: PartitionNumber, dot: Dot): boolean | undefined {
-    const { driver } = this.#options;
+  /** As of now. It says undefined when that cannot be said because a region is down. */
+  #everybodyHas(number: PartitionNumber): (dot: Dot) => boolean | undefined {
     const open = this.#sound();
-    for (const { region } of open) {
-      const partition = region.partition(number);
-      if (partition !== undefined && !partition.vector.covers(dot)) return false;
-    }
-    return open.length === driver.names.length ? true : undefined;
+    const vectors = open.flatMap(({ region }) => region.partition(number)?.vector ?? []);
+    const ifAllOpenHave = open.length === this.#options.driver.names.length ? true : undefined;
+    return (dot) => vectors.every((vector) => vector.covers(dot)) && ifAllOpenHave;
   }
 
   /** What still keeps the planet from being quiet; empty when every region has applied the same. */

@@ -108,9 +108,8 @@ export async function makeProductPlanet(
     changes: (power) => roster.changes(power),
     async open(name, opening, onFailed) {
       const { log, store } = await media.of(name).mount(opening);
-      const runner = new UnhurriedRunner(createInProcessRunner(opening, INSTANCE), opening, (run) =>
-        rarePaths.ran(run),
-      );
+      const scripts = createInProcessRunner(opening, { instance: INSTANCE, reusesRealms: true });
+      const runner = new UnhurriedRunner(scripts, opening, (run) => rarePaths.ran(run));
       runners.set(name, runner);
       const region = await openRegion({
         runtime: opening,
@@ -129,6 +128,7 @@ export async function makeProductPlanet(
       rarePaths.enter(region);
       await roster.enter(region, opening);
       const unmount = async () => {
+        runner.close();
         await log.close();
         await store.close();
       };

@@ -15,9 +15,9 @@ export class SeededRandom {
   constructor(seed: number | string) {
     this.#name = String(seed);
     const bytes = Buffer.from(this.#name);
-    this.#a = murmur3x86Hash32(bytes, 1);
-    this.#b = murmur3x86Hash32(bytes, 2);
-    this.#c = murmur3x86Hash32(bytes, 3);
+    this.#a = murmur3x86Hash32(bytes, 1) | 0;
+    this.#b = murmur3x86Hash32(bytes, 2) | 0;
+    this.#c = murmur3x86Hash32(bytes, 3) | 0;
     for (let round = 0; round < 12; round++) this.#uint32();
   }
 
@@ -89,7 +89,7 @@ export class SeededRandom {
     this.#counter = (this.#counter + 1) | 0;
     this.#a = this.#b ^ (this.#b >>> 9);
     this.#b = (this.#c + (this.#c << 3)) | 0;
-    this.#c = ((this.#c << 21) | (this.#c >>> 11)) + sum;
+    this.#c = (((this.#c << 21) | (this.#c >>> 11)) + sum) | 0;
     return sum >>> 0;
   }
 }

@@ -17,8 +17,14 @@ interface ScheduledTask extends TimedEvent {
 const WAIT_MS_MIN = 0.001;
 /** A moment with so many events does not end. */
 const MOMENT_EVENTS_MAX = 1_000_000;
-/** So many events at most share a turn of the real event loop, where unhandled rejections are found. */
+/** So many events at most share a turn of the real event loop. */
 const EVENTS_PER_TURN = 64;
+
+/**
+ * What Node.js does between two callbacks: all promise jobs, then the search for unhandled rejections. The
+ * public way there, a tick that a promise job asks for, takes a twentieth of a seed's time.
+ */
+const { _tickCallback: runPromiseJobs } = process as unknown as { _tickCallback: () => void };
 
 /**
  * Time for a whole planet in one process. Nothing happens between two events except promise jobs, and these
@@ -99,25 +105,22 @@ export class SimulatedRuntime {
    */
   run(options: { untilMs: number; isDone?: () => boolean }): Promise<void> {
     return new Promise((resolve, reject) => {
-      // Node empties the queue of promise jobs before it takes the next tick, if that tick was asked for by
-      // a promise job. A turn of the event loop would do the same for ten times the price.
-      const soon = (): void => process.nextTick(step);
-      // The job of a promise costs nothing beside that of `queueMicrotask`, which remembers who asked.
-      const idle = Promise.resolve();
-      const step = (): void => {
+      const turn = (): void => {
         try {
-          if (options.isDone?.() === true || !this.#step(options.untilMs)) {
-            resolve();
-            return;
+          for (let left = EVENTS_PER_TURN; left > 0; left--) {
+            if (options.isDone?.() === true || !this.#step(options.untilMs)) {
+              resolve();
+              return;
+            }
+            runPromiseJobs();
           }
         } catch (error) {
           reject(error);
           return;
         }
-        if (this.#events % EVENTS_PER_TURN === 0) setImmediate(step);
-        else void idle.then(soon);
+        setImmediate(turn);
       };
-      setImmediate(step);
+      setImmediate(turn);
     });
   }
 

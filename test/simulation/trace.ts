@@ -11,8 +11,8 @@ export class Trace {
   readonly #sink: ((line: string) => void) | undefined;
   readonly #time = new Float64Array(1);
   readonly #timeWords = new Uint32Array(this.#time.buffer);
-  #hash = 0x811c9dc5;
-  #otherHash = 0x9747b28c;
+  #hash = 0x811c9dc5 | 0;
+  #otherHash = 0x9747b28c | 0;
   #lines = 0;
   readonly #recent: { atMs: number; who: string; what: string }[] = [];
 
@@ -30,8 +30,8 @@ export class Trace {
     this.#time[0] = atMs;
     this.#mix(this.#timeWords[0] ?? 0);
     this.#mix(this.#timeWords[1] ?? 0);
-    for (let place = 0; place < who.length; place++) this.#mix(who.charCodeAt(place));
-    for (let place = 0; place < what.length; place++) this.#mix(what.charCodeAt(place));
+    this.#mixText(who);
+    this.#mixText(what);
     const place = this.#lines % RECENT_LINES_MAX;
     this.#lines += 1;
     const oldest = this.#recent[place];
@@ -54,6 +54,20 @@ export class Trace {
   /** Hash of all lines so far; recording may go on. */
   digest(): string {
     return [this.#hash, this.#otherHash].map((word) => (word >>> 0).toString(16).padStart(8, '0')).join('');
+  }
+
+  /** As `#mix` for each character, with the hashes in registers meanwhile. */
+  #mixText(text: string): void {
+    let hash = this.#hash | 0;
+    let other = this.#otherHash | 0;
+    for (let place = 0; place < text.length; place++) {
+      const unit = text.charCodeAt(place);
+      hash = Math.imul(hash ^ unit, PRIME);
+      other = Math.imul(other ^ unit, OTHER_PRIME);
+      other ^= other >>> 15;
+    }
+    this.#hash = hash;
+    this.#otherHash = other;
   }
 
   #mix(word: number): void {
