@@ -17,6 +17,7 @@ export { displayedRegionName, foldedRegionName, regionNameProblem } from './regi
 export {
   demandWriteRole,
   findRegion,
+  hasAllAnswered,
   isGone,
   regionGone,
   servingRegions,

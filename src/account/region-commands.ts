@@ -22,7 +22,7 @@ import type { RegionCommand } from './command.ts';
 import { checkConsistencyPolicy } from './consistency-policy.ts';
 import { allot, type Decision, step } from './decision.ts';
 import { displayedRegionName, foldedRegionName, regionNameProblem } from './region-name.ts';
-import { findRegion, inOrder, servingRegions } from './region-roles.ts';
+import { findRegion, hasAllAnswered, inOrder, servingRegions } from './region-roles.ts';
 import type { AccountState, Handover, RegionPhase, RegionRecord } from './state.ts';
 
 type Of<K extends RegionCommand['kind']> = Extract<RegionCommand, { kind: K }>;
@@ -232,8 +232,9 @@ function bringOnline(state: AccountState, { region }: Of<'bringOnline'>): Decisi
 }
 
 /** Only a region that has all that was ever answered may take over. */
-function demandKnowing({ consistency, quorum }: AccountState, { name, origin }: RegionRecord): void {
-  if (consistency.level !== 'Strong' || quorum.origins.includes(origin)) return;
+function demandKnowing(state: AccountState, region: RegionRecord): void {
+  if (hasAllAnswered(state, region)) return;
+  const { name } = region;
   throw new DatabaseError(
     'Conflict',
     `The region '${name}' may lack writes that were answered: it does not keep step with the quorum set.`,

@@ -48,6 +48,14 @@ export function isGone(state: AccountState, name: string): boolean {
   return region === undefined || region.phase === 'leaving' || region.phase === 'offline';
 }
 
+/**
+ * Whether the region has all that was ever answered, as far as the account's level promises that of anybody:
+ * at Strong those of the quorum set have.
+ */
+export function hasAllAnswered({ consistency, quorum }: AccountState, { origin }: RegionRecord): boolean {
+  return consistency.level !== 'Strong' || quorum.origins.includes(origin);
+}
+
 /** Those that do their part first; the order within stays. */
 export function inOrder(regions: readonly RegionRecord[]): RegionRecord[] {
   return [

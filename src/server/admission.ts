@@ -1,4 +1,10 @@
-import { type AccountState, type Directory, findRegion, type RegionRecord } from '../account/index.ts';
+import {
+  type AccountState,
+  type Directory,
+  findRegion,
+  hasAllAnswered,
+  type RegionRecord,
+} from '../account/index.ts';
 import type { RegionStatus } from '../api/fault/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
@@ -91,9 +97,9 @@ function vouchesAlone({ consistency, multipleWriteRegions, regions }: AccountSta
   return needsLeases && !multipleWriteRegions && regions[0]?.name === region;
 }
 
-/** Whether the region has everything that was ever answered, as far as the account's level promises it. */
-function isKnowing({ consistency, quorum }: AccountState, { origin, phase }: RegionRecord): boolean {
-  return phase === undefined && (consistency.level !== 'Strong' || quorum.origins.includes(origin));
+/** Whether another region can catch up with this one alone. */
+function isKnowing(state: AccountState, region: RegionRecord): boolean {
+  return region.phase === undefined && hasAllAnswered(state, region);
 }
 
 /** Whether the region's storage life is new, and has not caught up with the others yet. */

@@ -8,6 +8,7 @@ import {
   type Directory,
   displayedRegionName,
   findRegion,
+  hasAllAnswered,
   type RegionRecord,
   servingRegions,
 } from '../account/index.ts';
@@ -216,13 +217,13 @@ export class RegionChanges {
 
   async #successorOf(region: string): Promise<string> {
     const { directory, hosts } = this.#options;
-    const { consistency, quorum } = directory.state;
+    const { state } = directory;
     const fit = new Map<string, RegionStatus>();
-    for (const { name, origin } of servingRegions(directory.state)) {
-      const isKnowing = consistency.level !== 'Strong' || quorum.origins.includes(origin);
-      const status = name !== region && isKnowing ? await hosts.status(name) : undefined;
+    for (const record of servingRegions(state)) {
+      const { name } = record;
+      const status = name !== region && hasAllAnswered(state, record) ? await hosts.status(name) : undefined;
       if (status?.isServing !== true) continue;
-      if (consistency.level !== 'BoundedStaleness') return name;
+      if (state.consistency.level !== 'BoundedStaleness') return name;
       fit.set(name, status);
     }
     // A write region reads without a lease: one that is cut off would show what is older than the bound.
