@@ -11,6 +11,7 @@ import {
   servingRegions,
   takesWrites,
 } from '../account/index.ts';
+import { parseSessionTokens, type VersionVector } from '../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../errors/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Runtime } from '../runtime/index.ts';
@@ -234,17 +235,32 @@ export class LevelItems implements Items {
    */
   #committedToken(answer: AnswerHead | FeedAnswer, context: RequestContext): string | undefined {
     if ('rows' in answer) return undefined;
-    const { directory, gate } = this.#options;
-    const { state } = directory;
+    const { state } = this.#options.directory;
     const { rangeId } = answer;
-    const record = state.containers[answer.containerRid]?.partitions.find((one) => isFrom(one, rangeId));
-    const numbers = record === undefined ? [] : lineOf(record);
-    const vector = numbers.map((number) => gate.committedHere(number)).find((one) => one !== undefined);
+    const parts =
+      state.containers[answer.containerRid]?.partitions.filter((one) => isFrom(one, rangeId)) ?? [];
+    const [record] = parts;
+    const vector = record?.id === rangeId ? this.#committedIn(record) : this.#committedOfWhole(answer, parts);
     if (record === undefined || vector === undefined) return undefined;
     // Others may know sooner what is committed, and a session never goes back.
     const demand = sessionDemand(record, context);
     if (demand !== undefined) vector.join(demand);
     return sessionTokenOf(state, rangeId, vector);
+  }
+
+  #committedIn(record: PartitionRecord): VersionVector | undefined {
+    const vectors = lineOf(record).map((number) => this.#options.gate.committedHere(number));
+    return vectors.find((one) => one !== undefined);
+  }
+
+  /**
+   * Of a range that was split since it answered. Any part may be the first to know what is committed.
+   * But its token is shown to all of them, and so may name no write that only one has.
+   */
+  #committedOfWhole(answer: AnswerHead, parts: readonly PartitionRecord[]): VersionVector | undefined {
+    const [known, ...others] = parts.flatMap((part) => this.#committedIn(part) ?? []);
+    for (const other of others) known?.join(other);
+    return known && parseSessionTokens(answer.sessionToken, [answer.rangeId])?.meet(known);
   }
 
   /** Resolves when what the answer rests on is held by every region that is waited for. */

@@ -151,6 +151,29 @@ test.each(['Strong', 'BoundedStaleness'] as const)('at %s nobody is refused for 
   expect(await missing(world, 'B', [...names('before'), ...names('after')])).toEqual([]);
 });
 
+test('at Strong the token of a write that outlasts its range asks neither half for what the other has', async () => {
+  const consistency = { level: 'Strong', stalenessOperations: 100, stalenessSeconds: 5 } as const;
+  const world = await open({ consistency, link: { delayMs: 100, jitterMs: 0 } });
+  await fill(world, 'A', names('before'));
+  const write = (id: string) => {
+    const body = Buffer.from(JSON.stringify({ id, pk: id }));
+    return world.items('A').upsert({ path: PATH, partitionKey: [id], body });
+  };
+  // Once C is waited for no more, the last write of the whole is committed with the first one of a half.
+  world.network.cut('C', 'A');
+  const early = write('early');
+  await beginSplit(world, '0');
+  await world.run(500);
+  const late = write('last');
+  await world.run(4_000);
+  const [{ sessionToken }, ofHalf] = await world.until(Promise.all([early, late]));
+  expect([sessionToken[0], ofHalf.sessionToken[0]]).toEqual(['0', '1']);
+  for (const id of names('before')) {
+    const target = { path: PATH, partitionKey: [id], id, sessionToken };
+    expect(await world.refusal(() => world.items('A').read(target))).toBeUndefined();
+  }
+});
+
 test('a range that stores too much is split, until none does', async () => {
   const world = await open({ rangeBytesMax: 4_000 });
   await fill(world, 'A', names('large'), 'x'.repeat(300));
