@@ -22,6 +22,16 @@ describe('compare-and-set', () => {
     expect(checkLinearizable([first, lost], COMPARE_AND_SET)).toBe('violation');
   });
 
+  test('a long history takes no more states than it has operations, and a fault at its end is found', () => {
+    const history = Array.from({ length: 5_000 }, (_, n): CompareAndSet[] => [
+      write(`v${n}`, n === 0 ? undefined : `v${n - 1}`, n, n + 20),
+      { kind: 'read', value: `v${n}`, ...at(n - 10, n + 10) },
+    ]).flat();
+    expect(checkLinearizable(history, COMPARE_AND_SET, 0)).toBe('linearizable');
+    const stale: CompareAndSet = { kind: 'read', value: 'v4998', ...at(6_000, 6_001) };
+    expect(checkLinearizable([...history, stale], COMPARE_AND_SET, 10)).toBe('violation');
+  });
+
   test('gives up when it takes too long, and says so', () => {
     const many = Array.from({ length: 14 }, (_, place) => write(`v${place}`, undefined, 0, 100));
     const impossible: CompareAndSet = { kind: 'read', value: 'x', ...at(200, 201) };

@@ -1,15 +1,18 @@
-// The first half of `npm run sim`: the simulator and what it runs of the product, in one file without comments.
-// So the hash of that file tells whether two runs tried the same program.
+// The first half of `npm run sim`: two programs, each in one file without comments. The worker is all that
+// plays and judges a seed, so its hash tells whether two runs tried the same; the other one sums up.
 import { build } from 'rolldown';
 
-await build({
-  input: 'test/simulation/main.ts',
-  platform: 'node',
-  external: /^[^./]/,
-  output: {
-    file: 'node_modules/.cache/orrery-simulation/main.mjs',
-    codeSplitting: false,
-    sourcemap: true,
-    comments: false,
-  },
-});
+const bundle = (name) =>
+  build({
+    input: `test/simulation/${name}.ts`,
+    platform: 'node',
+    external: /^[^./]/,
+    output: {
+      file: `node_modules/.cache/orrery-simulation/${name}.mjs`,
+      codeSplitting: false,
+      sourcemap: true,
+      comments: false,
+    },
+  });
+
+await Promise.all(['main', 'worker'].map(bundle));

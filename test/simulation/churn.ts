@@ -27,6 +27,8 @@ export class Churn {
   readonly counts = new Map<string, number>();
   #changes: RegionChanges | undefined;
   readonly #adding = new Set<string>();
+  /** When somebody first tried to give a region up; infinite for never. */
+  givenUpAtMs = Number.POSITIVE_INFINITY;
 
   constructor(options: ChurnOptions) {
     this.#options = options;
@@ -47,8 +49,9 @@ export class Churn {
   add(): boolean {
     const { planet } = this.#options;
     const name = this.#fresh.shift();
-    if (this.#changes === undefined || name === undefined || planet.regions.length >= REGIONS_MAX)
-      return false;
+    // Changes wait for their turn: those that were asked for count too.
+    const regions = new Set([...planet.regions, ...this.#adding]);
+    if (this.#changes === undefined || name === undefined || regions.size >= REGIONS_MAX) return false;
     this.#adding.add(name);
     return this.#attempt('regions added', (changes) =>
       changes.add(name).finally(() => this.#adding.delete(name)),
@@ -73,6 +76,7 @@ export class Churn {
 
   /** Gives a region up; what it returns lets it come back. */
   takeOffline(name: string): (() => void) | undefined {
+    this.givenUpAtMs = Math.min(this.givenUpAtMs, this.#options.runtime.elapsedMs);
     const isWriter = this.#options.planet.regions[0] === name;
     const what = isWriter ? 'write regions replaced' : 'regions given up';
     if (!this.#attempt(what, (changes) => changes.takeOffline(name))) return undefined;

@@ -46,8 +46,12 @@ export function judgeLevel({ records: all, swarm, ledger, violations, wipes, dri
     }
     if (swarm.tokens === 'own' && !hasLost) judgeSessions(here, changes, { swarm, violations, wipes });
     judgeTransactions(here, ledger.changes(partition), violations);
+    // A register that was deleted holds what it held before it was first written: no value to be told by.
+    // Such items are held to the level by their logs, and at Strong by the search for an order.
+    const deleted = new Set(here.filter(({ request }) => request.kind === 'delete').map(({ key }) => key));
+    const atLevel = here.filter(({ request, key }) => request.level === undefined && !deleted.has(key));
     if (swarm.account === 'strong') {
-      const before = here.flatMap((record) => asKnownAt(record, driver.quorumLostAtMs));
+      const before = atLevel.flatMap((record) => asKnownAt(record, driver.quorumLostAtMs));
       const problem = linearizabilityViolation(before.flatMap((record) => registerOf(record)));
       if (problem !== undefined) violations.report('I16 what the level promises', problem);
     }
@@ -57,7 +61,7 @@ export function judgeLevel({ records: all, swarm, ledger, violations, wipes, dri
       for (const { changes: ofEntry } of log.entries) {
         for (const one of ofEntry) if (one.operation.kind === 'put') positions.set(valueIn(one), one.lsn);
       }
-      const operations = here.flatMap((record) => registerOf(record, positions));
+      const operations = atLevel.flatMap((record) => registerOf(record, positions));
       const problem = stalenessViolation(operations, BOUND);
       if (problem !== undefined) violations.report('I16 what the level promises', problem);
     }
@@ -68,7 +72,7 @@ export function judgeLevel({ records: all, swarm, ledger, violations, wipes, dri
  * A region on an older disk promises nothing until it has what it had: what it read says nothing, and what it
  * wrote may be there or not.
  */
-function promised(record: OperationRecord): OperationRecord[] {
+export function promised(record: OperationRecord): OperationRecord[] {
   if (!record.isVoid) return [record];
   if (record.request.kind === 'read') return [];
   if (record.outcome?.kind !== 'ok') return [record];

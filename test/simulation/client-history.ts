@@ -10,7 +10,7 @@ import { nameOf } from './model-item.ts';
 import { fateOf, type ModelPut } from './reference.ts';
 import type { LoggedChange, RegionLog } from './region-log.ts';
 import type { ClientRequest } from './region-under-test.ts';
-import type { Violations } from './violations.ts';
+import type { Invariant, Violations } from './violations.ts';
 
 export type Outcome =
   | {
@@ -55,6 +55,7 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'Conflict',
   'PreconditionFailed',
   'TooManyRequests',
+  'StalenessBoundReached',
   'WriteForbidden',
 ]);
 
@@ -90,6 +91,8 @@ export interface HistoryJudgement {
   readonly forwardedAfterMs: number;
   /** Whether any read may have been: regions without a read lease ask others. */
   readonly needsLeases: boolean;
+  /** What the account's level demands of a read, beside its token; nothing unless given. */
+  readonly levelDemand?: ((read: OperationRecord) => VersionVector | undefined) | undefined;
 }
 
 /** Judges all that clients were told, at the end, when every region has everything. */
@@ -246,44 +249,65 @@ function judgeDeletes(records: readonly OperationRecord[], judgement: HistoryJud
   }
 }
 
-/** A read shows a state that its region was in between request and answer, and one that covers its token. */
-function judgeRead(
-  record: OperationRecord,
-  { ledger, violations, forwardedAfterMs, needsLeases }: HistoryJudgement,
-  asked: ReadonlySet<string>,
-): void {
+/**
+ * A read shows a state that its region was in between request and answer, and one that covers its token and
+ * what the level demands.
+ */
+function judgeRead(record: OperationRecord, judgement: HistoryJudgement, asked: ReadonlySet<string>): void {
   const { outcome, request, tailBefore, tailAfter } = record;
   if (outcome === undefined || outcome.kind === 'unknown') return;
   if (outcome.kind === 'refused' && outcome.code !== 'NotFound') return;
   const value = outcome.kind === 'ok' ? outcome.value : undefined;
-  const demand =
-    request.sessionToken === undefined ? undefined : demandOf(request.sessionToken, record.rangeId);
+  const { sessionToken } = request;
+  const ofToken = sessionToken === undefined ? undefined : demandOf(sessionToken, record.rangeId);
+  const demand = judgement.levelDemand?.(record) ?? new VersionVector();
+  if (ofToken !== undefined) demand.join(ofToken);
+  const isLate = record.completedAtMs - record.invokedAtMs >= judgement.forwardedAfterMs;
+  const isLeased = judgement.needsLeases && request.level === undefined;
+  const read = { record, value, isForwarded: isLeased || (ofToken !== undefined && isLate) };
+  if (wasShown(read, demand, judgement.ledger)) return;
+  // Or by one that lost its disk before anybody had read what it showed.
+  const during = { fromMs: record.invokedAtMs, toMs: record.completedAtMs };
+  const isKnown = value === undefined || asked.has(value) || isMade(value);
+  if (read.isForwarded && isKnown && judgement.ledger.hasUntold(record.partition, during)) return;
+  let invariant: Invariant = 'a read shows what the region had';
+  if (wasShown(read, new VersionVector(), judgement.ledger)) invariant = 'I11 session token promise';
+  if (wasShown(read, ofToken ?? new VersionVector(), judgement.ledger))
+    invariant = 'I16 what the level promises';
+  const state = `LSN ${tailBefore} to ${tailAfter}, owed [${demand}]`;
+  judgement.violations.report(invariant, `${describe(record)} gave ${value ?? 'nothing'} (${state})`);
+}
+
+interface AnsweredRead {
+  readonly record: OperationRecord;
+  /** Undefined when it found nothing. */
+  readonly value: string | undefined;
+  /** Whether another region may have answered. */
+  readonly isForwarded: boolean;
+}
+
+/** Whether who may have answered had the value in a state that covers `demand`. */
+function wasShown(
+  { record, value, isForwarded }: AnsweredRead,
+  demand: VersionVector,
+  ledger: Ledger,
+): boolean {
   const { lifetimes } = ledger;
   const matches = (put: ModelPut | undefined) => {
     if (value === undefined) return put === undefined || lifetimes.mayBeOver(put, record.completedAtMs);
     return shownValue(put) === value && !lifetimes.isOver(put, record.invokedAtMs);
   };
   const isShown = (log: RegionLog, from: Lsn, to: Lsn) => {
-    const covering = demand === undefined ? 0 : log.firstCovering(demand);
-    if (covering === undefined) return false;
-    return log.shown(record.key, Math.max(from, covering), to).some(matches);
+    const covering = log.firstCovering(demand);
+    return (
+      covering !== undefined &&
+      covering <= to &&
+      log.shown(record.key, Math.max(from, covering), to).some(matches)
+    );
   };
-  const own = ledger.log(record.region, record.partition);
-  if (isShown(own, tailBefore, tailAfter)) return;
-  const isLate = record.completedAtMs - record.invokedAtMs >= forwardedAfterMs;
-  const isForwarded = needsLeases || (demand !== undefined && isLate);
-  const anybody = () => ledger.everyLog(record.partition);
-  if (isForwarded && anybody().some((log) => isShown(log, 0, Number.POSITIVE_INFINITY))) return;
-  // Or by one that lost its disk before anybody had read what it showed.
-  const during = { fromMs: record.invokedAtMs, toMs: record.completedAtMs };
-  const isKnown = value === undefined || asked.has(value) || isMade(value);
-  if (isForwarded && isKnown && ledger.hasUntold(record.partition, during)) return;
-  const isStale = own.shown(record.key, tailBefore, tailAfter).some(matches);
-  violations.report(
-    isStale ? 'I11 session token promise' : 'a read shows what the region had',
-    `${describe(record)} gave ${value ?? 'nothing'} (LSN ${tailBefore} to ${tailAfter}` +
-      `${demand === undefined ? '' : `, token [${demand}]`})`,
-  );
+  if (isShown(ledger.log(record.region, record.partition), record.tailBefore, record.tailAfter)) return true;
+  const isAnywhere = (log: RegionLog) => isShown(log, 0, Number.POSITIVE_INFINITY);
+  return isForwarded && ledger.everyLog(record.partition).some(isAnywhere);
 }
 
 function shownValue(put: ModelPut | undefined): string | undefined {

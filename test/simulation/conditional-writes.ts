@@ -13,7 +13,7 @@ interface ConditionalWrite extends CompareAndSet {
 }
 
 const SPECIFICATION: Specification<ConditionalWrite, string> = {
-  initial: '',
+  ...COMPARE_AND_SET,
   apply: (state, operation) => {
     const { isUpsert, kind, value = '' } = operation;
     if (isUpsert === true && kind === 'write' && state === '') return value;
@@ -21,11 +21,7 @@ const SPECIFICATION: Specification<ConditionalWrite, string> = {
   },
 };
 
-/** Longer histories, and those with more unknown outcomes, would take too long to search. */
-const OPERATIONS_MAX = 400;
-const UNKNOWN_MAX = 12;
-const STATES_MAX = 4_000;
-const ITEMS_MAX = 4;
+const STATES_MAX = 200_000;
 
 export interface ConditionalVerdict {
   /** Items whose history was found linearizable, and those whose search was given up. */
@@ -33,15 +29,24 @@ export interface ConditionalVerdict {
   readonly givenUp: number;
 }
 
+export interface ConditionalJudgement {
+  /**
+   * Asked of a write region that was given up later. What that never acknowledged may come back as a
+   * concurrent write, its condition unchecked.
+   */
+  readonly mayBeLate: (record: OperationRecord) => boolean;
+  /** Of a write without an answer: false when no log has it. Each that is left doubles the search. */
+  readonly mayHaveHappened: (record: OperationRecord) => boolean;
+  readonly violations: Violations;
+}
+
 /**
- * Writes under If-Match make items registers with compare-and-set. `records`: those that one order of all
- * writes is promised to, in the order of their requests. `mayBeLate`: asked of a write region that was given
- * up later. What that never acknowledged may come back as a concurrent write, its condition unchecked.
+ * Writes under If-Match make items registers with compare-and-set, and deletes make them registers whose
+ * values repeat. `records`: those that one order of all writes is promised to, in the order of requests.
  */
 export function judgeConditional(
   records: readonly OperationRecord[],
-  violations: Violations,
-  mayBeLate: (record: OperationRecord) => boolean,
+  { mayBeLate, mayHaveHappened, violations }: ConditionalJudgement,
 ): ConditionalVerdict {
   judgeSuccessors(records, violations);
   // The items of one transaction have one etag.
@@ -49,8 +54,10 @@ export function judgeConditional(
   const ofItem = new Map<string, OperationRecord[]>();
   for (const record of records) {
     const name = `${record.partition} ${record.key}`;
-    ofItem.set(name, [...(ofItem.get(name) ?? []), record]);
     const { outcome, request } = record;
+    const all = ofItem.get(name) ?? [];
+    ofItem.set(name, all);
+    if (outcome?.kind !== 'unknown' || mayHaveHappened(record)) all.push(record);
     const value = outcome?.kind === 'ok' ? (outcome.value ?? request.value) : undefined;
     if (outcome?.kind === 'ok' && outcome.etag !== undefined && value !== undefined) {
       valueByEtag.set(`${name} ${outcome.etag}`, value);
@@ -58,11 +65,8 @@ export function judgeConditional(
   }
   let [judged, givenUp] = [0, 0];
   for (const [name, all] of ofItem) {
-    if (judged + givenUp >= ITEMS_MAX) break;
-    const isConditional = all.some(({ request }) => request.ifMatch !== undefined);
+    if (!all.some(({ request }) => request.ifMatch !== undefined || request.kind === 'delete')) continue;
     const history = all.flatMap((record) => registerOf(record, valueByEtag, mayBeLate(record)));
-    const unknown = history.filter(({ completedAtMs }) => completedAtMs === Number.POSITIVE_INFINITY);
-    if (!isConditional || history.length > OPERATIONS_MAX || unknown.length > UNKNOWN_MAX) continue;
     const verdict = checkLinearizable(history, SPECIFICATION, STATES_MAX);
     if (verdict === 'unknown') givenUp += 1;
     else judged += 1;
@@ -97,8 +101,8 @@ function registerOf(
   const isUpsert = kind === 'upsert';
   const times = { invokedAtMs, completedAtMs, isUpsert };
   const expected = ifMatch === undefined ? undefined : valueByEtag.get(`${partition} ${key} ${ifMatch}`);
-  // The answer that told the version was lost.
-  if (ifMatch !== undefined && expected === undefined) return [];
+  // No answer here told the version, so the condition cannot be judged; the write counts all the same.
+  if (ifMatch !== undefined && expected === undefined && outcome?.kind === 'refused') return [];
   if (outcome?.kind === 'ok') {
     if (kind === 'read') return [{ ...times, kind, value: outcome.value }];
     return [{ ...times, kind: 'write', value, expected: kind === 'create' ? '' : expected }];

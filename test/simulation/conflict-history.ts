@@ -1,7 +1,7 @@
 import type { VersionVector } from '../../src/causality/index.ts';
 import type { ItemOperation } from '../../src/merge/index.ts';
 import { epkOf } from '../../src/partition/index.ts';
-import { isForPeople, isMade } from './container-under-test.ts';
+import { isForPeople, isMade, TOO_DEEP } from './container-under-test.ts';
 import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import { nameOf, visibleOf } from './model-item.ts';
@@ -18,8 +18,6 @@ export interface ConflictJudgement {
   readonly violations: Violations;
 }
 
-/** What has been made of something made so often is for people. */
-const TOO_DEEP = /^[mj]{8}/;
 /** Of so many writes it is worked out anew what their origin saw lose. */
 const RECOMPUTED_MAX = 150;
 /** The same where it takes all items of a logical partition to tell. */

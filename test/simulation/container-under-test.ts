@@ -52,6 +52,9 @@ export const PROCEDURE = {
   }`,
 };
 
+/** What has been made of something made so often is for people. */
+export const TOO_DEEP = /^[mj]{8}/;
+
 /** Whether the procedure leaves the loser with this value to people, unique values aside. */
 export function isForPeople(value: string): boolean {
   return Number(value.replace(/[^0-9]/g, '')) % 7 === 3;

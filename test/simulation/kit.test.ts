@@ -78,6 +78,18 @@ describe('time', () => {
     expect(seen).toEqual(['b1', 'b2', 'b3']);
   });
 
+  test('a timer that was due during a pause can be cancelled by what comes before it', async () => {
+    const { runtime, a } = world();
+    const seen: string[] = [];
+    const cancel = a.after(2, () => seen.push('late'));
+    a.after(1, cancel);
+    a.pause();
+    await runtime.run({ untilMs: 10 });
+    a.resume();
+    await runtime.run({ untilMs: 20 });
+    expect(seen).toEqual([]);
+  });
+
   test('time goes on however little of a wait is left', async () => {
     const { runtime, a } = world();
     await runtime.run({ untilMs: 1_000_000.1 });

@@ -377,6 +377,7 @@ function judgeItem(
 ): void {
   const shown = visiblePut(state);
   if (!isSamePut(shown, model.candidate)) {
+    if (shown !== undefined) judgeOutdated(where, shown, model, violations);
     violations.report(
       'I7 visible is a function of the set of operations',
       `${where} shows ${nameOf(shown?.dot)}, its log says ${nameOf(model.candidate?.dot)}`,
@@ -408,6 +409,16 @@ function judgeItem(
     }
   }
   if (isCertain) model.judged(state);
+}
+
+/** The two worst ways to show something else than the model does. */
+function judgeOutdated(where: string, shown: StoredPut, model: ModelItem, violations: Violations): void {
+  const shows = `${where} shows ${nameOf(shown.dot)}`;
+  if (model.dead.has(shown.incarnation))
+    violations.report('I9 what was deleted is never visible again', shows);
+  const later = model.writes.find(({ context }) => context.covers(shown.dot));
+  if (later === undefined) return;
+  violations.report('I8 nothing has replaced what is visible', `${shows}, which ${nameOf(later.dot)} saw`);
 }
 
 /** I13: open are the losers of all conflicts, but for those that somebody dealt with. */

@@ -1,12 +1,10 @@
-import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Excerpt, formatExcerpt, parseExcerpt } from './excerpt.ts';
 import { makeProductPlanet } from './product-planet.ts';
 import { SeedJournal } from './seed-journal.ts';
 import { SeedTally } from './seed-tally.ts';
-import { type SeedRange, type SeedReport, SeedWorkers, serveSeeds } from './seed-workers.ts';
+import { programHash, type SeedRange, type SeedReport, SeedWorkers } from './seed-workers.ts';
 import { shrink } from './shrinking.ts';
 import { type SimulationResult, simulate, swarmOf } from './simulation.ts';
 import { hardshipOf, SCALES, type ScaleName } from './swarm.ts';
@@ -21,8 +19,7 @@ const HELP = `npm run sim -- [options]
   --time S       begins no more seeds after so many seconds
   --from K       the first one (default 0)
   --scale NAME   full (default): 5 regions, at least 2,000 requests and 20 faults a seed; small or brief
-  --then-full N  afterwards as many at full scale, by the same processes: they are warm then
-  --journal FILE with --seeds: notes each seed there, and plays those that it lacks, the hardest first
+  --journal FILE with --seeds: keeps the tally there, and plays the seeds it lacks, the hardest first
   --jobs N       how many processes (default: one for each core)
   --twice        runs each seed twice and compares the stories
   --trace        prints every event of the first seed
@@ -37,7 +34,6 @@ const { values } = parseArgs({
     time: { type: 'string' },
     from: { type: 'string', default: '0' },
     scale: { type: 'string', default: 'full' },
-    'then-full': { type: 'string', default: '0' },
     jobs: { type: 'string', default: String(availableParallelism()) },
     twice: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
@@ -45,7 +41,6 @@ const { values } = parseArgs({
     journal: { type: 'string' },
     only: { type: 'string' },
     'no-shrink': { type: 'boolean', default: false },
-    worker: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 });
@@ -65,17 +60,6 @@ function play(seed: number, options: PlayOptions): Promise<SimulationResult> {
   const { scale, excerpt = {}, isTraced } = options;
   const sink = isTraced ? { traceSink: (line: string) => console.log(line) } : {};
   return simulate({ seed, scale: SCALES[scale], excerpt, makePlanet: makeProductPlanet, ...sink });
-}
-
-async function report(seed: number, scale: ScaleName): Promise<SeedReport> {
-  const { violations, digest, counts, simulatedMs } = await play(seed, { scale });
-  const isSame = !values.twice || (await play(seed, { scale })).digest === digest;
-  return {
-    seed,
-    digest,
-    violations: isSame ? violations : [{ invariant: 'one seed, one story', message: '', atMs: 0 }],
-    counts: [...counts, ['simulated seconds', Math.round(simulatedMs / 1000)]],
-  };
 }
 
 async function showShortest(seed: number, scale: ScaleName): Promise<void> {
@@ -106,12 +90,6 @@ function show({ seed, violations }: Pick<SeedReport, 'seed' | 'violations'>): vo
     console.log(`  ${atMs.toFixed(0)} ms ${invariant}: ${message}`);
 }
 
-/** Of the one file that all this was made into: see bundle.js. */
-function programHash(): string {
-  const program = readFileSync(new URL(import.meta.url));
-  return createHash('sha256').update(program).digest('hex').slice(0, 16);
-}
-
 async function runAll(): Promise<number> {
   console.log(`program ${programHash()} on Node.js ${process.versions.node}`);
   const from = Number(values.from);
@@ -121,15 +99,10 @@ async function runAll(): Promise<number> {
     isStopped = true;
   });
   const isOver = () => isStopped || performance.now() >= untilMs;
-  const thenFull = Number(values['then-full']);
-  const ranges = [
-    { from, seeds, scale: scaleName, isOver },
-    ...(thenFull > 0 ? [{ from, seeds: thenFull, scale: 'full' as const, isOver }] : []),
-  ];
-  const workers = new SeedWorkers(Number(values.jobs), ['--worker', ...(values.twice ? ['--twice'] : [])]);
+  const range = { from, seeds, scale: scaleName, isTwice: values.twice, isOver };
+  const workers = new SeedWorkers(Number(values.jobs));
   try {
-    for (const range of ranges) if (!(await runRange(workers, range))) return 1;
-    return 0;
+    return (await runRange(workers, range)) ? 0 : 1;
   } finally {
     workers.close();
   }
@@ -140,10 +113,9 @@ function* inOrder({ from, seeds }: SeedRange): Generator<number> {
 }
 
 /** After a mending all seeds are played anew: what fails had better fail in the first hour. */
-function hardestFirst(range: SeedRange, played: readonly SeedReport[]): Iterator<number> {
-  const done = new Set(played.map(({ seed }) => seed));
+function hardestFirst(range: SeedRange, played: SeedTally): Iterator<number> {
   return [...inOrder(range)]
-    .filter((seed) => !done.has(seed))
+    .filter((seed) => !played.has(seed))
     .map((seed) => ({ seed, hardship: hardshipOf(swarmOf(seed, SCALES[range.scale])) }))
     .sort((a, b) => b.hardship - a.hardship)
     .map(({ seed }) => seed)
@@ -152,9 +124,7 @@ function hardestFirst(range: SeedRange, played: readonly SeedReport[]): Iterator
 
 function openJournal({ from, seeds, scale }: SeedRange): SeedJournal | undefined {
   if (values.journal === undefined) return undefined;
-  if (!Number.isFinite(seeds) || values['then-full'] !== '0') {
-    throw new Error('--journal needs --seeds, and does not go with --then-full');
-  }
+  if (!Number.isFinite(seeds)) throw new Error('--journal needs --seeds');
   const subject = `program ${programHash()}, ${seeds} ${scale} seeds from ${from}`;
   return new SeedJournal(values.journal, values.twice ? `${subject}, twice` : subject);
 }
@@ -162,32 +132,26 @@ function openJournal({ from, seeds, scale }: SeedRange): SeedJournal | undefined
 /** Whether every promise was kept, and the worlds had in them what they should. */
 async function runRange(workers: SeedWorkers, range: SeedRange): Promise<boolean> {
   const journal = openJournal(range);
-  const earlier = journal?.earlier ?? [];
-  const tally = new SeedTally({ ...range, earlierMs: earlier.at(-1)?.elapsedMs ?? 0 });
-  const count = (one: SeedReport) => {
-    show(one);
-    tally.add(one);
-  };
-  for (const one of earlier) count(one);
-  const order = journal === undefined ? inOrder(range) : hardestFirst(range, earlier);
+  const tally = new SeedTally(range, journal?.earlier);
+  const order = journal === undefined ? inOrder(range) : hardestFirst(range, tally);
   const progress = setInterval(() => console.error(tally.progress()), 1_000 * SECONDS_BETWEEN_LINES);
   try {
     await workers.play(order, range, (one) => {
-      count(one);
-      journal?.add({ ...one, elapsedMs: tally.elapsedMs });
+      show(one);
+      tally.add(one);
+      journal?.keep(tally.state);
     });
   } finally {
     clearInterval(progress);
   }
-  const first = tally.firstFailed;
+  const [first] = tally.state.failed;
   if (first !== undefined) await showShortest(first, range.scale);
-  console.log(`\n${tally.summary(range.from).join('\n')}`);
+  console.log(`\n${tally.summary().join('\n')}`);
   const isUnfinished = journal !== undefined && tally.left > 0;
   if (isUnfinished) console.log(`unfinished: ${tally.left} seeds are left for the same command`);
   return tally.isGreen && !isUnfinished;
 }
 
 if (values.help) console.log(HELP);
-else if (values.worker) serveSeeds(report);
 else if (seeds === 1) process.exitCode = await runOne(Number(values.from));
 else process.exitCode = await runAll();

@@ -183,6 +183,12 @@ export function isSameDot(a: Dot, b: Dot): boolean {
   return a.origin === b.origin && a.n === b.n;
 }
 
+/** The write that an etag names; origin 0 for what several make together. */
+export function dotOfEtag(etag: string): Dot {
+  const [n = '', , origin = ''] = etag.replaceAll('"', '').split('-');
+  return { origin: Number.parseInt(origin, 16) & 0x7ff, n: Number.parseInt(n, 16) };
+}
+
 export function nameOf(dot: Dot | undefined): string {
   return dot === undefined ? 'nothing' : `${dot.origin}.${dot.n}`;
 }

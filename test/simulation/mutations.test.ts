@@ -28,11 +28,10 @@ const aged = (swarm: Swarm): Swarm => ({
 /** How often a mark that is not stable is passed by, where its age counts. */
 const COLLECTIONS = 10;
 
-/** No link stays cut, for leases are not relayed; and a register that was deleted holds no value to be told by. */
+/** A register that was deleted holds no value to be told by. */
 const strong = (swarm: Swarm): Swarm => ({
   ...swarm,
   account: 'strong',
-  leavesLinksCut: false,
   mix: { ...swarm.mix, delete: 0 },
 });
 

@@ -2,7 +2,7 @@ import { type Excerpt, includes } from './excerpt.ts';
 import { OldDisks } from './old-disks.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { afflict, type StrikeContext, strike } from './strikes.ts';
-import type { Fault, Ordeal } from './swarm.ts';
+import { type Fault, needsLeases, type Ordeal } from './swarm.ts';
 
 /** Cut after cut can keep the last region from ever serving, and requests from ending. */
 const UNPACED_MS_MAX = 400_000;
@@ -60,17 +60,24 @@ export class Nemesis {
     undo();
   }
 
-  /** No new strikes; puts everything right: links (all, or enough of them), disks, machines, power. */
-  async stop(): Promise<void> {
+  /**
+   * No new strikes; puts everything right: links (all, or enough of them), disks, machines, power. Resolves
+   * when every region does its part again, with the moment from which healing counts: the end of the faults,
+   * and later by as long as the changes of regions took that were still under way. Those are faults too.
+   */
+  async stop(): Promise<number> {
     if (this.#ordeal !== undefined) await this.#ordeal;
     this.#isStopped = true;
     const { network, swarm, driver, runtime } = this.#options;
     runtime.note('faults end');
+    const healedAtMs = runtime.elapsedMs;
     network.healAll();
     network.setAllLinks(swarm.link);
     // A region that is yet to be removed may be the only way to another one.
     const isLeaving = swarm.faults.has('removeRegion');
-    if (swarm.leavesLinksCut && !isLeaving) this.#cutToTree();
+    // Leases are not relayed: who has lost its link to those who give them for good gets none.
+    const leavesLinksCut = swarm.leavesLinksCut && !needsLeases(swarm);
+    if (leavesLinksCut && !isLeaving) this.#cutToTree();
     for (const name of driver.names) {
       const machine = driver.life(name)?.machine;
       machine?.resume();
@@ -78,8 +85,10 @@ export class Nemesis {
       driver.recover(name);
     }
     await Promise.all(driver.names.map((name) => driver.start(name)));
+    const startedAtMs = runtime.elapsedMs;
     await driver.churn.settle();
-    if (swarm.leavesLinksCut && isLeaving) this.#cutToTree();
+    if (leavesLinksCut && isLeaving) this.#cutToTree();
+    return healedAtMs + runtime.elapsedMs - startedAtMs;
   }
 
   /** Cuts about half of the links that are not needed to get from every region to every other. */

@@ -39,6 +39,8 @@ export class Observer {
   #queries = 0;
   #isStopped = false;
   #rounds = 0;
+  /** By region: the JSON texts that its last query for all items found. */
+  readonly found = new Map<string, readonly string[]>();
   /** By life and partition: how far it was when it was last judged, and in which round. */
   readonly #last = new WeakMap<RegionUnderTest, Map<PartitionNumber, Judged>>();
 
@@ -243,7 +245,10 @@ export class Observer {
       const message = `${name} has several items with the rid ${twins[0]}`;
       this.#options.violations.report('I4 nothing out of thin air, nothing twice', message);
     }
-    await this.#compare(`${name}, all items`, () => this.#find(region, undefined), visible);
+    this.found.set(
+      name,
+      await this.#compare(`${name}, all items`, () => this.#find(region, undefined), visible),
+    );
     for (const [value, shown] of values) {
       await this.#compare(`${name}, items with ${value}`, () => this.#find(region, value), shown);
     }
@@ -263,12 +268,12 @@ export class Observer {
     }
   }
 
-  /** What lives is found, once; what is over is not; between the two nobody can say. */
+  /** What lives is found, once; what is over is not; between the two nobody can say. Gives what was. */
   async #compare(
     what: string,
     find: () => Promise<readonly string[]>,
     shown: readonly Visible[],
-  ): Promise<void> {
+  ): Promise<readonly string[]> {
     const { runtime, violations, ledger } = this.#options;
     const { lifetimes } = ledger;
     this.#queries += 1;
@@ -280,12 +285,13 @@ export class Observer {
       new Set(found).size === found.length &&
       found.every((body) => may.has(body)) &&
       must.every(({ body }) => found.includes(body));
-    if (isRight) return;
+    if (isRight) return found;
     const names = (list: readonly string[]) => list.map(valueIn).join(' ');
     violations.report(
       'I7 visible is a function of the set of operations',
       `${what}: a query finds [${names(found)}], visible is [${names(shown.map(({ body }) => body))}]`,
     );
+    return found;
   }
 }
 

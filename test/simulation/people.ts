@@ -55,10 +55,9 @@ export class People {
   }
 
   /** In a quiet world: all regions come to show the same entries, those that their logs demand. */
-  async compareAll(observe: () => Promise<void>, withinMs: number): Promise<void> {
+  async compareAll(observe: () => Promise<void>, deadlineMs: number): Promise<void> {
     const { runtime, violations } = this.#options;
     if (!this.#hasFeed) return;
-    const deadlineMs = runtime.elapsedMs + withinMs;
     for (;;) {
       await observe();
       const problem = await this.#difference();

@@ -1,3 +1,4 @@
+import type { Topology } from '../../src/account/index.ts';
 import type { VersionVector } from '../../src/causality/index.ts';
 import { LogDamagedError } from '../../src/log/index.ts';
 import { ViewsForgetfulError } from '../../src/partition/index.ts';
@@ -80,6 +81,9 @@ export class PlanetDriver {
   #remembered = 0;
   #hasOldDisks = false;
   #quorumLostAtMs = Number.POSITIVE_INFINITY;
+  #diskLostAtMs = Number.POSITIVE_INFINITY;
+  /** Removed regions whose last writes went with the disk of the only one that had them. */
+  readonly #disinherited = new Set<string>();
   readonly churn: Churn;
 
   constructor(options: PlanetDriverOptions & { readonly skewMs: readonly number[] }) {
@@ -129,6 +133,11 @@ export class PlanetDriver {
   /** How many regions went without being judged: that has to be rare. */
   get removedUnread(): number {
     return [...this.#regions.values()].filter(({ isUnread }) => isUnread).length;
+  }
+
+  /** The same of those whose only heir lost its disk. */
+  get disinherited(): number {
+    return this.#disinherited.size;
   }
 
   get names(): readonly string[] {
@@ -346,12 +355,15 @@ export class PlanetDriver {
    */
   #noteLoss(name: string): void {
     const { planet, runtime } = this.#options;
+    this.#diskLostAtMs = Math.min(this.#diskLostAtMs, runtime.elapsedMs);
     const others = this.open().map(({ region }) => vectorsOf(region));
     const isElsewhere = ({ last }: DrivenRegion) =>
       [...last].every(([number, vector]) => others.some((other) => other.get(number)?.coversAll(vector)));
     if (isElsewhere(this.#of(name))) return;
     for (const [other, driven] of this.#regions) {
-      if (!this.names.includes(other) && !isElsewhere(driven)) driven.wipes += 1;
+      if (this.names.includes(other) || isElsewhere(driven)) continue;
+      driven.wipes += 1;
+      this.#disinherited.add(other);
     }
     if (!this.hasLostQuorum && planet.isQuorumAlone?.(name)) this.#quorumLostAtMs = runtime.elapsedMs;
   }
@@ -366,6 +378,11 @@ export class PlanetDriver {
   /** Has a range of the container split. */
   async split(chance: number): Promise<void> {
     if (await this.#options.planet.split?.(chance)) this.#options.runtime.note('a range is to be split');
+  }
+
+  /** Changes which regions replicate with which; false where that is not to be had. */
+  relink(topology: Topology['kind']): boolean {
+    return this.#options.planet.relink?.(topology) !== undefined;
   }
 
   /** Copies the disk as it is now; what it returns is for `putBack`. */
@@ -416,6 +433,11 @@ export class PlanetDriver {
   get hasLostWriter(): boolean {
     const isLost = ({ from, isForced }: Succession) => isForced || this.wipes(from) > 0;
     return this.successions.some(isLost) || this.wipes(this.names[0] ?? '') > 0;
+  }
+
+  /** When the first region lost its disk or was given up; infinite for never. */
+  get firstLossAtMs(): number {
+    return Math.min(this.#diskLostAtMs, this.churn.givenUpAtMs);
   }
 
   /** When the whole quorum set lost writes with its disk, and Strong with it; infinite for never. */

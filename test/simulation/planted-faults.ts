@@ -28,7 +28,7 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'the hybrid clock ignores what it receives': 14,
   'each region passes on its own entries only': 11,
   'a split forgets tombstones and losers': 2,
-  'one is listed before it has caught up': 2,
+  'one is listed before it has caught up': 1,
   'children number new items as if each were alone': 12,
   'what waits for other regions is let go when its range is split': 20,
   'one is removed before the others have what it wrote': 20,
@@ -38,21 +38,27 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'a region with an empty disk answers before it has caught up': 8,
   'a region with an empty disk goes on under its old origin': 8,
   'nobody remembers what others had, and a region does not mind who has unknown writes of it': 8,
-  'a region does not mind that others know it to have had more': 8,
-  'nobody remembers what others had, and views take in what they have forgotten too much for': 8,
+  'a region does not mind that others know it to have had more': 6,
+  'nobody remembers what others had, and views take in what they have forgotten too much for': 40,
   'entries are delivered without what they saw': 8,
   'who reads is not kept waiting for what is not durable yet': 2,
   'what was seen to lose comes back with the next write': 9,
   'increments are overwritten': 22,
   'items that lost their values stay visible': 4,
-  'what gives way for its unique values has not lost': 7,
+  'what gives way for its unique values has not lost': 9,
   'a restart forgets conflicts, and that they were for people': 6,
-  'marks of conflicts that were dealt with are dropped, stable or not': 9,
+  'marks of conflicts that were dealt with are dropped, stable or not': 6,
   'items lose to items that have lost themselves': 2,
-  'the store does not say whose time is over': 1,
-  'a merge procedure that throws over what has changed meanwhile is believed': 9,
+  'a merge procedure that throws over what has changed meanwhile is believed': 28,
   'the store keeps its position and loses an item': 7,
-  'nobody remembers what others had: nothing is found, for views are made anew': 8,
+  'nobody remembers what others had: nothing is found, for views are made anew': 40,
+  'marks of the dead are dropped, stable or not': 2,
+  'stable is what all members reported, whatever is still under way': 7,
+  'operations have no deadline': 4,
+  'one of several write regions reads without a lease': 1,
+  'deletes at Strong do not wait for other regions': 5,
+  'what comes to the store after its time is not noticed': 1,
+  'a write forgets what its origin saw lose': 2,
 };
 
 /**
@@ -79,6 +85,9 @@ export function uproot(): void {
   vi.doUnmock('../../src/partition/partition.ts');
   vi.doUnmock('../../src/engine/merge-procedure.ts');
   vi.doUnmock('../../src/engine/level-items.ts');
+  vi.doUnmock('../../src/engine/deadlines.ts');
+  vi.doUnmock('../../src/engine/patch-condition.ts');
+  vi.doUnmock('../../src/replication/levels.ts');
   vi.doUnmock('../../src/partition/expiry.ts');
   vi.doUnmock('../../src/partition/due-items.ts');
   vi.doUnmock('../../src/partition/transaction.ts');

@@ -1,6 +1,5 @@
 import {
   type AccountPlan,
-  type ConsistencyLevel,
   type ContainerRecord,
   type Directory,
   findRegion,
@@ -20,6 +19,8 @@ import { ANY_RANGE, type Cell, cellsOf } from './cells.ts';
 import { containerOf, PROCEDURE } from './container-under-test.ts';
 import { isList } from './lists.ts';
 import { Media } from './media.ts';
+import { dotOfEtag, nameOf } from './model-item.ts';
+import { BOX, patchBody } from './patch-shapes.ts';
 import { splitsOf } from './range-splits.ts';
 import { RarePaths } from './rare-paths.ts';
 import { RegionRoster } from './region-roster.ts';
@@ -34,7 +35,7 @@ import type {
   RegionUnderTest,
 } from './region-under-test.ts';
 import type { PlanetContext } from './simulation.ts';
-import { type AccountKind, BOUND, type Swarm } from './swarm.ts';
+import { BOUND, levelOf, type Swarm } from './swarm.ts';
 import { UnhurriedRunner } from './unhurried-runner.ts';
 
 /** Loaded before any simulation, whose time stands still while something real is waited for. */
@@ -47,12 +48,6 @@ const MEMORY = {
 } as const;
 /** Small, so that answers have several pages. */
 const PAGE_ITEMS = 2;
-const LEVELS = {
-  multi: 'Session',
-  single: 'Session',
-  strong: 'Strong',
-  bounded: 'BoundedStaleness',
-} as const satisfies Record<AccountKind, ConsistencyLevel>;
 const PATH = { database: 'd', container: 'c' };
 
 /** Replaces what a region is opened over: for planting faults there. */
@@ -132,7 +127,8 @@ export async function makeProductPlanet(
         await log.close();
         await store.close();
       };
-      return wrapRegion(new ProductRegion({ region, cells, unmount, container: present }));
+      const members = swarm.hasPatchShapes ? BOX : {};
+      return wrapRegion(new ProductRegion({ region, cells, members, unmount, container: present }));
     },
     crash(name) {
       roster.leave(name);
@@ -144,6 +140,7 @@ export async function makeProductPlanet(
     loseStore: (name) => media.of(name).loseStore(),
     copyDisk: (name) => media.copy(name),
     split: splits.split,
+    relink: (kind) => directory.execute({ kind: 'changeTopology', topology: { kind } }),
     tally: () => new Map([...splits.tally(), ...rarePaths.tally()]),
     async wipe(name) {
       media.lose(name);
@@ -160,7 +157,7 @@ function planOf(swarm: Swarm): AccountPlan {
     regions: swarm.regions,
     multipleWriteRegions: swarm.account === 'multi',
     consistency: {
-      level: LEVELS[swarm.account],
+      level: levelOf(swarm),
       stalenessOperations: BOUND.operations,
       stalenessSeconds: BOUND.ms / 1000,
     },
@@ -211,6 +208,9 @@ class ProductRegion implements RegionUnderTest {
   readonly #region: Region;
   readonly #container: () => ContainerRecord;
   readonly #cells: readonly Cell[];
+  readonly #members: object;
+  /** By partition key: hashing it for every look at an item would cost more than the request. */
+  readonly #epks = new Map<string, string>();
   readonly #unmount: () => Promise<void>;
 
   constructor(parts: {
@@ -218,12 +218,15 @@ class ProductRegion implements RegionUnderTest {
     /** As it is now. */
     readonly container: () => ContainerRecord;
     readonly cells: readonly Cell[];
+    /** What all bodies have. */
+    readonly members: object;
     readonly unmount: () => Promise<void>;
   }) {
     this.origin = parts.region.origin;
     this.#region = parts.region;
     this.#container = parts.container;
     this.#cells = parts.cells;
+    this.#members = parts.members;
     this.#unmount = parts.unmount;
   }
 
@@ -233,23 +236,24 @@ class ProductRegion implements RegionUnderTest {
   }
 
   #answer(request: ClientRequest): ItemAnswer | Promise<ItemAnswer> {
-    const { kind, item, ifMatch, sessionToken } = request;
+    const { kind, item, ifMatch, sessionToken, level } = request;
     const { items } = this.#region.engine;
     const context = {
       path: PATH,
       partitionKey: [item.partitionKey],
       ...(ifMatch === undefined ? {} : { ifMatch }),
       ...(sessionToken === undefined ? {} : { sessionToken }),
+      ...(level === undefined ? {} : { consistency: level }),
     };
-    const body = bodyOf(request);
+    const body = () => bodyOf(request, this.#members);
     const target = { ...context, id: item.id };
     switch (kind) {
       case 'create':
-        return items.create({ ...context, body });
+        return items.create({ ...context, body: body() });
       case 'upsert':
-        return items.upsert({ ...context, body });
+        return items.upsert({ ...context, body: body() });
       case 'replace':
-        return items.replace(target, body);
+        return items.replace(target, body());
       case 'patch':
         return items.patch(target, patchBody(request));
       case 'delete':
@@ -264,7 +268,7 @@ class ProductRegion implements RegionUnderTest {
       const { kind, item } = request;
       if (kind === 'read') return { kind, id: item.id };
       if (kind === 'patch') return { kind, id: item.id, body: patchBody(request) };
-      return { kind: 'upsert', body: bodyOf(request) };
+      return { kind: 'upsert', body: bodyOf(request, this.#members) };
     });
     const [first] = requests;
     const { sessionToken } = first ?? {};
@@ -311,8 +315,7 @@ class ProductRegion implements RegionUnderTest {
     return entries.map(({ id, _etag: etag, content }) => {
       const { _etag: own } = JSON.parse(String(content)) as { readonly _etag?: unknown };
       assert(own === etag, 'an entry of the feed has the etag of the losing write');
-      const [n = '', , origin = ''] = String(etag).replaceAll('"', '').split('-');
-      return { id: String(id), name: `${Number.parseInt(origin, 16)}.${Number.parseInt(n, 16)}` };
+      return { id: String(id), name: nameOf(dotOfEtag(String(etag))) };
     });
   }
 
@@ -375,7 +378,9 @@ class ProductRegion implements RegionUnderTest {
   }
 
   locate({ partitionKey, id }: ItemName) {
-    const epk = effectivePartitionKey(this.#container().definition.partitionKey, [partitionKey]);
+    const definition = this.#container().definition.partitionKey;
+    const epk = this.#epks.get(partitionKey) ?? effectivePartitionKey(definition, [partitionKey]);
+    this.#epks.set(partitionKey, epk);
     const key = itemKey(epk, id);
     const cell = this.#cells.find((one) => one.holds(key));
     const record = cell?.record(this.#container());
@@ -393,27 +398,19 @@ class ProductRegion implements RegionUnderTest {
   }
 }
 
-/**
- * Marks the item as this write's, counts it, and leaves a trace that a patch of another value keeps: in an
- * array, of which patches say elements and regions exchange the whole.
- */
-function patchBody({ item, value, priority, unique }: ClientRequest): Buffer {
-  const trace = `/trace${Number(value?.slice(1)) % 5}`;
-  const operations = [
-    ...(isList(item) ? [{ op: 'add', path: '/list/-', value }] : []),
-    { op: 'set', path: '/value', value },
-    { op: 'incr', path: '/count', value: 1 },
-    { op: 'set', path: trace, value: [] },
-    { op: 'add', path: `${trace}/0`, value },
-    ...(priority === undefined ? [] : [{ op: 'set', path: '/priority', value: priority }]),
-    ...Object.entries(unique ?? {}).map(([name, one]) => ({ op: 'set', path: `/${name}`, value: one })),
-  ];
-  return Buffer.from(JSON.stringify({ operations }));
-}
-
-function bodyOf({ item, value, priority, ttl, unique }: ClientRequest): Buffer {
+/** `members`: what all bodies of the world have. */
+function bodyOf({ item, value, priority, ttl, unique }: ClientRequest, members: object): Buffer {
   const list = isList(item) ? { list: [] } : {};
   return Buffer.from(
-    JSON.stringify({ id: item.id, pk: item.partitionKey, value, priority, ttl, ...unique, ...list }),
+    JSON.stringify({
+      id: item.id,
+      pk: item.partitionKey,
+      value,
+      priority,
+      ttl,
+      ...unique,
+      ...list,
+      ...members,
+    }),
   );
 }

@@ -21,3 +21,10 @@ test('a run that leaves much unjudged is told so', () => {
   expect(excusedTooOften(totals, 500)).toEqual(['regions removed unread']);
   expect(excusedTooOften(totals, 20_000)).toEqual([]);
 });
+
+test('one search in a thousand that is given up is one too many', () => {
+  const name = 'compare-and-set histories given up';
+  const among = (judged: number) =>
+    excusedTooOften(new Map(Object.entries({ [name]: 1, 'compare-and-set histories judged': judged })), 500);
+  expect([among(1_000), among(1_001)]).toEqual([[name], []]);
+});

@@ -1,3 +1,4 @@
+import { PATCH_SHAPES } from './patch-shapes.ts';
 import { FAULTS, type ScaleName } from './swarm.ts';
 
 /*
@@ -16,6 +17,8 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'fault slowDisk': 70,
     'fault oldDisk': 130,
     'fault bitFlip': 10,
+    'fault cutAll': 130,
+    'fault relink': 130,
     'fault long pause': 4,
     'fault long delay': 4,
     'ranges split': 300,
@@ -46,7 +49,7 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'worlds with a time to live': 30,
     'items taken away after their time': 130,
     'counters judged': 300,
-    'compare-and-set histories judged': 50,
+    'compare-and-set histories judged': 250,
     'transactions on lists judged': 5_000,
     'queries judged': 40_000,
     'states judged': 400_000,
@@ -56,6 +59,24 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'account single': 30,
     'account strong': 40,
     'account bounded': 40,
+    'level BoundedStaleness, several write': 35,
+    'level ConsistentPrefix, several write': 10,
+    'level Eventual, several write': 10,
+    'read relaxed to BoundedStaleness': 200,
+    'read relaxed to Session': 500,
+    'read relaxed to ConsistentPrefix': 2_000,
+    'read relaxed to Eventual': 2_000,
+    'elements of sets judged': 1_200,
+    'filters of patches judged': 1_500,
+    ...Object.fromEntries(PATCH_SHAPES.map((shape) => [`patch that does ${shape}`, 800])),
+    'upsert WriteForbidden': 1_000,
+    'unknown: RegionGone': 10,
+    'unknown: ServiceUnavailable': 4_000,
+    'trap: a write comes after its item was made anew': 10_000,
+    'trap: an old mark of a delete is needed': 2_000,
+    'trap: If-Match names a write that has lost': 1_000,
+    'trap: a write without an answer is repeated under If-Match': 50,
+    'trap: what is made of conflicts gets too deep': 2,
     'topology auto': 100,
     'topology mesh': 100,
     'topology star': 100,
@@ -89,7 +110,7 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'trap: whom an item gave way to gives way itself': 5,
     'trap: a range is split while siblings exist': 5,
     'unknown: RequestTimeout': 50,
-    'unknown: StalenessBoundReached': 10_000,
+    'upsert StalenessBoundReached': 3_000,
     'quorums shrunk': 200,
     'quorums grown again': 200,
     'leases refused': 2_000,
@@ -136,6 +157,10 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'account single': 30,
     'account strong': 20,
     'account bounded': 30,
+    'level BoundedStaleness, several write': 30,
+    'read relaxed to Eventual': 250,
+    'elements of sets judged': 150,
+    'filters of patches judged': 100,
     'topology auto': 50,
     'topology mesh': 50,
     'topology star': 50,
@@ -144,7 +169,7 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'create Conflict': 7_000,
     'replace PreconditionFailed': 500,
     'read ReadSessionNotAvailable': 100,
-    'unknown: StalenessBoundReached': 1_000,
+    'upsert StalenessBoundReached': 500,
     'quorums shrunk': 90,
     'quorums grown again': 100,
     'leases refused': 1_000,
@@ -198,12 +223,25 @@ export function reachedTooSeldom(
 }
 
 /** What lets some answers go unjudged, and how often at most in a thousand seeds. */
-const EXCUSES_PER_THOUSAND = { 'regions removed unread': 50, 'quorum sets lost whole': 20 };
+const EXCUSES_PER_THOUSAND = {
+  'regions removed unread': 50,
+  'regions removed whose heir was lost': 10,
+  'quorum sets lost whole': 20,
+  'bounds judged only until a region was lost': 120,
+};
+
+/** Of the searches for an order, less than this share may be given up. */
+const GIVEN_UP_SHARE = 0.001;
+const GIVEN_UP = 'compare-and-set histories given up';
 
 /** The names of those that so many seeds had more often. */
 export function excusedTooOften(totals: ReadonlyMap<string, number>, seeds: number): string[] {
   if (seeds < SEEDS_MIN) return [];
-  return Object.entries(EXCUSES_PER_THOUSAND)
-    .filter(([name, most]) => (totals.get(name) ?? 0) > (most * seeds) / 1000)
+  const count = (name: string) => totals.get(name) ?? 0;
+  const excuses = Object.entries(EXCUSES_PER_THOUSAND)
+    .filter(([name, most]) => count(name) > (most * seeds) / 1000)
     .map(([name]) => name);
+  const givenUp = count(GIVEN_UP);
+  const isTooMany = givenUp > 0 && givenUp >= GIVEN_UP_SHARE * count('compare-and-set histories judged');
+  return isTooMany ? [...excuses, GIVEN_UP] : excuses;
 }

@@ -1,7 +1,9 @@
+import type { ConsistencyLevel, Topology } from '../../src/account/index.ts';
 import type { Origin, VersionVector } from '../../src/causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../src/log/index.ts';
 import type { ItemState, StoredPut } from '../../src/merge/index.ts';
 import type { RegionChanges } from '../../src/server/index.ts';
+import type { PatchShape } from './patch-shapes.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';
 import type { UniqueValues } from './unique-model.ts';
@@ -32,6 +34,10 @@ export interface ClientRequest {
   readonly session: number;
   /** Requests with one number are one transaction. */
   readonly batch: number | undefined;
+  /** Of a read that asks for less than the account's. */
+  readonly level?: ConsistencyLevel | undefined;
+  /** Of a patch that does more than all do. */
+  readonly shape?: PatchShape | undefined;
 }
 
 export interface ClientAnswer {
@@ -147,6 +153,8 @@ export interface PlanetUnderTest {
   disk?(region: string): SimulatedDisk | undefined;
   /** Begins to split a range of the container, anyone; false when there are enough. `chance`: from 0 to 1. */
   split?(chance: number): Promise<boolean>;
+  /** Changes which regions replicate with which. */
+  relink?(topology: Topology['kind']): Promise<unknown>;
   /** What else happened, and how often. */
   tally?(): ReadonlyMap<string, number>;
   /** The region, which has no power, loses what it can make anew from its logs. */

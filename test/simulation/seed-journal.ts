@@ -1,33 +1,35 @@
-import { appendFileSync, readFileSync, truncateSync } from 'node:fs';
-import type { SeedReport } from './seed-workers.ts';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import type { TallyState } from './seed-tally.ts';
 
-export interface JournalEntry extends SeedReport {
-  /** Wall time of all runs so far, when the seed ended. */
-  readonly elapsedMs: number;
-}
-
-/** The seeds that were played, a line of JSON each: a run of hours goes on where it was ended. */
+/**
+ * What the seeds of a run have come to so far, in a few kilobytes of JSON: a run of hours goes on where it
+ * was ended, also on another machine, and what it found can be kept with the code that it is about.
+ */
 export class SeedJournal {
   readonly #path: string;
-  /** What earlier runs wrote, in their order. */
-  readonly earlier: readonly JournalEntry[];
+  readonly #subject: string;
+  /** Undefined when there is no such file yet. */
+  readonly earlier: TallyState | undefined;
 
   /**
-   * Makes the file unless it is there. `subject` names program and seeds, in one line.
+   * `subject` names program and seeds.
    * @throws Error when the file is about anything else; it stays as it is then.
    */
   constructor(path: string, subject: string) {
     this.#path = path;
-    const bytes = readFileSync(path, { flag: 'a+' });
-    const [first, ...lines] = bytes.toString().split('\n');
-    if (bytes.length === 0) appendFileSync(path, `${subject}\n`);
-    else if (first !== subject) throw new Error(`${path} is not a journal of ${subject}`);
-    // A run that was killed may have left half a line.
-    else truncateSync(path, bytes.lastIndexOf('\n') + 1);
-    this.earlier = lines.slice(0, -1).map((line) => JSON.parse(line) as JournalEntry);
+    this.#subject = subject;
+    if (!existsSync(path)) return;
+    const kept = JSON.parse(readFileSync(path, 'utf8')) as { subject: string; tally: TallyState };
+    if (kept.subject !== subject) {
+      throw new Error(`${path} is a journal of ${kept.subject}, not of ${subject}: remove it to begin anew`);
+    }
+    this.earlier = kept.tally;
   }
 
-  add(entry: JournalEntry): void {
-    appendFileSync(this.#path, `${JSON.stringify(entry)}\n`);
+  /** Whole or not at all, whenever the run is killed. */
+  keep(tally: TallyState): void {
+    const fresh = `${this.#path}.new`;
+    writeFileSync(fresh, `${JSON.stringify({ subject: this.#subject, tally }, null, 2)}\n`, { flush: true });
+    renameSync(fresh, this.#path);
   }
 }

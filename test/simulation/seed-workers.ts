@@ -1,4 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import type { ScaleName } from './swarm.ts';
 import type { Violation } from './violations.ts';
 
@@ -15,12 +17,22 @@ export interface SeedRange {
   readonly from: number;
   readonly seeds: number;
   readonly scale: ScaleName;
+  /** Each is played twice, and the stories are compared. */
+  readonly isTwice: boolean;
   /** Asked before each seed: when it says so, only those that have begun are played to their end. */
   readonly isOver: () => boolean;
 }
 
 /** What a worker is told to play. */
-type SeedOrder = Pick<SeedReport, 'seed'> & Pick<SeedRange, 'scale'>;
+export type SeedOrder = Pick<SeedReport, 'seed'> & Pick<SeedRange, 'scale' | 'isTwice'>;
+
+/** Beside the file that this is bundled into: see bundle.js. */
+const WORKER = new URL('worker.mjs', import.meta.url);
+
+/** Of all that plays and judges a seed. */
+export function programHash(): string {
+  return createHash('sha256').update(readFileSync(WORKER)).digest('hex').slice(0, 16);
+}
 
 /**
  * Worlds make much that is soon forgotten: with room for it, it need not be looked through so often. Every
@@ -42,21 +54,19 @@ const WORKER_FLAGS = [
 export class SeedWorkers {
   readonly #workers: readonly ChildProcess[];
 
-  /** Starts this program again, so many times, with arguments that make it call `serveSeeds`. */
-  constructor(jobs: number, args: readonly string[]) {
-    const [, program = ''] = process.argv;
-    this.#workers = Array.from({ length: jobs }, () => fork(program, args, { execArgv: WORKER_FLAGS }));
+  constructor(jobs: number) {
+    this.#workers = Array.from({ length: jobs }, () => fork(WORKER, { execArgv: WORKER_FLAGS }));
   }
 
   /** Resolves when every seed is played; rejects when a worker ends before its time. */
   async play(
     seeds: Iterator<number>,
-    { scale, isOver }: Pick<SeedRange, 'scale' | 'isOver'>,
+    { scale, isTwice, isOver }: SeedRange,
     onReport: (report: SeedReport) => void,
   ): Promise<void> {
     const work = async (worker: ChildProcess) => {
       for (let next = seeds.next(); next.done !== true && !isOver(); next = seeds.next()) {
-        onReport(await ask(worker, { seed: next.value, scale }));
+        onReport(await ask(worker, { seed: next.value, scale, isTwice }));
       }
     };
     await Promise.all(this.#workers.map(work));
@@ -77,14 +87,5 @@ function ask(worker: ChildProcess, order: SeedOrder): Promise<SeedReport> {
       resolve(report);
     });
     worker.send(order);
-  });
-}
-
-/** In a worker: runs the seeds that its parent names, one after the other. */
-export function serveSeeds(run: (seed: number, scale: ScaleName) => Promise<SeedReport>): void {
-  // A terminal interrupts everybody: the parent gives no more seeds, and this one is played to its end.
-  process.on('SIGINT', () => undefined);
-  process.on('message', ({ seed, scale }: SeedOrder) => {
-    void run(seed, scale).then((report) => process.send?.(report));
   });
 }

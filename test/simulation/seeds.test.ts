@@ -12,7 +12,7 @@ const REGRESSIONS: readonly number[] = [232, 3855, 93122];
 /** The same for worlds of full size. */
 const FULL_REGRESSIONS: readonly number[] = [119, 140, 314, 705, 88042, 10000746, 10005930];
 /** And for brief ones. */
-const BRIEF_REGRESSIONS: readonly number[] = [40052001, 40109300, 60004055];
+const BRIEF_REGRESSIONS: readonly number[] = [1375, 40002277, 40052001, 40109300, 41000102, 60004055];
 
 const play = (options: Pick<SimulationOptions, 'seed' | 'scale'>) =>
   simulate({ ...options, makePlanet: makeProductPlanet });

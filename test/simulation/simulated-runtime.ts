@@ -138,7 +138,8 @@ export class SimulatedRuntime {
       if (next.atMs > this.#elapsedMs) this.#eventsBefore = this.#events;
       this.#elapsedMs = next.atMs;
       if (machine?.isPaused === true) {
-        machine.holdBack(task, next.label);
+        // It can still be cancelled, by what was held back before it.
+        machine.holdBack(() => next.task?.(), next.label);
         continue;
       }
       this.#events += 1;

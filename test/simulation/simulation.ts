@@ -1,30 +1,23 @@
-import { judgeLevel } from './client-checks.ts';
-import { judgeHistory, type OperationRecord, valuesAsked } from './client-history.ts';
-import { judgeConditional } from './conditional-writes.ts';
-import { judgeConflicts } from './conflict-history.ts';
-import { judgeCounters } from './counters.ts';
+import type { OperationRecord } from './client-history.ts';
+import { judgeClients } from './client-verdicts.ts';
 import type { Excerpt } from './excerpt.ts';
 import { Ledger } from './ledger.ts';
 import { Lifetimes } from './lifetimes.ts';
-import { judgeLists } from './lists.ts';
-import { nameOf } from './model-item.ts';
 import { Nemesis } from './nemesis.ts';
 import { Observer } from './observer.ts';
 import { People } from './people.ts';
 import { PlanetDriver, type RegionLife, textOf } from './planet-driver.ts';
-import { judgeQueries } from './query-history.ts';
 import type { PlanetUnderTest } from './region-under-test.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SimulatedRuntime } from './simulated-runtime.ts';
 import { type Story, writeStory } from './story.ts';
-import { drawSwarm, isTimeCausal, SCALES, type Scale, type Swarm } from './swarm.ts';
+import { drawSwarm, isTimeCausal, levelOf, SCALES, type Scale, type Swarm } from './swarm.ts';
 import { Tailers } from './tailers.ts';
-import { judgeTokens } from './token-history.ts';
 import { Trace } from './trace.ts';
-import { countTraps } from './traps.ts';
-import { type Violation, Violations } from './violations.ts';
+import { type Invariant, type Violation, Violations } from './violations.ts';
 import { Workload } from './workload.ts';
+import type { World } from './world.ts';
 
 /** What a planet is made of in a simulation. */
 export interface PlanetContext {
@@ -63,13 +56,11 @@ export interface SimulationResult {
   readonly recentLines: readonly string[];
 }
 
-/** Longest time that healing may take (I2), and then that siblings and marks may stay (I20). */
+/** From the end of all faults: by when vectors are equal (I2), and siblings and marks are gone (I20). */
 const HEAL_MS_MAX = 30_000;
 const SETTLE_MS_MAX = 60_000;
 const OBSERVE_EVERY_MS = 500;
 const SIMULATED_MS_MAX = 3_600_000;
-/** Reads with a token wait about this long before another region is asked. */
-const FORWARDED_AFTER_MS = 900;
 
 /** The world that a seed draws. */
 export function swarmOf(seed: number, scale: Scale): Swarm {
@@ -121,17 +112,6 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   };
 }
 
-interface World {
-  readonly runtime: SimulatedRuntime;
-  readonly network: SimulatedNetwork;
-  readonly swarm: Swarm;
-  readonly violations: Violations;
-  readonly random: SeededRandom;
-  readonly counts: Map<string, number>;
-  readonly excerpt: Excerpt;
-  readonly story: Story;
-}
-
 async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   const { runtime, network, swarm, violations, random, counts, story } = world;
   const planet = await makePlanet({ runtime, network, random: random.split('planet'), swarm });
@@ -162,16 +142,14 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   const tailing = tailers.run();
   const observing = observer.run(OBSERVE_EVERY_MS);
   await Promise.all([workload.run(), workload.collect()]);
-  await nemesis.stop();
+  const healedAtMs = await nemesis.stop();
   observer.stop();
   tailers.stop();
   await Promise.all([observing, tailing]);
-  if (await becomesQuiet(world, observer)) {
-    await people.compareAll(() => observer.observe(), SETTLE_MS_MAX);
-    await becomesSettled(world, observer, people);
+  if (await heals(world, { observer, people }, healedAtMs)) {
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
-    judgeClients(world, { driver, ledger, workload });
+    judgeClients(world, { driver, ledger, workload, observer });
   }
   for (const { region } of driver.open()) await region.close();
 
@@ -190,29 +168,6 @@ interface Cast {
   readonly people: People;
 }
 
-/** All that clients were told, now that every region has everything. */
-function judgeClients(world: World, cast: Pick<Cast, 'driver' | 'ledger' | 'workload'>): void {
-  const { swarm, violations, counts } = world;
-  const { driver, ledger, workload } = cast;
-  const { records } = workload;
-  const wipes = (region: string) => driver.logsLost(region);
-  const outlastsDisks = swarm.account === 'strong' && !driver.hasLostQuorum;
-  const mustLast = (record: OperationRecord) =>
-    record.wipes === driver.wipes(record.region) || (outlastsDisks && !record.isVoid);
-  const needsLeases = swarm.account === 'strong' || swarm.account === 'bounded';
-  const regions = driver.names;
-  const judgement = { ledger, violations, regions, wipes, mustLast, needsLeases };
-  judgeHistory(records, { ...judgement, forwardedAfterMs: FORWARDED_AFTER_MS });
-  counts.set('conflicts of items that gave way', judgeConflicts({ ...world, ledger, regions }));
-  counts.set('counters judged', judgeCounters({ ...judgement, records, driver }));
-  judgeOneOrder(world, driver, records);
-  judgeTokens(records, violations);
-  judgeQueries(workload.queries, { ...judgement, asked: valuesAsked(records) });
-  judgeLevel({ ...judgement, records, swarm, driver });
-  if (swarm.account !== 'multi' && !driver.hasLostWriter) judgeOneWriter(world, ledger);
-  for (const [name, count] of countTraps({ ledger, records, regions })) counts.set(name, count);
-}
-
 /** How much of everything there was. */
 function countAll(world: World, cast: Cast): void {
   const { counts } = world;
@@ -229,6 +184,7 @@ function countAll(world: World, cast: Cast): void {
   counts.set('conflicts dealt with', people.dealt);
   for (const [change, count] of driver.churn.counts) counts.set(change, count);
   counts.set('regions removed unread', driver.removedUnread);
+  counts.set('regions removed whose heir was lost', driver.disinherited);
   if (world.swarm.account === 'strong') counts.set('quorum sets lost whole', Number(driver.hasLostQuorum));
   counts.set('disks found damaged', driver.replaced);
   counts.set('disks found outdated', driver.foundOutdated);
@@ -240,6 +196,7 @@ function countAll(world: World, cast: Cast): void {
 function countWorld({ swarm, counts }: World, ledger: Ledger): void {
   counts.set('entries', sum(ledger.partitions().map((number) => ledger.universe(number).size)));
   counts.set(`account ${swarm.account}`, 1);
+  counts.set(`level ${levelOf(swarm)}, ${swarm.account === 'multi' ? 'several write' : 'one writes'}`, 1);
   counts.set(`topology ${swarm.topology}`, 1);
   counts.set(`conflicts ${swarm.conflicts}`, 1);
   if (swarm.uniqueValues > 0) {
@@ -256,8 +213,31 @@ function countOutcomes(records: readonly OperationRecord[], counts: Map<string, 
   const add = (name: string) => counts.set(name, (counts.get(name) ?? 0) + 1);
   for (const { outcome, request } of records) {
     add(`${request.kind} ${outcome?.kind === 'refused' ? outcome.code : (outcome?.kind ?? 'pending')}`);
+    if (outcome?.kind === 'ok' && request.level !== undefined) add(`read relaxed to ${request.level}`);
+    if (outcome?.kind === 'ok' && request.shape !== undefined) add(`patch that does ${request.shape}`);
     if (outcome?.kind === 'unknown') add(`unknown: ${outcome.reason}`);
   }
+}
+
+/** I2 and I20, both counted from the end of all faults. Whether vectors became equal at all. */
+async function heals(
+  world: World,
+  cast: Pick<Cast, 'observer' | 'people'>,
+  healedAtMs: number,
+): Promise<boolean> {
+  const { runtime, counts, violations } = world;
+  const { observer, people } = cast;
+  const judgeTime = (what: string, invariant: Invariant, msMax: number) => {
+    const ms = Math.ceil(runtime.elapsedMs - healedAtMs);
+    counts.set(`longest ms until ${what}`, ms);
+    if (ms > msMax) violations.report(invariant, `it took ${ms} ms until ${what}`);
+  };
+  if (!(await becomesQuiet(world, observer))) return false;
+  judgeTime('vectors are equal', 'I2 quiet regions have equal vectors', HEAL_MS_MAX);
+  await people.compareAll(() => observer.observe(), healedAtMs + SETTLE_MS_MAX);
+  await becomesSettled(world, observer, people);
+  judgeTime('nothing is left over', 'I20 siblings and marks go away', SETTLE_MS_MAX);
+  return true;
 }
 
 /** I2: once nothing is in the way any more, all regions reach the same vectors. */
@@ -310,48 +290,6 @@ async function becomesSettled(
     await people.dealWithAll();
     await runtime.sleep(250, 'settle');
     await observer.observe();
-  }
-}
-
-/** Where one region writes, and none of it was lost, what clients saw there has one order. */
-function judgeOneOrder(
-  { swarm, counts, violations }: World,
-  driver: PlanetDriver,
-  records: readonly OperationRecord[],
-): void {
-  const [writer = ''] = swarm.regions;
-  if (swarm.account === 'multi' || swarm.defaultTtl !== undefined || driver.wipes(writer) > 0) return;
-  const hasMoved = driver.successions.length > 0;
-  if (hasMoved && (swarm.account !== 'strong' || driver.hasLostQuorum)) return;
-  const isOrdered = ({ region }: OperationRecord) => swarm.account === 'strong' || region === writer;
-  const isHere = ({ region, isVoid }: OperationRecord) => region === writer && !isVoid;
-  if (!hasMoved) counts.set('transactions on lists judged', judgeLists(records.filter(isHere), violations));
-  const mayBeLate = ({ region, invokedAtMs }: OperationRecord) =>
-    driver.successions.some(({ from, isForced, atMs }) => isForced && from === region && invokedAtMs <= atMs);
-  const { judged, givenUp } = judgeConditional(records.filter(isOrdered), violations, mayBeLate);
-  counts.set('compare-and-set histories judged', judged);
-  counts.set('compare-and-set histories given up', givenUp);
-}
-
-/** I15: where one region writes at a time, whoever writes has seen all that was written before. */
-function judgeOneWriter({ violations, counts }: World, ledger: Ledger): void {
-  counts.set('histories of one writer at a time judged', 1);
-  for (const number of ledger.partitions()) {
-    const entries = ledger.universe(number);
-    const origins = new Set([...entries.values()].map((entry) => entry.dot.origin));
-    for (const { dot, context } of entries.values()) {
-      for (const other of origins) {
-        // The first that this one has not seen must have seen it.
-        const unseen = entries.get(nameOf({ origin: other, n: context.get(other) + 1 }));
-        if (other === dot.origin || unseen === undefined || unseen.context.covers(dot)) continue;
-        const pair = `${nameOf(dot)} and ${nameOf(unseen.dot)}`;
-        violations.report(
-          'I15 one region writes at a time',
-          `partition ${number}: ${pair} saw nothing of each other`,
-        );
-        return;
-      }
-    }
   }
 }
 

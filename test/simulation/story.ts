@@ -40,6 +40,7 @@ function textOfRequest(record: OperationRecord): string {
     ...(value === undefined ? [] : [`= ${value}`]),
     ...(value === undefined || priority === undefined ? [] : [`priority ${priority}`]),
     ...(batch === undefined ? [] : [`in batch ${batch}`]),
+    ...[request.level ?? [], request.shape ?? []].flat(),
     ...(ifMatch === undefined ? [] : [`if ${ifMatch}`]),
     ...(sessionToken === undefined ? [] : [`token ${sessionToken}`]),
   ];

@@ -4,7 +4,7 @@ import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedNetwork } from './simulated-network.ts';
 import type { SimulatedRuntime } from './simulated-runtime.ts';
-import type { Fault, Ordeal, Swarm } from './swarm.ts';
+import { type Fault, type Ordeal, type Swarm, TOPOLOGIES } from './swarm.ts';
 
 export interface StrikeContext {
   readonly oldDisks: OldDisks;
@@ -19,7 +19,6 @@ export type Undo = () => void;
 
 type Link = readonly [from: string, to: string];
 
-const DRIFT_PPM_MAX = 500;
 const ABSENCE_MS = 20_000;
 const SLOW_DISK_FACTOR_MAX = 100;
 /** Of a segment; see src/log/segment-header.ts. */
@@ -39,6 +38,10 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
       return cut(network, [[one, other]]);
     case 'isolate':
       return cut(network, bothWays(names.slice(1).map((name): Link => [one, name])));
+    case 'cutAll':
+      return cut(network, everyLink(names));
+    case 'relink':
+      return driver.relink(chance.pick(TOPOLOGIES)) ? () => undefined : undefined;
     case 'halves':
       return cutHalves(network, names, chance);
     case 'majorityRing':
@@ -84,7 +87,7 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
     case 'restartServer':
       return driver.churn.restart() ? () => undefined : undefined;
     case 'drift':
-      return drift(driver, one, chance.between(-DRIFT_PPM_MAX, DRIFT_PPM_MAX));
+      return drift(driver, one, chance.between(-swarm.driftPpmMax, swarm.driftPpmMax));
     default:
       return strikeDisk(fault, context, { name: one, chance });
   }
@@ -161,6 +164,10 @@ function restart(driver: PlanetDriver, name: string): void {
   void driver.start(name);
 }
 
+function everyLink(names: readonly string[]): Link[] {
+  return names.flatMap((one) => names.filter((other) => other !== one).map((other): Link => [one, other]));
+}
+
 function bothWays(links: readonly Link[]): Link[] {
   return links.flatMap(([from, to]): Link[] => [
     [from, to],
@@ -196,9 +203,7 @@ function cutRing(network: SimulatedNetwork, names: readonly string[]): Undo | un
 
 /** Links stop one by one, each holding what it carries, and go on in another order. */
 function swizzle({ network, swarm, runtime }: StrikeContext, names: readonly string[], chance: SeededRandom) {
-  const all = names.flatMap((one) =>
-    names.filter((other) => other !== one).map((other): Link => [one, other]),
-  );
+  const all = everyLink(names);
   const links = chance.shuffled(all).slice(0, chance.integer(1, all.length));
   let isOver = false;
   const stepMs = swarm.faultMs / (2 * links.length);

@@ -1,4 +1,4 @@
-import type { Topology } from '../../src/account/index.ts';
+import type { ConsistencyLevel, Topology } from '../../src/account/index.ts';
 import type { RequestKind } from './region-under-test.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { LinkQuality } from './simulated-network.ts';
@@ -31,7 +31,11 @@ export const FAULTS = [
   'failOver',
   'takeOffline',
   'restartServer',
+  'cutAll',
+  'relink',
 ] as const;
+
+export const TOPOLOGIES = ['auto', 'mesh', 'star', 'chain', 'tree'] as const;
 
 export type Fault = (typeof FAULTS)[number];
 
@@ -40,8 +44,10 @@ export interface Scale {
   /** Fewest and most. */
   readonly regions: readonly [number, number];
   readonly requests: readonly [number, number];
-  /** Share of worlds that are long: with up to three times as many requests. As many have an ordeal. */
+  /** Share of worlds that are long: with up to three times as many requests. */
   readonly longShare: number;
+  /** Share of worlds that have an ordeal. */
+  readonly ordealShare: number;
   /** Requests go on until so many faults have struck. */
   readonly strikesMin: number;
   /** Whether no more strike than were drawn, each after its share of the requests. */
@@ -56,6 +62,7 @@ export const SCALES = {
     regions: [5, 5],
     requests: [2_000, 2_040],
     longShare: 0.03,
+    ordealShare: 0.03,
     strikesMin: 20,
     isPaced: true,
     durationMs: [10_000, 60_000],
@@ -65,6 +72,7 @@ export const SCALES = {
     regions: [3, 5],
     requests: [200, 800],
     longShare: 0,
+    ordealShare: 0,
     strikesMin: 0,
     isPaced: false,
     durationMs: [5_000, 120_000],
@@ -74,6 +82,7 @@ export const SCALES = {
     regions: [3, 5],
     requests: [100, 400],
     longShare: 0,
+    ordealShare: 0,
     strikesMin: 0,
     isPaced: false,
     durationMs: [5_000, 30_000],
@@ -82,7 +91,7 @@ export const SCALES = {
 
 export type ScaleName = keyof typeof SCALES;
 
-/** Several write regions at level Session, or one: at level Session, Strong or BoundedStaleness. */
+/** Several write regions, or one: at a level that needs no leases, at Strong, or at BoundedStaleness. */
 export type AccountKind = 'multi' | 'single' | 'strong' | 'bounded';
 
 /** From `atMs` on and for `ms`, a region is paused, or all that it sends and gets takes half of that. */
@@ -102,6 +111,16 @@ export const BOUND = { operations: 50, ms: 5_000 } as const;
 export interface Swarm {
   readonly regions: readonly string[];
   readonly account: AccountKind;
+  /** The level where `account` leaves a choice: see `levelOf`. */
+  readonly level: Exclude<ConsistencyLevel, 'Strong'>;
+  /** Share of single reads that ask for a weaker level; from 0 to 1. */
+  readonly withRelaxing: number;
+  /** Share of requests that add an element to the set; 0 for no set. */
+  readonly withInserts: number;
+  /** Whether patches have all shapes, and some a filter. */
+  readonly hasPatchShapes: boolean;
+  /** By how many millionths a clock may run fast or slow. */
+  readonly driftPpmMax: number;
   readonly topology: Topology['kind'];
   /** Who decides conflicts: the path below, people at the conflicts feed, or a merge procedure. */
   readonly conflicts: 'lastWriter' | 'feed' | 'procedure';
@@ -177,6 +196,11 @@ const CHURN_SHARE = 0.3;
 /** Needs quiet times and full segments: where it may strike, it tries often. */
 const BIT_FLIP_SHARE = 0.3;
 const LATER_FAULT_SHARE = 0.2;
+/** Of links, in some worlds: all are cut at once, or laid anew. */
+const REWIRINGS: readonly Fault[] = ['cutAll', 'relink'];
+const REWIRING_SHARE = 0.15;
+/** What quartz does, and what leases are said to bear. */
+const DRIFT_PPM = { usual: 500, most: 10_000 } as const;
 
 /**
  * Hybrid clocks accept times this far ahead; below half of it, clocks of two regions never differ by more.
@@ -184,6 +208,46 @@ const LATER_FAULT_SHARE = 0.2;
 const DRIFT_LIMIT_MS = 60_000;
 
 export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
+  return varied(drawWorld(random, scale), random.split('variety'));
+}
+
+type Variety = 'level' | 'withRelaxing' | 'withInserts' | 'hasPatchShapes' | 'driftPpmMax';
+
+/** What few worlds have each, drawn apart: all others stay what they were. */
+function varied(world: Omit<Swarm, Variety>, random: SeededRandom): Swarm {
+  const weights = { Session: 15, BoundedStaleness: 3, ConsistentPrefix: 1, Eventual: 1 };
+  const level = random.weighted<Swarm['level']>(weights);
+  const variety = {
+    level,
+    withRelaxing: random.chance(0.3) ? 0.2 : 0,
+    withInserts: random.chance(0.15) ? 0.02 : 0,
+    hasPatchShapes: random.chance(0.3),
+    // Times to live are judged by clocks that are nearly right.
+    driftPpmMax: random.chance(0.5) && world.defaultTtl === undefined ? DRIFT_PPM.most : DRIFT_PPM.usual,
+  };
+  const swarm: Swarm = { ...world, ...variety };
+  const deletes = random.chance(0.4) ? random.between(0.05, 0.4) : 0;
+  if (world.account === 'strong' || world.account === 'bounded') {
+    return { ...swarm, mix: { ...world.mix, delete: deletes } };
+  }
+  // Below Session clients send no tokens.
+  const isSessionless = level === 'ConsistentPrefix' || level === 'Eventual';
+  return isSessionless ? { ...swarm, tokens: 'anybody', withToken: 0 } : swarm;
+}
+
+/** The account's consistency level. */
+export function levelOf({ account, level }: Swarm): ConsistencyLevel {
+  if (account === 'strong') return 'Strong';
+  if (account === 'bounded') return 'BoundedStaleness';
+  return account === 'single' && level === 'BoundedStaleness' ? 'Session' : level;
+}
+
+/** Whether regions read under leases, and ask others when they hold none. */
+export function needsLeases(swarm: Swarm): boolean {
+  return levelOf(swarm) === 'Strong' || levelOf(swarm) === 'BoundedStaleness';
+}
+
+function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
   const regions = REGIONS.slice(0, random.integer(...scale.regions));
   const skewMsMax = random.pick([0, 50, 2_000, 25_000, 3_600_000]);
   const clients = random.integer(1, 4);
@@ -195,7 +259,7 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
   const faultMs = random.logarithmic(200, Math.min(20_000, durationMs / 4));
   const hasFileLogs = random.chance(0.3);
   const account = random.weighted<AccountKind>({ multi: 7, single: 1, strong: 1, bounded: 1 });
-  // A register that was deleted holds what it held before it was first written: no value to be told by.
+  // At these levels `varied` draws them: the checkers of registers need worlds without.
   const deletes = account === 'strong' || account === 'bounded' ? [0] : [0, random.between(0.05, 0.4)];
   // Drawn apart, so that older worlds stay what they were.
   const policy = random.split('policy');
@@ -213,7 +277,7 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
     memory: policy.pick(['tight', 'ample']),
     // Of several regions' writes to an array one wins: only one region's have an order.
     withLists: account === 'multi' || isTimed ? 0 : policy.pick([0, 0.1, 0.3]),
-    topology: random.pick(['auto', 'mesh', 'star', 'chain', 'tree']),
+    topology: random.pick(TOPOLOGIES),
     conflictPath: random.pick(['/_ts', '/priority']),
     hasFileLogs,
     throughput: random.pick([400, 400, 15_000, 25_000]),
@@ -251,7 +315,6 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
     withQuery: random.pick([0, 0.02, 0.1]),
     collectEveryMs: random.logarithmic(20, 5_000),
     faultMs,
-    // Leases are not relayed: who has lost its link to those who give them for good gets none.
     leavesLinksCut: account !== 'strong' && account !== 'bounded' && random.chance(0.3),
     keepsHistory: random.split('history').chance(0.5),
     // Drawn last, so that seeds from before there were any have the worlds they had.
@@ -259,8 +322,8 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
   };
 }
 
-function drawOrdeal(random: SeededRandom, { longShare }: Scale, durationMs: number): Ordeal | undefined {
-  if (!random.chance(longShare)) return undefined;
+function drawOrdeal(random: SeededRandom, { ordealShare }: Scale, durationMs: number): Ordeal | undefined {
+  if (!random.chance(ordealShare)) return undefined;
   const kind = random.pick<Ordeal['kind']>(['pause', 'delay']);
   return { kind, atMs: random.between(0, durationMs / 2), ms: random.logarithmic(4_000, 120_000) };
 }
@@ -282,7 +345,7 @@ interface FaultDraw {
 function drawFaults(random: SeededRandom, draw: FaultDraw): Map<Fault, number> {
   const isThere = (fault: Fault) => draw.hasFileLogs || !DISK_FAULTS.includes(fault);
   const isLater = (fault: Fault) =>
-    fault === 'split' || LATER_FAULTS.includes(fault) || CHURN.includes(fault);
+    fault === 'split' || [...LATER_FAULTS, ...CHURN, ...REWIRINGS].includes(fault);
   const possible = FAULTS.filter((fault) => isThere(fault) && !isLater(fault));
   const { strikesMin, isPaced } = draw.scale;
   const fewest = strikesMin > 0 ? 2 : 0;
@@ -302,6 +365,8 @@ function drawFaults(random: SeededRandom, draw: FaultDraw): Map<Fault, number> {
   }
   if (draw.hasFileLogs && later.chance(BIT_FLIP_SHARE)) faults.set('bitFlip', draw.durationMs / 16);
   if (random.split('split').chance(SPLIT_SHARE)) faults.set('split', draw.durationMs / SPLITS);
+  const rewiring = random.split('rewiring');
+  for (const fault of REWIRINGS) if (rewiring.chance(REWIRING_SHARE)) faults.set(fault, draw.durationMs / 6);
   const churn = random.split('churn');
   if (churn.chance(CHURN_SHARE)) addChurn(faults, draw, churn);
   return faults;
@@ -330,8 +395,14 @@ export function isTimeCausal(swarm: Swarm): boolean {
 const UPHEAVALS: readonly Fault[] = [...CHURN, ...LATER_FAULTS, 'wipe', 'bitFlip', 'split'];
 
 /** A guess at how likely a world is to find what others have not; only for comparing. */
-export function hardshipOf({ faults, account, conflicts, uniqueValues, ordeal }: Swarm): number {
-  const rules = [account !== 'multi', conflicts !== 'lastWriter', uniqueValues > 0, ordeal !== undefined];
+export function hardshipOf(swarm: Swarm): number {
+  const { faults, account, conflicts, uniqueValues, ordeal } = swarm;
+  const rules = [
+    account !== 'multi' || needsLeases(swarm),
+    conflicts !== 'lastWriter',
+    uniqueValues > 0,
+    ordeal !== undefined,
+  ];
   const upheavals = UPHEAVALS.filter((fault) => faults.has(fault));
   return faults.size + 3 * (upheavals.length + rules.filter(Boolean).length);
 }

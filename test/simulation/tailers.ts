@@ -33,6 +33,7 @@ interface Kind {
 type Vectors = ReadonlyMap<number, VersionVector>;
 
 interface Answer {
+  readonly atMs: number;
   readonly changes: readonly ShownChange[];
   /** What the regions had that nobody had given up; undefined when those were all. */
   readonly countedOn: Vectors | undefined;
@@ -158,7 +159,8 @@ export class Tailers {
       text,
       version: text === '' ? '' : valueIn(text),
     }));
-    if (changes.length > 0 || countedOn !== undefined) tailer.answers.push({ changes, countedOn });
+    if (changes.length > 0 || countedOn !== undefined)
+      tailer.answers.push({ atMs: runtime.elapsedMs, changes, countedOn });
     runtime.record(`${name} ${life.name} ${changes.map(({ version }) => version).join(' ')}`);
     return page;
   }
@@ -211,7 +213,7 @@ export class Tailers {
       const { vector, items } = ledger.log(name, number);
       const isHere = ({ key }: ShownChange) => items.has(key);
       const final = this.#finalTexts(region, name, number);
-      const isLost = this.#lostBeyond(number, vector);
+      const isLost = this.#lostBeyond(number, vector, tailer.answers);
       if (tailer.mode === 'all') {
         const writes = this.#writesSince(number, vector, tailer.began.get(number) ?? new VersionVector());
         return checkVersions(changesIn(tailer.answers).filter(isHere), { isLost, writes, final });
@@ -252,14 +254,26 @@ export class Tailers {
   }
 
   /** Tells what is due to no write that is left, in `last`. */
-  #lostBeyond(number: number, last: VersionVector): (change: ShownChange) => boolean {
+  #lostBeyond(
+    number: number,
+    last: VersionVector,
+    answers: readonly Answer[],
+  ): (change: ShownChange) => boolean {
+    const { ledger } = this.#options;
     const values = this.#writesSince(number, last, new VersionVector());
-    const ended = new Set<string>();
-    for (const { key, operation } of this.#options.ledger.changes(number)) {
+    // Ends have no values to be told by: where one of an item was lost, it may be the one that was shown.
+    const ends = { kept: new Set<string>(), lost: new Set<string>() };
+    for (const { key, operation } of ledger.changes(number)) {
       const isEnd = operation.kind === 'delete' || operation.kind === 'expire';
-      if (isEnd && last.covers(operation.dot)) ended.add(key);
+      if (isEnd) ends[last.covers(operation.dot) ? 'kept' : 'lost'].add(key);
     }
-    return ({ key, version }) => !(version === '' ? ended.has(key) : values.has(version));
+    const isUntold = ({ atMs }: Answer) => ledger.hasUntold(number, { fromMs: atMs, toMs: atMs });
+    const untold = new Set(changesIn(answers.filter(isUntold)));
+    return (change) => {
+      const { key, version } = change;
+      if (version !== '') return !values.has(version);
+      return !ends.kept.has(key) || ends.lost.has(key) || untold.has(change);
+    };
   }
 
   #versionsIn(number: number): Map<string, Version> {

@@ -61,6 +61,8 @@ export const TOY_WORLD = {
   defaultTtl: undefined,
   withCount: 0,
   withLists: 0,
+  level: 'Session',
+  hasPatchShapes: false,
 } as const;
 
 export type Mistake = (typeof MISTAKES)[number];

@@ -1,9 +1,10 @@
-import { sameDot, unixMs } from '../../src/causality/index.ts';
+import { sameDot, unixMs, VersionVector } from '../../src/causality/index.ts';
 import type { Incarnation, ItemOperation, Patch, Put } from '../../src/merge/index.ts';
 import type { OperationRecord } from './client-history.ts';
+import { TOO_DEEP } from './container-under-test.ts';
 import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
-import { type ModelItem, nameOf } from './model-item.ts';
+import { dotOfEtag, type ModelItem, nameOf } from './model-item.ts';
 import type { RegionLog } from './region-log.ts';
 
 /*
@@ -19,6 +20,8 @@ export interface TrapsOptions {
 
 /** Writes that meet are near each other in a log: each is compared with so many before it. */
 const NEAR = 8;
+/** Who went by age would have dropped the mark of a delete after so long. */
+const OLD_MS = 5_000;
 
 /** How often each trap came up, by its name. */
 export function countTraps({ ledger, records, regions }: TrapsOptions): Map<string, number> {
@@ -29,7 +32,7 @@ export function countTraps({ ledger, records, regions }: TrapsOptions): Map<stri
   for (const partition of ledger.partitions()) {
     for (const region of regions) {
       const log = ledger.log(region, partition);
-      add('trap: a write comes after its item has ended', countLate(log));
+      for (const name of lateWrites(log)) add(name, 1);
       for (const item of log.items.values())
         add('trap: a winner that had lost shows again', countReturns(item));
       add('trap: whom an item gave way to gives way itself', log.spared);
@@ -48,6 +51,10 @@ export function countTraps({ ledger, records, regions }: TrapsOptions): Map<stri
       if (operation.kind === 'refer') add('conflicts that a merge procedure left to people', 1);
     }
   }
+  add('trap: what is made of conflicts gets too deep', [...kept].filter((one) => TOO_DEEP.test(one)).length);
+  add('longest chain of what is made of conflicts', Math.max(0, ...[...kept].map((one) => one.indexOf('v'))));
+  add('trap: If-Match names a write that has lost', countLostMatches(records, ledger));
+  add('trap: a write without an answer is repeated under If-Match', countRepeats(records));
   for (const { request, outcome } of records) {
     const isWrite = request.kind !== 'read';
     if (isWrite) add('trap: nobody knows whether a write happened', outcome?.kind === 'unknown' ? 1 : 0);
@@ -57,15 +64,53 @@ export function countTraps({ ledger, records, regions }: TrapsOptions): Map<stri
   return counts;
 }
 
-/** Writes of an incarnation that was deleted before they came. */
-function countLate({ entries }: RegionLog): number {
-  const dead = new Set<Incarnation>();
-  let count = 0;
-  for (const { changes } of entries) {
-    for (const { operation } of changes) {
-      if (operation.kind === 'delete') for (const one of operation.incarnations) dead.add(one);
-      else if (operation.kind === 'put' && dead.has(operation.incarnation)) count += 1;
+/** The traps that writes set whose incarnation was deleted before they came. */
+function* lateWrites({ entries }: RegionLog): Generator<string> {
+  /** By when: the latest time that the log had then. */
+  const dead = new Map<Incarnation, number>();
+  const newest = new Map<string, Incarnation>();
+  let nowMs = 0;
+  for (const { changes, time } of entries) {
+    nowMs = Math.max(nowMs, unixMs(time));
+    for (const { key, operation } of changes) {
+      if (operation.kind === 'delete') for (const one of operation.incarnations) dead.set(one, nowMs);
+      if (operation.kind !== 'put') continue;
+      const endedMs = dead.get(operation.incarnation);
+      if (endedMs === undefined) {
+        newest.set(key, operation.incarnation);
+        continue;
+      }
+      yield 'trap: a write comes after its item has ended';
+      if (nowMs - endedMs > OLD_MS) yield 'trap: an old mark of a delete is needed';
+      const successor = newest.get(key) ?? operation.incarnation;
+      if (!dead.has(successor)) yield 'trap: a write comes after its item was made anew';
     }
+  }
+}
+
+/** Refusals of an etag whose write nothing had replaced: a concurrent one had won. */
+function countLostMatches(records: readonly OperationRecord[], ledger: Ledger): number {
+  return records.filter(({ request, outcome, region, partition, key, tailBefore }) => {
+    if (request.ifMatch === undefined || outcome?.kind !== 'refused') return false;
+    const log = ledger.log(region, partition);
+    const [shown] = log.shown(key, tailBefore, tailBefore);
+    const named = dotOfEtag(request.ifMatch);
+    if (named.origin === 0) return false;
+    const isHere =
+      (log.firstCovering(new VersionVector([[named.origin, named.n]])) ?? tailBefore + 1) <= tailBefore;
+    return outcome.code === 'PreconditionFailed' && isHere && shown?.context.covers(named) === false;
+  }).length;
+}
+
+/** Conditional writes of a client that does not know what became of its last one under the same etag. */
+function countRepeats(records: readonly OperationRecord[]): number {
+  const open = new Set<string>();
+  let count = 0;
+  for (const { request, outcome, key } of records) {
+    if (request.ifMatch === undefined) continue;
+    const name = `${request.client} ${key} ${request.ifMatch}`;
+    if (open.delete(name)) count += 1;
+    if (outcome?.kind === 'unknown') open.add(name);
   }
   return count;
 }

@@ -7,6 +7,8 @@ export type Invariant =
   | 'I5 one dot, one content; contiguous positions'
   | 'I6 causal order'
   | 'I7 visible is a function of the set of operations'
+  | 'I8 nothing has replaced what is visible'
+  | 'I9 what was deleted is never visible again'
   | 'I10 one visible item for each unique value'
   | 'I11 session token promise'
   | 'I12 a merge procedure decides once'
@@ -23,6 +25,8 @@ export type Invariant =
   | 'causal consistency'
   | 'hybrid time follows causality'
   | 'a read shows what the region had'
+  | 'filters hold at the origin'
+  | 'operations end in time'
   | 'the process goes on'
   | 'one seed, one story';
 

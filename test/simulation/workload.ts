@@ -1,20 +1,17 @@
-import { assert } from '../../src/base/index.ts';
 import { DatabaseError } from '../../src/errors/index.ts';
-import type { PartitionNumber } from '../../src/log/index.ts';
 import { isRefusal, type OperationRecord, type Outcome } from './client-history.ts';
-import { counterOf } from './counters.ts';
 import { type Excerpt, includes, lastRequest } from './excerpt.ts';
 import { valueIn } from './item-value.ts';
-import { drawListTransaction, elementsIn, listsOf } from './lists.ts';
+import { elementsIn } from './lists.ts';
 import type { People } from './people.ts';
 import { type PlanetDriver, type RegionLife, textOf } from './planet-driver.ts';
 import type { QueryRecord } from './query-history.ts';
-import type { ClientAnswer, ClientRequest, ItemName, RegionUnderTest } from './region-under-test.ts';
+import type { ClientAnswer, ClientRequest, RegionUnderTest } from './region-under-test.ts';
+import { type Client, nameOf, RequestDraws } from './request-draws.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedRuntime } from './simulated-runtime.ts';
 import type { Story } from './story.ts';
 import type { Swarm } from './swarm.ts';
-import type { UniqueValues } from './unique-model.ts';
 import type { Violations } from './violations.ts';
 
 export interface WorkloadOptions {
@@ -33,24 +30,11 @@ export interface WorkloadOptions {
 
 type OpenLife = RegionLife & { readonly region: RegionUnderTest };
 
-/** One client, which makes one request after the other. */
-interface Client {
-  readonly number: number;
-  /** Where it lives. */
-  readonly region: string;
-  /** A session ends when its tokens are of no use any more, and the client starts another one. */
-  session: number;
-  /** By range: the newest token of the session. */
-  readonly tokens: Map<PartitionNumber, string>;
-  /** By item. */
-  readonly etags: Map<string, string>;
-  /** How many requests in a row were refused for their tokens. */
-  staleTokens: number;
-}
-
 /** Clients give up after this long. */
 const PATIENCE_MS = 15_000;
-const PRIORITY_MAX = 3;
+/** The five seconds that operations have, by a clock whose pace may change meanwhile. */
+const DEADLINE_MS = 5_150;
+const GRACE_MS = 1;
 /** Requests go on for so many times what was planned at the most. */
 const PATIENCE_REQUESTS = 10;
 /** When nothing is left to be made, and more faults are to come, clients think so many times longer. */
@@ -59,67 +43,38 @@ const UNHURRIED = 8;
 const NEWCOMER_SHARE = 0.2;
 /** Of writes that go where the client last knew a region to write, in worlds where that moves. */
 const OUTDATED_SHARE = 0.1;
-const STALE_TOKENS_MAX = 3;
-/** Requests in one transaction. */
-const BATCH_MAX = 4;
 
 /** Storms of writes and reads on a few hot items, by several clients in each region. */
 export class Workload {
   readonly records: OperationRecord[];
   readonly queries: QueryRecord[];
   readonly #options: WorkloadOptions;
-  /** The last tokens that anybody was given, by partition: clients pass them on. */
-  readonly #tokens = new Map<PartitionNumber, string[]>();
+  readonly #draws: RequestDraws;
   #requestsLeft: number;
-  #sessions = 0;
-  #batches = 0;
   #isDone = false;
   #made = 0;
-  #values = 0;
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
     this.records = options.story.records;
     this.queries = options.story.queries;
+    this.#draws = new RequestDraws(options.swarm);
     this.#requestsLeft = options.swarm.requests;
   }
 
   /** Before anything goes wrong: counters and lists of the logical partitions, known to every region. */
   async makeShared(): Promise<void> {
-    const { driver, swarm, runtime } = this.#options;
+    const { driver, runtime } = this.#options;
     const life = this.#writing();
     if (life?.region === undefined) return;
-    const keys = Array.from({ length: swarm.partitionKeys }, (_, place) => `p${place + 1}`);
-    const counters = this.#hasCounters ? keys.map(counterOf) : [];
-    const lists = this.#hasLists ? keys.flatMap(listsOf) : [];
-    for (const item of [...counters, ...lists]) {
-      const value = `v${++this.#values}`;
-      const plain = {
-        priority: undefined,
-        ifMatch: undefined,
-        sessionToken: undefined,
-        batch: undefined,
-        unique: undefined,
-      };
-      const client = { client: -1, session: ++this.#sessions };
-      await this.#perform(life, life.region, [{ kind: 'create', item, value, ...plain, ...client }]);
+    for (const request of this.#draws.shared()) {
+      await this.#perform(life, life.region, [request]);
       const isKnown = (region: RegionUnderTest) => {
-        const { partition, key } = region.locate(item);
+        const { partition, key } = region.locate(request.item);
         return (region.partition(partition)?.lookup(key)?.state.siblings.length ?? 0) > 0;
       };
       while (!driver.open().every(({ region }) => isKnown(region))) await runtime.sleep(100, 'counters');
     }
-  }
-
-  get #hasCounters(): boolean {
-    const { withCount, uniqueValues, conflicts } = this.#options.swarm;
-    // All patches set one member too: where conflicts are kept they are not merged, and count apart.
-    return withCount > 0 && uniqueValues === 0 && conflicts === 'lastWriter';
-  }
-
-  get #hasLists(): boolean {
-    const { withLists, uniqueValues, account, defaultTtl } = this.#options.swarm;
-    return withLists > 0 && uniqueValues === 0 && account !== 'multi' && defaultTtl === undefined;
   }
 
   /** Resolves when all requests were made and answered or given up. */
@@ -128,11 +83,7 @@ export class Workload {
     const clients: Promise<void>[] = [];
     for (const region of driver.names) {
       for (let count = 0; count < swarm.clients; count++) {
-        const session = ++this.#sessions;
-        const number = clients.length;
-        clients.push(
-          this.#run({ number, region, session, tokens: new Map(), etags: new Map(), staleTokens: 0 }),
-        );
+        clients.push(this.#run(this.#draws.newClient(clients.length, region)));
       }
     }
     await Promise.all(clients);
@@ -195,12 +146,12 @@ export class Workload {
     const { region } = life;
     if (chance.chance(this.#options.swarm.withQuery)) return this.#query(life, region);
     if (!this.#wantsSettling(chance))
-      return this.#request(client, life, this.#drawAll(client, region, chance));
+      return this.#request(client, life, this.#draws.next(client, region, chance));
     await this.#settle(life, region, chance);
     return false;
   }
 
-  /** Requests so far, those of `makeCounters` apart; a transaction is one. */
+  /** Requests so far, those of `makeShared` apart; a transaction is one. */
   get made(): number {
     return this.#made;
   }
@@ -229,44 +180,9 @@ export class Workload {
     const isWrite = requests.length > 1 || requests.some(({ kind }) => kind !== 'read');
     const there = isWrite ? this.#takingWrites(life) : life;
     if (there?.region === undefined) return false;
-    for (const record of await this.#perform(there, there.region, requests)) this.#learn(client, record);
+    const records = await this.#perform(there, there.region, requests);
+    for (const record of records) this.#draws.learn(client, record);
     return true;
-  }
-
-  #drawAll(client: Client, region: RegionUnderTest, random: SeededRandom): ClientRequest[] {
-    const { swarm } = this.#options;
-    const first = this.#draw(client, region, random);
-    if (this.#hasLists && random.chance(swarm.withLists)) {
-      const common = { ...first, batch: ++this.#batches };
-      return drawListTransaction({ common, random, nextValue: () => `v${++this.#values}` });
-    }
-    if (this.#hasCounters && random.chance(swarm.withCount)) {
-      const { value = `v${++this.#values}`, item } = first;
-      const isRead = random.chance(0.3);
-      const counted = { kind: isRead ? 'read' : 'patch', value: isRead ? undefined : value } as const;
-      const { rangeId } = region.locate(item);
-      // Items of one partition key are in one range: the token is good for both.
-      assert(rangeId === region.locate(counterOf(item.partitionKey)).rangeId, 'one key, one range');
-      return [{ ...first, ...counted, item: counterOf(item.partitionKey), ifMatch: undefined }];
-    }
-    if (region.batch === undefined || swarm.items < 2 || !random.chance(swarm.withBatch)) return [first];
-    const batch = ++this.#batches;
-    const readShare = random.pick([0, 0.3, 1]);
-    return Array.from(
-      { length: random.integer(2, Math.min(swarm.items, BATCH_MAX)) },
-      (_, place): ClientRequest => {
-        const isRead = random.chance(readShare);
-        return {
-          ...first,
-          batch,
-          kind: isRead ? 'read' : 'upsert',
-          item: { partitionKey: first.item.partitionKey, id: `i${place + 1}` },
-          value: isRead ? undefined : `v${++this.#values}`,
-          unique: isRead ? undefined : this.#drawUnique(random),
-          ifMatch: undefined,
-        };
-      },
-    );
   }
 
   #takingWrites(life: RegionLife): RegionLife | undefined {
@@ -294,52 +210,6 @@ export class Workload {
     const visit = random.split('visit');
     if (newcomers.length > 0 && visit.chance(NEWCOMER_SHARE)) return visit.pick(newcomers);
     return open.find((life) => life.name === name) ?? (open.length > 0 ? random.pick(open) : undefined);
-  }
-
-  #draw(client: Client, region: RegionUnderTest, random: SeededRandom): ClientRequest {
-    const { swarm } = this.#options;
-    const item: ItemName = {
-      partitionKey: `p${random.integer(1, swarm.partitionKeys)}`,
-      id: `i${random.integer(1, swarm.items)}`,
-    };
-    const kind = random.weighted(swarm.mix);
-    const hasBody = kind !== 'delete' && kind !== 'read';
-    // Now and then an item without a number at the path.
-    const priority = random.chance(0.15) ? undefined : random.integer(0, PRIORITY_MAX);
-    const etag = random.chance(swarm.withIfMatch) ? client.etags.get(nameOf(item)) : undefined;
-    return {
-      kind,
-      item,
-      value: hasBody ? `v${++this.#values}` : undefined,
-      priority,
-      unique: hasBody ? this.#drawUnique(random) : undefined,
-      ttl: hasBody ? this.#drawTtl(random) : undefined,
-      ifMatch: kind === 'create' || kind === 'read' ? undefined : etag,
-      sessionToken: this.#token(client, region.locate(item).partition, random),
-      client: client.number,
-      session: client.session,
-      batch: undefined,
-    };
-  }
-
-  /** Most items go by their container; some live shorter, or for ever. */
-  #drawTtl(random: SeededRandom): number | undefined {
-    if (this.#options.swarm.defaultTtl === undefined || random.chance(0.5)) return undefined;
-    return random.chance(0.2) ? -1 : random.integer(1, 8);
-  }
-
-  #drawUnique(random: SeededRandom): UniqueValues | undefined {
-    const { uniqueValues } = this.#options.swarm;
-    if (uniqueValues === 0) return undefined;
-    const draw = () => `u${random.integer(1, uniqueValues)}`;
-    return { slot: draw(), seat: draw() };
-  }
-
-  #token(client: Client, partition: PartitionNumber, random: SeededRandom): string | undefined {
-    const { swarm } = this.#options;
-    if (swarm.tokens === 'own') return client.tokens.get(partition);
-    const tokens = this.#tokens.get(partition) ?? [];
-    return tokens.length > 0 && random.chance(swarm.withToken) ? random.pick(tokens) : undefined;
   }
 
   async #perform(
@@ -435,19 +305,39 @@ export class Workload {
     const [first] = requests;
     return new Promise((resolve) => {
       life.machine.schedule(0, 'request', () => {
+        const inTime = this.#watchDeadline(life, first);
+        const answer = (outcomes: Outcome[]) => {
+          inTime();
+          resolve(outcomes);
+        };
         const isBatch = first === undefined || requests.length > 1;
         const answers = isBatch
           ? region.batch?.(requests)
           : region.call(first).then((answer): readonly ClientAnswer[] => [answer]);
         answers?.then(
-          (all) => resolve(all.map(outcomeOf)),
+          (all) => answer(all.map(outcomeOf)),
           (error: unknown) => {
             const failure = this.#failure(life, error);
-            resolve(requests.map(({ kind }) => (isBatch && kind === 'read' ? NOT_READ : failure)));
+            answer(requests.map(({ kind }) => (isBatch && kind === 'read' ? NOT_READ : failure)));
           },
         );
       });
     });
+  }
+
+  /** With a timer of the machine: while that is paused, neither it nor the region's own goes off. */
+  #watchDeadline(life: RegionLife, request: ClientRequest | undefined): () => void {
+    const { violations, runtime } = this.#options;
+    const sinceMs = runtime.elapsedMs;
+    const report = () => {
+      const what = `${request?.kind} ${request?.value ?? ''} in ${life.name}`;
+      violations.report('operations end in time', `${what} has no answer since ${sinceMs.toFixed(0)} ms`);
+    };
+    // In two steps: after a pause all timers are due at once, and the region's may come second.
+    let cancel = life.machine.after(DEADLINE_MS, () => {
+      cancel = life.machine.after(GRACE_MS, report);
+    });
+    return () => cancel();
   }
 
   #failure(life: RegionLife, error: unknown): Outcome {
@@ -466,29 +356,6 @@ export class Workload {
       ? { kind: 'refused', code: error.code }
       : { kind: 'unknown', reason: error.code };
   }
-
-  /** What a client takes from an answer. */
-  #learn(client: Client, { request, partition, outcome, isVoid }: OperationRecord): void {
-    if (isVoid) return;
-    if (outcome?.kind === 'refused' && outcome.code === 'ReadSessionNotAvailable') client.staleTokens += 1;
-    else client.staleTokens = 0;
-    if (client.staleTokens > STALE_TOKENS_MAX) {
-      // The region that gave the token lost its disk: nobody will ever reach it.
-      client.session = ++this.#sessions;
-      client.tokens.clear();
-    }
-    if (outcome?.kind !== 'ok') return;
-    const { etag, token } = outcome;
-    const key = nameOf(request.item);
-    if (etag === undefined) client.etags.delete(key);
-    else client.etags.set(key, etag);
-    // The answer comes from a state that covers the token sent, so the new token takes its place.
-    client.tokens.set(partition, token);
-    const tokens = this.#tokens.get(partition) ?? [];
-    tokens.push(token);
-    if (tokens.length > 8) tokens.shift();
-    this.#tokens.set(partition, tokens);
-  }
 }
 
 /** A batch that was refused says nothing of what its reads would have found. */
@@ -498,8 +365,4 @@ function outcomeOf({ etag, body, sessionToken }: ClientAnswer): Outcome {
   const value = body === undefined ? undefined : valueIn(body);
   const answer = { kind: 'ok', etag, value, token: sessionToken } as const;
   return body?.includes('"list":') === true ? { ...answer, list: elementsIn(body) } : answer;
-}
-
-function nameOf({ partitionKey, id }: ItemName): string {
-  return `${partitionKey}/${id}`;
 }
