@@ -268,7 +268,8 @@ export class ProcessPlanet implements Planet {
       directoryAddress: this.#directoryListener.address,
       controlAddress: address,
     };
-    const child = startChild(entry, ['region-process'], JSON.stringify(birth));
+    // The name is for whoever looks at processes from outside, as `ps` does.
+    const child = startChild(entry, ['region-process', region], JSON.stringify(birth));
     this.#children.add(child);
     // Closing a listener ends its channels too, so it stays for as long as the child does.
     void child.exited.then(() => {
