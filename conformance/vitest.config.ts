@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { NAMESPACE_POOL } from './chaos/namespace-pool.ts';
 
 const common = {
   environment: 'node',
@@ -48,6 +49,7 @@ export default defineConfig(({ mode }) => ({
         test: {
           ...common,
           name: 'chaos',
+          pool: NAMESPACE_POOL,
           include: ['chaos/**/*.test.ts'],
           env: { CHAOS_SECONDS: process.env.CHAOS_SECONDS ?? (mode === 'chaos' ? '600' : '60') },
         },

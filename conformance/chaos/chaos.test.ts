@@ -8,8 +8,10 @@ import { FaultClient } from '../harness/fault-client.ts';
 import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { makeDataFolder, ServerProcess } from '../harness/server-process.ts';
 import { History } from './history.ts';
-import { haunt, TROUBLE_NAMES } from './nemesis.ts';
-import { RegionLinks } from './region-links.ts';
+import type { Links } from './links.ts';
+import { NamespaceLinks } from './namespace-links.ts';
+import { haunt, troubleNames } from './nemesis.ts';
+import { ProxyLinks } from './proxy-links.ts';
 import { WeatherProxy } from './weather-proxy.ts';
 import { type Habits, initialRegisters, REGISTERS, work } from './workers.ts';
 
@@ -21,7 +23,8 @@ import { type Habits, initialRegisters, REGISTERS, work } from './workers.ts';
 
 /** For all levels together. */
 const SECONDS = Number(process.env.CHAOS_SECONDS ?? 60);
-const FLAGS = ['--regions', 'West US,North Europe,Southeast Asia', '--isolation', 'process'];
+const REGIONS = ['West US', 'North Europe', 'Southeast Asia'];
+const FLAGS = ['--regions', REGIONS.join(','), '--isolation', 'process'];
 const WORKERS_PER_REGION = 2;
 const QUIESCE_MS = 60_000;
 const BOUND = { operations: 60, ms: 3_000 };
@@ -80,7 +83,8 @@ test.each(WORLDS)(
     const [{ sdk }] = SDKS;
     const data = await makeDataFolder();
     const flags = [...FLAGS, ...own];
-    const links = await RegionLinks.open();
+    const links = await openLinks();
+    console.log(`${level}: between regions are ${links.means}`);
     const start = () => ServerProcess.start({ data, flags, env: links.env });
     let server = await start();
     const proxies = await Promise.all(server.regions.map(({ endpoint }) => WeatherProxy.open(endpoint)));
@@ -137,12 +141,12 @@ test.each(WORLDS)(
           ),
         ),
       );
-      tell(level, history, strikes, [...proxies, links]);
-      expect(links.broken, 'connections between regions broke').toBeGreaterThan(0);
+      tell(level, history, strikes, proxies, links);
+      expect(links.harm.count, `${links.harm.what} between regions`).toBeGreaterThan(0);
       judgeEnd(history, shown);
       judge(history);
       expect([...strikes.keys()].sort(), 'each kind of trouble has struck').toEqual(
-        [...TROUBLE_NAMES].sort(),
+        troubleNames(links).sort(),
       );
     } finally {
       areTroublesOver = true;
@@ -153,6 +157,11 @@ test.each(WORLDS)(
     }
   },
 );
+
+async function openLinks(): Promise<Links> {
+  const opened = await NamespaceLinks.open(REGIONS);
+  return typeof opened === 'string' ? ProxyLinks.open(opened) : opened;
+}
 
 /** The registers are there from the start where whoever writes must have read. */
 async function makeRegisters(database: Database, throughput: number, habits: Habits): Promise<string> {
@@ -168,13 +177,14 @@ function tell(
   level: string,
   { outcomes, unanswered }: History,
   strikes: ReadonlyMap<string, number>,
-  proxies: readonly { readonly broken: number }[],
+  proxies: readonly WeatherProxy[],
+  { harm }: Links,
 ): void {
   const broken = proxies.reduce((sum, proxy) => sum + proxy.broken, 0);
   const all = [...outcomes].reduce((sum, [name, count]) => sum + (name.startsWith('workers') ? 0 : count), 0);
   console.log(
     `${level}: ${all} operations, ${unanswered} of them with an outcome that only the end told; ` +
-      `connections broken: ${broken}`,
+      `connections of clients broken: ${broken}; ${harm.what} between regions: ${harm.count}`,
   );
   for (const counts of [strikes, outcomes]) {
     console.log([...counts].map(([name, count]) => `${name}: ${count}`).join(', '));

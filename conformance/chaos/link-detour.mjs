@@ -3,7 +3,7 @@ import { Server, Socket } from 'node:net';
 /*
  * Loaded by every process of the server before its own code, with `--import`. Regions listen on ports of the
  * loopback interface that the system picks, and dial each other there; this sends them to the proxy of
- * region-links.ts instead, which they first tell who they are and whom they want.
+ * proxy-links.ts instead, which they first tell who they are and whom they want.
  */
 
 const detour = Number(process.env.CHAOS_LINKS_PORT);

@@ -1,5 +1,5 @@
 import type { FaultClient } from '../harness/fault-client.ts';
-import type { RegionLinks } from './region-links.ts';
+import type { Links } from './links.ts';
 import { CALM, type Weather } from './weather.ts';
 import type { WeatherProxy } from './weather-proxy.ts';
 
@@ -9,7 +9,7 @@ export interface NemesisOptions {
   /** Between clients and regions. */
   readonly proxies: readonly WeatherProxy[];
   /** Between regions. */
-  readonly links: RegionLinks;
+  readonly links: Links;
   /** SIGKILL for all processes at once, and a start from what they left on disk. */
   readonly killAll: () => Promise<void>;
   readonly isOver: () => boolean;
@@ -27,7 +27,8 @@ type Trouble = (options: NemesisOptions) => Promise<() => Promise<void>>;
 export async function haunt(options: NemesisOptions): Promise<Map<string, number>> {
   const strikes = await Promise.all([
     hauntWith(TROUBLES, TROUBLE_MS_MAX, options),
-    hauntWith(LINK_TROUBLES, LINK_TROUBLE_MS_MAX, options),
+    // What nobody tells the server of: at the same time as all the others.
+    hauntWith(options.links.troubles, LINK_TROUBLE_MS_MAX, options),
   ]);
   return new Map(strikes.flatMap((counts) => [...counts]));
 }
@@ -71,11 +72,6 @@ const weather =
     };
   };
 
-const between =
-  (change: Partial<Weather>): Trouble =>
-  ({ links }) =>
-    links.strike(change);
-
 /** What the server does to itself, and what becomes of its clients. */
 const TROUBLES = {
   'kill -9 of a region': async ({ faults, regions }) => {
@@ -105,15 +101,9 @@ const TROUBLES = {
   'stalled connections': weather({ isStalled: true }),
 } as const satisfies Record<string, Trouble>;
 
-/** What nobody tells the server of: at the same time as all the others, on connections that are real. */
-const LINK_TROUBLES = {
-  'slow link': between({ delayMs: 150, lossProbability: 0.1 }),
-  'stalled link': between({ isStalled: true }),
-  'link down': between({ isCut: true }),
-  'black hole': between({ isBlackHole: true }),
-} as const satisfies Record<string, Trouble>;
-
-export const TROUBLE_NAMES: readonly string[] = Object.keys({ ...TROUBLES, ...LINK_TROUBLES });
+export function troubleNames(links: Links): string[] {
+  return Object.keys({ ...TROUBLES, ...links.troubles });
+}
 
 function pick<T>(list: readonly T[]): T {
   const found = list[Math.floor(Math.random() * list.length)];

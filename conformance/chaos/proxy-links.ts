@@ -1,4 +1,5 @@
 import { createServer, connect as dial, type Server, type Socket } from 'node:net';
+import type { Links } from './links.ts';
 import { CALM, Joint, type Weather } from './weather.ts';
 import { portOf } from './weather-proxy.ts';
 
@@ -17,11 +18,16 @@ interface Link extends Hello {
   readonly joint: Joint;
 }
 
-/**
- * All connections between the processes of regions, real ones, through one proxy. The server knows nothing of
- * it: its own faults are not asked, and no connection of it is told that anything is wrong.
- */
-export class RegionLinks {
+/** All connections between the processes of regions, real ones, through one proxy: that takes no rights. */
+export class ProxyLinks implements Links {
+  readonly means: string;
+  readonly troubles = {
+    'slow link': () => this.#strike({ delayMs: 150, lossProbability: 0.1 }),
+    'stalled link': () => this.#strike({ isStalled: true }),
+    'link down': () => this.#strike({ isCut: true }),
+    'black hole': () => this.#strike({ isBlackHole: true }),
+  };
+  readonly harm = { what: 'connections broken', count: 0 };
   readonly #server: Server;
   readonly #links = new Set<Link>();
   /** Of a port: the process that listens there. */
@@ -29,32 +35,25 @@ export class RegionLinks {
   /** By the two processes that it is between. */
   readonly #weather = new Map<string, Weather>();
 
-  #broken = 0;
-
-  private constructor(server: Server) {
+  private constructor(server: Server, why: string) {
+    this.means = `loopback proxies (${why})`;
     this.#server = server;
   }
 
-  static async open(): Promise<RegionLinks> {
+  static async open(why: string): Promise<ProxyLinks> {
     const server = createServer();
-    const links = new RegionLinks(server);
+    const links = new ProxyLinks(server, why);
     server.on('connection', (socket) => links.#greet(socket));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     return links;
   }
 
-  /** How many connections broke because of the weather. */
-  get broken(): number {
-    return this.#broken;
-  }
-
-  /** What a server has to be started with. */
   get env(): Readonly<Record<string, string>> {
     return { NODE_OPTIONS: `--import=${DETOUR.href}`, CHAOS_LINKS_PORT: `${portOf(this.#server)}` };
   }
 
   /** Changes the weather between two regions that are connected, both ways; what it returns clears it up. */
-  async strike(change: Partial<Weather>): Promise<() => Promise<void>> {
+  async #strike(change: Partial<Weather>): Promise<() => Promise<void>> {
     const link = await this.#any();
     const pair = this.#pairOf(link);
     this.#change(pair, { ...CALM, ...change });
@@ -118,7 +117,7 @@ export class RegionLinks {
     this.#links.add(link);
     void link.joint.ended.then((how) => {
       this.#links.delete(link);
-      if (how === 'broken by the weather') this.#broken += 1;
+      if (how === 'broken by the weather') this.harm.count += 1;
     });
     socket.resume();
   }
