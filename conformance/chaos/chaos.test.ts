@@ -12,6 +12,7 @@ import type { Links } from './links.ts';
 import { NamespaceLinks } from './namespace-links.ts';
 import { haunt, troubleNames } from './nemesis.ts';
 import { ProxyLinks } from './proxy-links.ts';
+import { judgeSwaps } from './swaps.ts';
 import { WeatherProxy } from './weather-proxy.ts';
 import { type Habits, initialRegisters, REGISTERS, work } from './workers.ts';
 
@@ -28,6 +29,8 @@ const FLAGS = ['--regions', REGIONS.join(','), '--isolation', 'process'];
 const WORKERS_PER_REGION = 2;
 const QUIESCE_MS = 60_000;
 const BOUND = { operations: 60, ms: 3_000 };
+/** A search that is given up is a failure of the set-up, not a pass. */
+const UNKNOWN_SHARE_LIMIT = 0.001;
 
 interface World {
   readonly level: string;
@@ -145,6 +148,7 @@ test.each(WORLDS)(
       expect(links.harm.count, `${links.harm.what} between regions`).toBeGreaterThan(0);
       judgeEnd(history, shown);
       judge(history);
+      judgeCompareAndSet(level, history);
       expect([...strikes.keys()].sort(), 'each kind of trouble has struck').toEqual(
         troubleNames(links).sort(),
       );
@@ -163,12 +167,10 @@ async function openLinks(): Promise<Links> {
   return typeof opened === 'string' ? ProxyLinks.open(opened) : opened;
 }
 
-/** The registers are there from the start where whoever writes must have read. */
 async function makeRegisters(database: Database, throughput: number, habits: Habits): Promise<string> {
   const container = await makeContainer(database, { throughput });
   if (habits.ownRegisters) expect(REGISTERS).toBe(3 * WORKERS_PER_REGION);
-  const isCareful = habits.ownRegisters || habits.writesInFirst;
-  for (const register of isCareful ? initialRegisters() : []) await container.items.create(register);
+  for (const register of initialRegisters(habits, REGIONS.length)) await container.items.create(register);
   return container.id;
 }
 
@@ -228,6 +230,19 @@ function judgeEnd(history: History, shown: readonly (readonly Shown[])[]): void 
   expect(forbidden, 'wrong clocks make nobody a stranger').toEqual([]);
   for (const what of ['swap', 'read', 'add', 'change'])
     expect(outcomes.get(`${what} done`) ?? 0).toBeGreaterThan(30);
+}
+
+/** The only checker here that can give up: the operations of the others would flatter the share. */
+function judgeCompareAndSet(level: string, { swaps, registers }: History): void {
+  const reads = level === 'Strong' ? registers.filter(({ kind }) => kind === 'read') : [];
+  const { violations, operations, unknown } = judgeSwaps(swaps, reads);
+  const share = unknown / operations;
+  console.log(
+    `${level}: ${(share * 100).toFixed(3)} % unknown, ${unknown} of ${operations} operations searched`,
+  );
+  expect(violations, 'registers whose swaps have no order').toEqual([]);
+  expect(operations, 'operations searched').toBeGreaterThan(30);
+  expect(share, 'share of unknown').toBeLessThan(UNKNOWN_SHARE_LIMIT);
 }
 
 function judgeSessions({ sessions, causal, registers: observed }: History): void {

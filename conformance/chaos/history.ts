@@ -2,6 +2,7 @@ import type { CausalOperation } from '../../test/checkers/causal-history.ts';
 import type { RegisterOperation } from '../../test/checkers/register-history.ts';
 import type { SessionOperation } from '../../test/checkers/session-history.ts';
 import type { Addition } from '../../test/checkers/set-history.ts';
+import type { Swap } from './swaps.ts';
 
 /** An element that was replaced, by nobody else and never again. */
 export interface Change extends Addition {
@@ -14,6 +15,8 @@ export class History {
   readonly changes: Change[] = [];
   causal: CausalOperation[] = [];
   readonly registers: RegisterOperation[] = [];
+  /** Of the registers that only one region writes to. */
+  readonly swaps: Swap[] = [];
   readonly sessions = new Map<string, SessionOperation[]>();
   readonly outcomes = new Map<string, number>();
   /** By session and range: the last token. */
@@ -43,6 +46,7 @@ export class History {
       const isUnsure = operation.kind === 'write' && !Number.isFinite(operation.endMs);
       if (isUnsure) operation.isVoid = !hasHappened(operation.value);
     }
+    for (const swap of this.swaps) swap.hasHappened = hasHappened(swap.value);
   }
 
   nextCount(): number {

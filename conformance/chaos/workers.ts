@@ -1,6 +1,7 @@
 import type { Container, CosmosClient, ItemResponse, OperationInput, RequestOptions } from '@azure/cosmos';
 import { connect, type Sdk } from '../harness/sdks.ts';
 import type { History } from './history.ts';
+import type { Swap } from './swaps.ts';
 
 /** What is special about applications of accounts at a level, and what they rely on. */
 export interface Habits {
@@ -44,7 +45,7 @@ export async function work(options: WorkerOptions): Promise<void> {
     const step = new Step(name, clients, options);
     for (let place = 1; place <= SESSION_LENGTH && !isOver(); place++) {
       step.next();
-      const acts = options.habits.ownRegisters || options.habits.writesInFirst ? CAREFUL_ACTS : ACTS;
+      const acts = isCareful(options.habits) ? CAREFUL_ACTS : ACTS;
       await (acts[Math.floor(Math.random() * acts.length)] ?? read)(step);
       await new Promise((resolve) => setTimeout(resolve, Math.random() * PAUSE_MS_MAX));
     }
@@ -53,9 +54,14 @@ export async function work(options: WorkerOptions): Promise<void> {
   history.count('workers that ended');
 }
 
-/** Where registers are, before anybody has written to them. */
-export function initialRegisters(): { id: string; pk: string }[] {
-  return Array.from({ length: REGISTERS }, (_, number) => registerAt(number));
+/** Those that are only ever swapped: whoever writes must have read, so they are there from the start. */
+export function initialRegisters(habits: Habits, regions: number): { id: string; pk: string }[] {
+  const [first, length] = isCareful(habits) ? [0, REGISTERS] : [REGISTERS, regions];
+  return Array.from({ length }, (_, number) => registerAt(first + number));
+}
+
+function isCareful({ ownRegisters, writesInFirst }: Habits): boolean {
+  return ownRegisters || writesInFirst;
 }
 
 function registerAt(number: number): { id: string; pk: string } {
@@ -107,6 +113,11 @@ class Step {
     return this.#options.habits.ownRegisters ? registerAt(this.#options.number) : this.register;
   }
 
+  /** Written by whoever is in the session's present region, and in no other. */
+  get regionalRegister(): { id: string; pk: string } {
+    return registerAt(REGISTERS + this.#place);
+  }
+
   /** The session token of all that the session has seen. */
   get token(): RequestOptions {
     if (!this.#options.habits.hops) return {};
@@ -148,6 +159,8 @@ interface Attempt {
   /** Infinite when nobody knows. */
   readonly endMs: number;
   readonly answer?: Answer;
+  /** Of an error. */
+  readonly code?: unknown;
 }
 
 async function attempt(
@@ -187,7 +200,7 @@ async function attempt(
     history.count(`${what} ${isKnown ? '' : 'unknown: '}${code}`);
     // The client may have repeated what had been done the first time.
     const isAfterAll = code === CONFLICT || code === PRECONDITION_FAILED;
-    return ended(isRefused && !isAfterAll ? false : undefined);
+    return { ...ended(isRefused && !isAfterAll ? false : undefined), code };
   }
 }
 
@@ -206,7 +219,7 @@ async function writeRegister(
   step: Step,
   { id, pk }: { id: string; pk: string },
   how: { operationType: 'Upsert' } | { operationType: 'Replace'; id: string; ifMatch: string },
-): Promise<void> {
+): Promise<Attempt> {
   const { history, session, count } = step;
   const { region, container } = step.writing;
   const element = elementOf(count);
@@ -214,21 +227,23 @@ async function writeRegister(
     { ...how, resourceBody: { id, pk, value: `${count}` } },
     { operationType: 'Create', resourceBody: { id: element, pk } },
   ] as OperationInput[];
-  const { isDone, startMs, endMs } = await attempt(what, step, id, async () => {
+  const tried = await attempt(what, step, id, async () => {
     const { code, result, headers } = await container.items.batch(operations, pk, step.token);
     const refused = result?.find(({ statusCode }) => statusCode >= 400 && statusCode !== NOT_TRIED);
     if (refused !== undefined) throw Object.assign(new Error('refused'), { code: refused.statusCode });
     return { headers: headers ?? {}, statusCode: code ?? 0, substatus: 0 };
   });
+  const { isDone, startMs, endMs } = tried;
   history.additions.push({ element, isAcknowledged: isDone });
-  if (isDone === false) return;
+  if (isDone === false) return tried;
   const value = `${count}`;
   history.causal.push({ session, kind: 'write', key: id, value, isAcknowledged: isDone === true });
   const seen = { key: id, kind: 'write', region, value: count, isVoid: false } as const;
   history.registers.push({ ...seen, startMs, endMs });
+  return tried;
 }
 
-function write(step: Step): Promise<void> {
+function write(step: Step): Promise<Attempt> {
   return writeRegister('write', step, step.writableRegister, { operationType: 'Upsert' });
 }
 
@@ -256,11 +271,32 @@ async function read(
 }
 
 /** Reads a register and replaces it if nobody else has meanwhile: what comes late does nothing. */
-async function swap(step: Step): Promise<void> {
-  const found = (await read(step, step.writableRegister, step.writing))?.resource;
-  if (found === undefined) return;
-  const { id, pk, _etag } = found as { id: string; pk: string; _etag: string };
-  await writeRegister('swap', step, { id, pk }, { operationType: 'Replace', id, ifMatch: _etag });
+async function swap(step: Step, register = step.writableRegister): Promise<Swap | undefined> {
+  const found = (await read(step, register, step.writing))?.resource;
+  if (found === undefined) return undefined;
+  const { value: expected = '', _etag } = found as { value?: string; _etag: string };
+  const how = { operationType: 'Replace', id: register.id, ifMatch: _etag } as const;
+  const { isDone, startMs, code } = await writeRegister('swap', step, register, how);
+  const failure = code === PRECONDITION_FAILED ? 'mismatch' : 'other';
+  const outcome = { answer: isDone === true ? 'done' : failure, hasHappened: isDone === true } as const;
+  return {
+    key: register.id,
+    value: `${step.count}`,
+    expected,
+    startMs,
+    endMs: performance.now(),
+    ...outcome,
+  };
+}
+
+/** A region looks at If-Match alone: it is a compare-and-set where no other region writes to the register. */
+async function compareAndSet(step: Step, register = step.writableRegister): Promise<void> {
+  const swapped = await swap(step, register);
+  if (swapped !== undefined) step.history.swaps.push(swapped);
+}
+
+function compareAndSetInRegion(step: Step): Promise<void> {
+  return compareAndSet(step, step.regionalRegister);
 }
 
 /** Adds an element to a set that only grows. */
@@ -292,6 +328,15 @@ function elementOf(count: number): string {
 
 type Act = (step: Step) => Promise<unknown>;
 
-const ACTS: readonly Act[] = [write, write, read, read, read, swap, add, change];
+const ACTS: readonly Act[] = [write, write, read, read, read, swap, compareAndSetInRegion, add, change];
 /** Where the order of writes is judged: a client that repeats an upsert would write twice. */
-const CAREFUL_ACTS: readonly Act[] = [swap, swap, swap, read, read, read, add, change];
+const CAREFUL_ACTS: readonly Act[] = [
+  compareAndSet,
+  compareAndSet,
+  compareAndSet,
+  read,
+  read,
+  read,
+  add,
+  change,
+];
