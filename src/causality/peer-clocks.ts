@@ -98,12 +98,13 @@ export class PeerClocks {
 
   #read(offsets: Map<Origin, ClockOffset>, { origin, wallMs }: ClockReading): void {
     if (!Number.isFinite(wallMs)) return;
+    const monotonicMs = this.#runtime.monotonicMs();
     let offset = offsets.get(origin);
-    if (offset === undefined) {
+    // None comes so late: the clock was set back, and what it showed must not side with another wrong one.
+    if (offset === undefined || wallMs - monotonicMs < offset.ms - DEVIATION_MS_MAX) {
       offset = new ClockOffset();
       offsets.set(origin, offset);
     }
-    const monotonicMs = this.#runtime.monotonicMs();
     offset.note(wallMs - monotonicMs, monotonicMs);
   }
 

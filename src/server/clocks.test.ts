@@ -46,6 +46,22 @@ test('a region that had a wrong clock before it met anybody drags nobody along',
   expect(Math.abs(await ageMs('B', 'y'))).toBeLessThan(35_000);
 });
 
+test('a clock that was set right does not side with the next one that is wrong', async () => {
+  planet = await RegionPlanet.open({ multipleWriteRegions: true });
+  for (const [name, skewMs] of [
+    ['A', HOUR],
+    ['A', 0],
+    ['C', HOUR],
+  ] as const) {
+    planet.machine(name).setSkew(skewMs);
+    await planet.run(2_000);
+  }
+  for (const name of planet.names) {
+    await planet.until(planet.write(name, name, 1));
+    expect(Math.abs(await ageMs(name, name)), name).toBeLessThan(35_000);
+  }
+});
+
 test('in a star, too, where the ends hear the middle only', async () => {
   const topology = { kind: 'star', hub: 'A' } as const;
   planet = await RegionPlanet.open({ multipleWriteRegions: true, topology });
