@@ -11,7 +11,8 @@ const ITEMS = 1000;
 /** Each with new processes: no two are compiled quite alike. */
 const ROUNDS = 3;
 const FIRST_REGION = 'West US';
-const ONE = { regions: 1, flags: ['--write', 'single', '--isolation', 'process'] };
+/** The quicker kind of account with one region: `--write single` prepares each write for a failover. */
+const ONE = { regions: 1, flags: ['--write', 'multi', '--isolation', 'process'] };
 const SEVERAL = { regions: 3, flags: ['--write', 'multi', '--isolation', 'process'] };
 /** So many writes a second leave the other regions room on the same machine. */
 const SHARED_RATE = 2_000;
