@@ -28,6 +28,9 @@ test.each([
 });
 
 test('a search that is given up makes all operations of its register unknown', () => {
-  const swaps = [FIRST, swap('1', '2', 2), swap('2', '3', 4), swap('', '4', 0, { key: 'y' })];
-  expect(judgeSwaps(swaps, [], 2)).toEqual({ violations: [], operations: 4, unknown: 3 });
+  // Writes that overlap, lead back to where they began, and cannot end where the last one has to.
+  const circles = ['2', '3', '4'].flatMap((value) => [swap('1', value, 2), swap(value, '1', 2)]);
+  const swaps = [FIRST, ...circles, swap('5', '6', 4), swap('', '4', 0, { key: 'y' })];
+  expect(judgeSwaps(swaps, [], 0)).toEqual({ violations: [], operations: 9, unknown: 8 });
+  expect(judgeSwaps(swaps, [])).toEqual({ violations: ['x'], operations: 9, unknown: 0 });
 });
