@@ -234,3 +234,16 @@ describe('when the level is raised', () => {
     expect(await read('B')).toBe(2);
   });
 });
+
+test('one of several write regions that is cut off holds the others to the bound until it has left', async () => {
+  await begin({ consistency: BOUNDED, multipleWriteRegions: true });
+  planet.isolate('C');
+  await write('C', 2);
+  const removal = planet.changes.remove('C', { isForced: false });
+  await planet.run(8_000);
+  expect(await planet.refusal(() => planet.read('A', 'x'))).toBe('ServiceUnavailable');
+  planet.heal();
+  await planet.until(removal);
+  await planet.run(1_000);
+  expect([await read('A'), await read('B')]).toEqual([2, 2]);
+});
