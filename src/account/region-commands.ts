@@ -306,8 +306,9 @@ function moved(
   record: RegionRecord,
   phase: RegionPhase | undefined,
 ): Decision<RegionRecord> {
-  const { phase: _, ...bare } = record;
-  const result: RegionRecord = phase === undefined ? bare : { ...bare, phase };
+  const { phase: before, isInterrupted = before === undefined && phase === 'leaving', ...bare } = record;
+  const result: RegionRecord =
+    phase === undefined ? bare : { ...bare, phase, ...(isInterrupted ? { isInterrupted } : {}) };
   const regions = inOrder(state.regions.map((one) => (one === record ? result : one)));
   const { quorum } = state;
   const isLeaving = phase !== undefined && quorum.origins.includes(record.origin);

@@ -25,6 +25,11 @@ export interface RegionRecord {
   readonly place: number;
   /** Undefined: clients are told of it, and it does its part. */
   readonly phase?: RegionPhase;
+  /**
+   * It served until its removal began, and is leaving still, or joining because that failed. It may have
+   * acknowledged writes that nobody else has, and nobody has given them up.
+   */
+  readonly isInterrupted?: true;
 }
 
 /** What keeps a region from doing its part. It holds the account's data all the same, and replicates. */

@@ -37,7 +37,7 @@ export interface LevelDemand {
   readonly offline: readonly Origin[];
   /** Origins of storage lives that ended. */
   readonly retired: readonly Origin[];
-  /** Origins of the regions that take writes; of several, also those that are leaving. */
+  /** Origins of the regions that take writes; of several, also those that did until their removal began. */
   readonly writers: readonly Origin[];
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
 }

@@ -18,8 +18,8 @@ export function neighboursOf(state: AccountState, region: string): ReadonlySet<s
 export function levelDemand(state: AccountState): LevelDemand {
   const { level, stalenessOperations, stalenessSeconds } = state.consistency;
   const members = servingRegions(state).map(({ origin }) => origin);
-  // One that is leaving may have writes that nobody else has: until it is gone, reads need its lease.
-  const leaving = state.regions.filter(({ phase }) => phase === 'leaving').map(({ origin }) => origin);
+  // These may have writes that nobody else has: until they are gone, reads need their leases.
+  const interrupted = state.regions.filter((one) => one.isInterrupted).map(({ origin }) => origin);
   return {
     kind: level === 'Strong' ? 'strong' : level === 'BoundedStaleness' ? 'bounded' : 'none',
     operationsMax: stalenessOperations,
@@ -28,7 +28,7 @@ export function levelDemand(state: AccountState): LevelDemand {
     everybody: state.regions.map(({ origin }) => origin),
     offline: state.regions.filter(({ phase }) => phase === 'offline').map(({ origin }) => origin),
     retired: state.retiredOrigins,
-    writers: state.multipleWriteRegions ? [...members, ...leaving] : members.slice(0, 1),
+    writers: state.multipleWriteRegions ? [...members, ...interrupted] : members.slice(0, 1),
     quorum: state.quorum,
   };
 }

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../test/kit/region-planet.ts';
 
 /* What the levels promise when a second thing goes wrong before the first is over. A writes at first. */
@@ -235,15 +235,48 @@ describe('when the level is raised', () => {
   });
 });
 
-test('one of several write regions that is cut off holds the others to the bound until it has left', async () => {
-  await begin({ consistency: BOUNDED, multipleWriteRegions: true });
-  planet.isolate('C');
-  await write('C', 2);
-  const removal = planet.changes.remove('C', { isForced: false });
-  await planet.run(8_000);
-  expect(await planet.refusal(() => planet.read('A', 'x'))).toBe('ServiceUnavailable');
-  planet.heal();
-  await planet.until(removal);
-  await planet.run(1_000);
-  expect([await read('A'), await read('B')]).toEqual([2, 2]);
+describe('when one of several write regions is removed while it is cut off', () => {
+  const refusal = () => planet.refusal(() => planet.read('A', 'x'));
+  const remove = (isForced = false) => planet.changes.remove('C', { isForced });
+
+  beforeEach(async () => {
+    await begin({ consistency: BOUNDED, multipleWriteRegions: true });
+    planet.isolate('C');
+    await write('C', 2);
+    // What it lacks keeps it from serving again at once.
+    await planet.until(planet.write('A', 'y', 1));
+  });
+
+  test('it holds the others to the bound until it has left', async () => {
+    const removal = remove();
+    await planet.run(8_000);
+    expect(await refusal()).toBe('ServiceUnavailable');
+    planet.heal();
+    await planet.until(removal);
+    await planet.run(1_000);
+    expect([await read('A'), await read('B')]).toEqual([2, 2]);
+  });
+
+  test('it goes on doing so when the removal has failed', async () => {
+    expect(await planet.refusal(remove)).toBe('ServiceUnavailable');
+    expect(await refusal()).toBe('ServiceUnavailable');
+    planet.heal();
+    await planet.run(5_000);
+    expect([await read('A'), await read('B'), await read('C')]).toEqual([2, 2, 2]);
+  });
+
+  test('a removal by force ends that', async () => {
+    expect(await planet.refusal(remove)).toBe('ServiceUnavailable');
+    expect(await planet.until(remove(true))).toEqual({ isDrained: false });
+    await planet.run(1_000);
+    expect(await read('A')).toBe(1);
+  });
+
+  test('nobody waits for one that was given up before', async () => {
+    await planet.until(planet.changes.takeOffline('C'));
+    const removal = remove(true);
+    await planet.run(8_000);
+    expect(await read('A')).toBe(1);
+    await planet.until(removal);
+  });
 });
