@@ -67,6 +67,8 @@ describe('adding', () => {
     account.do({ kind: 'admitRegion', region: 'Brazil South', origin: 4 });
     expect(account.serving.at(-1)).toBe('Brazil South');
     expect(account.writers).toContain('Brazil South');
+    const again = { kind: 'admitRegion', region: 'Brazil South', origin: 4 } as const;
+    expect(account.do(again), 'it was told twice to join').toEqual(account.state.regions.at(-1));
   });
 
   test('what there is already, has no name, or has no room, is refused', () => {

@@ -7,6 +7,8 @@
  *              bringOnline │   └─ bringOnline ──│──────────────────────┘
  *                        offline ◄──────────────┘ takeOffline
  *
+ * A region that is joining because its removal failed can be taken offline too.
+ *
  * The write region of a single-write account moves in steps, and nobody takes writes until the last:
  * `beginHandover` and `passHandover` when it is well, or `takeOffline` when it is given up; then
  * `completeHandover`.
@@ -109,10 +111,12 @@ function freePlace({ regions }: AccountState): number {
 }
 
 function admitRegion(state: AccountState, { region, origin }: Of<'admitRegion'>): Decision<RegionRecord> {
-  const record = demandPhase(state, region, ['joining']);
+  // Whoever was told to join again before it was through gets there twice.
+  const record = demandPhase(state, region, ['joining', undefined]);
   if (record.origin !== origin) {
     throw new DatabaseError('Conflict', `The region '${region}' has begun a new storage life.`);
   }
+  if (record.phase === undefined) return { change: step(state), result: record };
   // In a Strong account it comes into the quorum set when it keeps step: the write region sees to that.
   return moved(state, record, undefined);
 }
@@ -214,7 +218,9 @@ function demandHandover({ handover, regions }: AccountState, writer: 'from' | 't
 }
 
 function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<RegionRecord> {
-  const record = demandPhase(state, command.region, [undefined]);
+  // Others wait for one whose removal failed as for one that serves.
+  const isWaitedFor = findRegion(state, command.region)?.isInterrupted === true;
+  const record = demandPhase(state, command.region, [isWaitedFor ? 'joining' : undefined]);
   demandOthers(state, record, 'taken offline');
   const isFirst = record === state.regions[0];
   if (!isFirst || state.multipleWriteRegions) return moved(state, record, 'offline');
@@ -306,9 +312,9 @@ function moved(
   record: RegionRecord,
   phase: RegionPhase | undefined,
 ): Decision<RegionRecord> {
-  const { phase: before, isInterrupted = before === undefined && phase === 'leaving', ...bare } = record;
-  const result: RegionRecord =
-    phase === undefined ? bare : { ...bare, phase, ...(isInterrupted ? { isInterrupted } : {}) };
+  const { phase: before, isInterrupted = before === undefined, ...bare } = record;
+  const mark = isInterrupted && phase !== 'offline' ? { isInterrupted } : {};
+  const result: RegionRecord = phase === undefined ? bare : { ...bare, phase, ...mark };
   const regions = inOrder(state.regions.map((one) => (one === record ? result : one)));
   const { quorum } = state;
   const isLeaving = phase !== undefined && quorum.origins.includes(record.origin);

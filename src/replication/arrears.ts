@@ -102,6 +102,17 @@ export class Arrears {
     return oldest;
   }
 
+  /** How many of our durable writes `origin` lacks in the partition where it lacks the most. */
+  mostOperations(origin: Origin): number {
+    const { table, self } = this.#options;
+    let most = 0;
+    for (const partition of this.#own.keys()) {
+      const written = table.get(partition)?.vector.get(self) ?? 0;
+      most = Math.max(most, written - this.acknowledged(partition, origin));
+    }
+    return most;
+  }
+
   /** `head`: own writes so far, durable or not. */
   backlog(partition: PartitionNumber, origin: Origin, head: number): Backlog {
     const { self, heardBefore, nowMs } = this.#options;

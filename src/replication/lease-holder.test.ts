@@ -5,9 +5,9 @@ import { assumedMs, boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
 
 test('a region that needs nobody is always sure of itself; one that needs some needs them all', () => {
   const holder = new LeaseHolder();
-  holder.need([]);
+  holder.need([], 0);
   expect(holder.untilMs).toBe(Number.POSITIVE_INFINITY);
-  holder.need([2, 3]);
+  holder.need([2, 3], 0);
   holder.take(2, 100, 2_000);
   expect(holder.untilMs).toBe(Number.NEGATIVE_INFINITY);
   holder.take(3, 50, 2_000);
@@ -18,13 +18,26 @@ test('a region that needs nobody is always sure of itself; one that needs some n
 
 test('a late answer does not shorten a lease; another giver starts anew', () => {
   const holder = new LeaseHolder();
-  holder.need([2]);
+  holder.need([2], 0);
   holder.take(2, 500, 2_000);
   holder.take(2, 100, 2_000);
   expect(holder.untilMs).toBe(2_500);
-  holder.need([3]);
-  holder.need([2]);
+  holder.need([3], 0);
+  holder.need([2], 0);
   expect(holder.untilMs).toBe(Number.NEGATIVE_INFINITY);
+});
+
+test('what others gave while a giver answered for its own writes lasts no longer than what that one gave', () => {
+  const holder = new LeaseHolder();
+  holder.need([2, 3], 0);
+  holder.take(3, 0, 2_000);
+  holder.take(2, 1_000, 2_000);
+  holder.need([2], 1_500);
+  expect(holder.untilMs).toBe(2_000);
+  holder.take(2, 1_400, 2_000);
+  expect(holder.untilMs).toBe(2_000);
+  holder.take(2, 1_500, 2_000);
+  expect(holder.untilMs).toBe(3_500);
 });
 
 test('whatever the delays and within the drift bound, no lease outlives what its giver assumes', () => {

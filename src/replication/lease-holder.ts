@@ -19,7 +19,13 @@ export class LeaseHolder {
   }
 
   /** From whom leases are needed: every other region that takes writes. None: always held. */
-  need(givers: readonly Origin[]): void {
+  need(givers: readonly Origin[], nowMs: number): void {
+    const staying = this.#givers.filter((giver) => givers.includes(giver));
+    if (staying.length > 0 && staying.length < this.#givers.length) {
+      // They answer for the writes of who has gone from now on; what they gave so far says nothing of those.
+      this.#sinceMs = nowMs;
+      for (const giver of staying) this.#until.set(giver, this.#untilMs);
+    }
     this.#givers = givers;
     for (const origin of this.#until.keys()) if (!givers.includes(origin)) this.#until.delete(origin);
     this.#refresh();

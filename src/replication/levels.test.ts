@@ -14,6 +14,7 @@ class Writer {
   restedOn: VersionVector | undefined;
   /** How many writes region 3 had, as is on record. */
   heardBefore = 0;
+  demand = DEMAND;
   readonly levels: Levels;
 
   constructor(before = 0) {
@@ -22,7 +23,7 @@ class Writer {
       runtime: { monotonicMs: () => this.nowMs },
       self: 1,
       table: this.#table(),
-      demand: () => DEMAND,
+      demand: () => this.demand,
       heardBefore: (_, origin) => (origin === 3 ? this.heardBefore : 0),
       changeQuorum: () => Promise.reject(new RangeError('no set is kept')),
     });
@@ -112,6 +113,29 @@ test('what is on record of a region counts until it says what it has, and never 
   // It has an older disk, which nobody could know.
   writer.hear(3, 400);
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: 600 });
+});
+
+test('a region that fell behind by more than K while it did not count gets no lease, young as that is', () => {
+  const writer = new Writer();
+  writer.write(BOUND.operationsMax + 2);
+  writer.hear(3, 1);
+  expect(writer.levels.ask(3)).toBe(0);
+  writer.hear(3, 2);
+  expect(writer.levels.ask(3)).toBeGreaterThan(0);
+});
+
+test('a lease does not outlast a time in which its holder did not count', () => {
+  const region = new Writer();
+  const configure = (members: Origin[]) => {
+    region.demand = { ...DEMAND, writers: [2], members };
+    region.levels.configure();
+  };
+  configure([2, 1]);
+  region.levels.take(2, 0, 1_000);
+  expect(region.levels.holdsLease()).toBe(true);
+  configure([2]);
+  configure([2, 1]);
+  expect(region.levels.holdsLease()).toBe(false);
 });
 
 test('however long a region is out of reach, each write that it lacks counts, and for its age', () => {

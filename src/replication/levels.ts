@@ -98,8 +98,11 @@ export class Levels {
   configure(): boolean {
     const before = { ...this.#demand, isWriter: this.#isWriter };
     this.#demand = this.#options.demand();
-    const { kind, lagMsMax } = this.#demand;
-    if (kind !== before.kind || lagMsMax < before.lagMsMax) this.#holder.renounce(this.#nowMs());
+    const { kind, lagMsMax, members } = this.#demand;
+    // Nobody holds writes back for a region that is no member.
+    const isVoid =
+      kind !== before.kind || lagMsMax < before.lagMsMax || !members.includes(this.#options.self);
+    if (isVoid) this.#holder.renounce(this.#nowMs());
     const isNewWriter = this.#isWriter && !before.isWriter;
     if (isNewWriter) this.#quorum.takeOver(this.#demand.everybody, this.#nowMs());
     this.#configure();
@@ -131,7 +134,8 @@ export class Levels {
   #configure(): void {
     const { members, writers, quorum, kind } = this.#demand;
     this.#isMember = members.includes(this.#options.self);
-    this.#holder.need(kind === 'none' ? [] : writers.filter((origin) => origin !== this.#options.self));
+    const givers = kind === 'none' ? [] : writers.filter((origin) => origin !== this.#options.self);
+    this.#holder.need(givers, this.#nowMs());
     this.#quorum.configure({ members, set: quorum.origins, epoch: quorum.epoch }, this.#nowMs());
     this.#recomputePending();
   }
@@ -308,6 +312,8 @@ export class Levels {
     if (!this.#isWriter || !this.#demand.members.includes(origin)) return 0;
     if (this.#demand.kind === 'strong') return this.#quorum.ask(origin, this.#nowMs(), this.#view);
     if (this.#demand.kind === 'none') return 0;
+    // It has only just become a member, or the bound was lowered.
+    if (this.#arrears.mostOperations(origin) > this.#demand.operationsMax) return 0;
     return boundedLeaseMs(this.#arrears.oldestMs(origin), this.#demand.lagMsMax);
   }
 

@@ -272,8 +272,19 @@ describe('when one of several write regions is removed while it is cut off', () 
     expect(await read('A')).toBe(1);
   });
 
+  test('so does giving it up, which loses nothing', async () => {
+    expect(await planet.refusal(remove)).toBe('ServiceUnavailable');
+    await takeOffline('C');
+    await planet.run(1_000);
+    expect(await read('A')).toBe(1);
+    planet.heal();
+    await planet.until(planet.changes.bringOnline('C'));
+    await planet.run(5_000);
+    expect([await read('A'), await read('B'), await read('C')]).toEqual([2, 2, 2]);
+  });
+
   test('nobody waits for one that was given up before', async () => {
-    await planet.until(planet.changes.takeOffline('C'));
+    await takeOffline('C');
     const removal = remove(true);
     await planet.run(8_000);
     expect(await read('A')).toBe(1);
