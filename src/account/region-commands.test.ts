@@ -71,6 +71,13 @@ describe('adding', () => {
     expect(account.do(again), 'it was told twice to join').toEqual(account.state.regions.at(-1));
   });
 
+  test('an admission that comes when the region is to go changes nothing', () => {
+    const account = new Account({ multipleWriteRegions: true });
+    account.do({ kind: 'addRegion', region: 'Brazil South' });
+    const leaving = account.do({ kind: 'beginRemoval', region: 'Brazil South' });
+    expect(account.do({ kind: 'admitRegion', region: 'Brazil South', origin: 4 })).toEqual(leaving);
+  });
+
   test('what there is already, has no name, or has no room, is refused', () => {
     const account = new Account();
     expect(account.refusal({ kind: 'addRegion', region: 'west us' })).toBe('Conflict');

@@ -111,12 +111,12 @@ function freePlace({ regions }: AccountState): number {
 }
 
 function admitRegion(state: AccountState, { region, origin }: Of<'admitRegion'>): Decision<RegionRecord> {
-  // Whoever was told to join again before it was through gets there twice.
-  const record = demandPhase(state, region, ['joining', undefined]);
+  const record = demandRegion(state, region);
   if (record.origin !== origin) {
     throw new DatabaseError('Conflict', `The region '${region}' has begun a new storage life.`);
   }
-  if (record.phase === undefined) return { change: step(state), result: record };
+  // Catching up goes on beside other changes: it may have been admitted, given up or told to go meanwhile.
+  if (record.phase !== 'joining') return { change: step(state), result: record };
   // In a Strong account it comes into the quorum set when it keeps step: the write region sees to that.
   return moved(state, record, undefined);
 }

@@ -124,17 +124,20 @@ test('a region that fell behind by more than K while it did not count gets no le
   expect(writer.levels.ask(3)).toBeGreaterThan(0);
 });
 
-test('a lease does not outlast a time in which its holder did not count', () => {
+test.each([
+  { what: 'its holder did not count', change: { members: [2, 3] } },
+  { what: 'K was lower', change: { operationsMax: 10 } },
+])('a lease does not outlast a time in which $what', ({ change }) => {
   const region = new Writer();
-  const configure = (members: Origin[]) => {
-    region.demand = { ...DEMAND, writers: [2], members };
+  const configure = (fields: Partial<LevelDemand> = {}) => {
+    region.demand = { ...DEMAND, writers: [2], ...fields };
     region.levels.configure();
   };
-  configure([2, 1]);
+  configure();
   region.levels.take(2, 0, 1_000);
   expect(region.levels.holdsLease()).toBe(true);
-  configure([2]);
-  configure([2, 1]);
+  configure(change);
+  configure();
   expect(region.levels.holdsLease()).toBe(false);
 });
 

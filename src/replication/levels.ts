@@ -98,11 +98,11 @@ export class Levels {
   configure(): boolean {
     const before = { ...this.#demand, isWriter: this.#isWriter };
     this.#demand = this.#options.demand();
-    const { kind, lagMsMax, members } = this.#demand;
+    const { kind, operationsMax, lagMsMax, members } = this.#demand;
+    const isTighter = operationsMax < before.operationsMax || lagMsMax < before.lagMsMax;
     // Nobody holds writes back for a region that is no member.
-    const isVoid =
-      kind !== before.kind || lagMsMax < before.lagMsMax || !members.includes(this.#options.self);
-    if (isVoid) this.#holder.renounce(this.#nowMs());
+    const isMember = members.includes(this.#options.self);
+    if (kind !== before.kind || isTighter || !isMember) this.#holder.renounce(this.#nowMs());
     const isNewWriter = this.#isWriter && !before.isWriter;
     if (isNewWriter) this.#quorum.takeOver(this.#demand.everybody, this.#nowMs());
     this.#configure();
