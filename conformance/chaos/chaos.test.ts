@@ -12,6 +12,7 @@ import type { Links } from './links.ts';
 import { NamespaceLinks } from './namespace-links.ts';
 import { haunt, troubleNames } from './nemesis.ts';
 import { ProxyLinks } from './proxy-links.ts';
+import { judgeSurveys } from './surveys.ts';
 import { judgeSwaps } from './swaps.ts';
 import { WeatherProxy } from './weather-proxy.ts';
 import { type Habits, initialRegisters, REGISTERS, work } from './workers.ts';
@@ -38,6 +39,8 @@ interface World {
   readonly habits: Habits;
   /** Above 10,000 request units a container has several partitions. */
   readonly throughput: number;
+  /** How long after anybody knew of an element a query may still miss it, in milliseconds. */
+  readonly staleMsMax: number;
   readonly judge: (history: History) => void;
 }
 
@@ -47,6 +50,7 @@ const WORLDS: readonly World[] = [
     flags: [],
     habits: { hops: true, writesInFirst: false, ownRegisters: false },
     throughput: 13_000,
+    staleMsMax: Number.POSITIVE_INFINITY,
     judge: judgeSessions,
   },
   {
@@ -54,6 +58,7 @@ const WORLDS: readonly World[] = [
     flags: ['--consistency', 'Strong', '--write', 'single'],
     habits: { hops: false, writesInFirst: true, ownRegisters: false },
     throughput: 13_000,
+    staleMsMax: 0,
     judge: ({ registers }) => {
       expect(linearizabilityViolation(registers)).toBeUndefined();
       const readers = new Set(registers.filter(({ kind }) => kind === 'read').map(({ region }) => region));
@@ -71,6 +76,7 @@ const WORLDS: readonly World[] = [
     ],
     habits: { hops: false, writesInFirst: false, ownRegisters: true },
     throughput: 400,
+    staleMsMax: BOUND.ms,
     judge: ({ registers }) => {
       expect(stalenessViolation(registers, BOUND)).toBeUndefined();
       const none = { operations: 0, ms: 0 };
@@ -82,7 +88,8 @@ const WORLDS: readonly World[] = [
 test.each(WORLDS)(
   `$level: ${Math.round(SECONDS / WORLDS.length)} seconds of chaos`,
   { timeout: SECONDS * 1000 + 240_000 },
-  async ({ level, flags: own, habits, throughput, judge }) => {
+  async (world) => {
+    const { level, flags: own, habits, throughput, judge } = world;
     const [{ sdk }] = SDKS;
     const data = await makeDataFolder();
     const flags = [...FLAGS, ...own];
@@ -148,6 +155,7 @@ test.each(WORLDS)(
       expect(links.harm.count, `${links.harm.what} between regions`).toBeGreaterThan(0);
       judgeEnd(history, shown);
       judge(history);
+      judgeQueries(world, history, shown[0] ?? []);
       judgeCompareAndSet(level, history);
       expect([...strikes.keys()].sort(), 'each kind of trouble has struck').toEqual(
         troubleNames(links).sort(),
@@ -195,6 +203,7 @@ function tell(
 
 interface Shown {
   readonly id: string;
+  readonly pk: string;
   readonly value?: string;
   readonly _etag: string;
   readonly _ts: number;
@@ -203,7 +212,13 @@ interface Shown {
 async function everything(container: Container): Promise<Shown[]> {
   const { resources } = await container.items.readAll<Shown>().fetchAll();
   return resources
-    .map(({ id, value, _etag, _ts }) => ({ id, _etag, _ts, ...(value === undefined ? {} : { value }) }))
+    .map(({ id, pk, value, _etag, _ts }) => ({
+      id,
+      pk,
+      _etag,
+      _ts,
+      ...(value === undefined ? {} : { value }),
+    }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
@@ -230,6 +245,23 @@ function judgeEnd(history: History, shown: readonly (readonly Shown[])[]): void 
   expect(forbidden, 'wrong clocks make nobody a stranger').toEqual([]);
   for (const what of ['swap', 'read', 'add', 'change'])
     expect(outcomes.get(`${what} done`) ?? 0).toBeGreaterThan(30);
+}
+
+/** Queries are reads like others: held to the level, and shown whole transactions. */
+function judgeQueries({ level, habits, staleMsMax }: World, history: History, end: readonly Shown[]): void {
+  const { acknowledged, surveys } = history;
+  const startMs = performance.now();
+  const last = [...new Set(end.map(({ pk }) => pk))].map((pk) => {
+    const elements = end.filter((item) => item.pk === pk).map(({ id }) => id);
+    return { pk, session: 'the end', startMs, endMs: startMs, elements, companions: [] };
+  });
+  const { problems, vanished, staleMs } = judgeSurveys(acknowledged, [...surveys, ...last]);
+  console.log(`${level}: ${surveys.length} queries, at most ${Math.ceil(staleMs)} ms behind`);
+  expect(surveys.length, 'queries that were answered in one page').toBeGreaterThan(10);
+  expect(problems).toEqual([]);
+  expect(staleMs, 'how long an element was missed').toBeLessThanOrEqual(staleMsMax);
+  // Only these send their tokens.
+  if (habits.hops) expect(vanished, 'elements that a session had, and missed').toEqual([]);
 }
 
 /** The only checker here that can give up: the operations of the others would flatter the share. */

@@ -2,6 +2,8 @@ import type { CausalOperation } from '../../test/checkers/causal-history.ts';
 import type { RegisterOperation } from '../../test/checkers/register-history.ts';
 import type { SessionOperation } from '../../test/checkers/session-history.ts';
 import type { Addition } from '../../test/checkers/set-history.ts';
+import type { Acknowledgement } from '../../test/checkers/set-reads.ts';
+import type { Survey } from './surveys.ts';
 import type { Swap } from './swaps.ts';
 
 /** An element that was replaced, by nobody else and never again. */
@@ -12,6 +14,9 @@ export interface Change extends Addition {
 /** What all clients did and were told, in the order in which each of them did it. */
 export class History {
   readonly additions: Addition[] = [];
+  /** Of the additions, those that somebody was told are done. */
+  readonly acknowledged: (Acknowledgement & { readonly pk: string })[] = [];
+  readonly surveys: Survey[] = [];
   readonly changes: Change[] = [];
   causal: CausalOperation[] = [];
   readonly registers: RegisterOperation[] = [];

@@ -35,6 +35,7 @@ const PAUSE_MS_MAX = 40;
 /** Operations of one session: new clients then start a new one. */
 const SESSION_LENGTH = 60;
 const HOP_PROBABILITY = 0.15;
+const SURVEY_ROWS_MAX = 100_000;
 
 /** One thread of an application: unmodified clients, one for each region, and one request at a time. */
 export async function work(options: WorkerOptions): Promise<void> {
@@ -169,6 +170,7 @@ async function attempt(
   key: string,
   call: () => Promise<Answer>,
 ): Promise<Attempt> {
+  const isRead = what === 'read' || what === 'survey';
   const startMs = performance.now();
   const ended = (isDone: boolean | undefined, answer?: Answer): Attempt => ({
     isDone,
@@ -184,11 +186,7 @@ async function attempt(
     }
     history.count(`${what} done`);
     const token = (answer.headers as Record<string, unknown>)['x-ms-session-token'];
-    history.noteAnswer(
-      session,
-      { kind: what === 'read' ? 'read' : 'write', key },
-      token as string | undefined,
-    );
+    history.noteAnswer(session, { kind: isRead ? 'read' : 'write', key }, token as string | undefined);
     return ended(true, answer);
   } catch (error) {
     const code = codeOf(error);
@@ -196,7 +194,7 @@ async function attempt(
     // A client that refuses by itself has sent nothing: that would be a mistake in this file.
     if (code === undefined) throw error;
     // A read that failed has changed nothing, so nobody has to wonder.
-    const isKnown = isRefused || what === 'read';
+    const isKnown = isRefused || isRead;
     history.count(`${what} ${isKnown ? '' : 'unknown: '}${code}`);
     // The client may have repeated what had been done the first time.
     const isAfterAll = code === CONFLICT || code === PRECONDITION_FAILED;
@@ -235,6 +233,7 @@ async function writeRegister(
   });
   const { isDone, startMs, endMs } = tried;
   history.additions.push({ element, isAcknowledged: isDone });
+  if (isDone === true) history.acknowledged.push({ element, pk, session, atMs: endMs });
   if (isDone === false) return tried;
   const value = `${count}`;
   history.causal.push({ session, kind: 'write', key: id, value, isAcknowledged: isDone === true });
@@ -256,18 +255,45 @@ async function read(
     from.container.item(id, pk).read(step.token),
   );
   if (isDone !== true) return undefined;
-  const { value } = (answer?.resource ?? {}) as { value?: string };
-  const { session, history } = step;
-  history.causal.push({ session, kind: 'read', key: id, value, isAcknowledged: true });
-  const { region } = from;
-  const seen = {
-    key: id,
-    kind: 'read',
-    region,
-    value: value === undefined ? undefined : Number(value),
-  } as const;
-  history.registers.push({ ...seen, startMs, endMs, isVoid: false });
+  noteRegister(step, { id, ...answer?.resource }, { region: from.region, startMs, endMs });
   return answer;
+}
+
+interface Row {
+  readonly id: string;
+  readonly value?: string;
+}
+
+function noteRegister(
+  { session, history }: Step,
+  { id: key, value }: Row,
+  when: { readonly region: string; readonly startMs: number; readonly endMs: number },
+): void {
+  history.causal.push({ session, kind: 'read', key, value, isAcknowledged: true });
+  const number = value === undefined ? undefined : Number(value);
+  history.registers.push({ key, kind: 'read', value: number, isVoid: false, ...when });
+}
+
+/** Asks for all that has the partition key of a register: a read of that one, and of a set, at one moment. */
+async function survey(step: Step): Promise<void> {
+  const { id, pk } = step.register;
+  const { region, container } = step.reading;
+  const options = { ...step.token, partitionKey: pk, maxItemCount: SURVEY_ROWS_MAX };
+  const pages = container.items.query<Row>('SELECT c.id, c["value"] FROM c', options);
+  let rows: readonly Row[] = [];
+  const { isDone, startMs, endMs } = await attempt('survey', step, id, async () => {
+    const page = await pages.fetchNext();
+    rows = page.resources;
+    // The client has the headers of a page, and no public name for them.
+    return { headers: Reflect.get(page, 'headers'), statusCode: 200, substatus: 0 };
+  });
+  // Another page would be of another moment.
+  if (isDone !== true || pages.hasMoreResults()) return;
+  noteRegister(step, rows.find((row) => row.id === id) ?? { id }, { region, startMs, endMs });
+  const isElement = (row: Row) => row.id.startsWith('element-');
+  const elements = rows.filter(isElement).map((row) => row.id);
+  const companions = rows.flatMap((row) => (isElement(row) || !row.value ? [] : elementOf(row.value)));
+  step.history.surveys.push({ pk, session: step.session, startMs, endMs, elements, companions });
 }
 
 /** Reads a register and replaces it if nobody else has meanwhile: what comes late does nothing. */
@@ -303,11 +329,13 @@ function compareAndSetInRegion(step: Step): Promise<void> {
 async function add(step: Step): Promise<void> {
   const element = { id: elementOf(step.count), pk: `p${Math.floor(Math.random() * PARTITION_KEYS)}` };
   const { items } = step.writing.container;
-  const { isDone } = await attempt('add', step, element.id, () =>
+  const { isDone, endMs } = await attempt('add', step, element.id, () =>
     Math.random() < 0.5 ? items.create(element, step.token) : items.upsert(element, step.token),
   );
   step.history.additions.push({ element: element.id, isAcknowledged: isDone });
-  if (isDone === true) step.unchanged.push(element);
+  if (isDone !== true) return;
+  step.history.acknowledged.push({ element: element.id, pk: element.pk, session: step.session, atMs: endMs });
+  step.unchanged.push(element);
 }
 
 /** Replaces an element that the session has added, once: so the end tells whether that happened. */
@@ -322,13 +350,24 @@ async function change(step: Step): Promise<void> {
   step.history.changes.push({ element: id, value, isAcknowledged: isDone });
 }
 
-function elementOf(count: number): string {
+function elementOf(count: number | string): string {
   return `element-${count}`;
 }
 
 type Act = (step: Step) => Promise<unknown>;
 
-const ACTS: readonly Act[] = [write, write, read, read, read, swap, compareAndSetInRegion, add, change];
+const ACTS: readonly Act[] = [
+  write,
+  write,
+  read,
+  read,
+  read,
+  survey,
+  swap,
+  compareAndSetInRegion,
+  add,
+  change,
+];
 /** Where the order of writes is judged: a client that repeats an upsert would write twice. */
 const CAREFUL_ACTS: readonly Act[] = [
   compareAndSet,
@@ -337,6 +376,7 @@ const CAREFUL_ACTS: readonly Act[] = [
   read,
   read,
   read,
+  survey,
   add,
   change,
 ];

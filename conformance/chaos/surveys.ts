@@ -1,0 +1,38 @@
+import { type Acknowledgement, checkSetReads, type SetRead } from '../../test/checkers/set-reads.ts';
+
+/** What a query showed of one partition key value, in one page. */
+export interface Survey extends SetRead {
+  readonly pk: string;
+  /** The elements that were written in one transaction with the values that its registers showed. */
+  readonly companions: readonly string[];
+}
+
+export interface SurveyVerdict {
+  /** What no level allows, in words. */
+  readonly problems: readonly string[];
+  /** Elements that a session missed after it had added or seen them. */
+  readonly vanished: readonly string[];
+  /** The longest that an element was missed after it was known, in milliseconds; 0 when none ever was. */
+  readonly staleMs: number;
+}
+
+/** The elements of each partition key value are a set of their own; its last survey is that of the end. */
+export function judgeSurveys(
+  added: readonly (Acknowledgement & { readonly pk: string })[],
+  surveys: readonly Survey[],
+): SurveyVerdict {
+  const problems = surveys.flatMap(({ elements, companions }) =>
+    companions.filter((one) => !elements.includes(one)).map((one) => `half a transaction: no ${one}`),
+  );
+  const vanished: string[] = [];
+  let staleMs = 0;
+  for (const key of new Set([...added, ...surveys].map(({ pk }) => pk))) {
+    const isHere = ({ pk }: { readonly pk: string }) => pk === key;
+    const verdict = checkSetReads(added.filter(isHere), surveys.filter(isHere));
+    for (const kind of ['lost', 'neverRead', 'duplicated'] as const)
+      problems.push(...verdict[kind].map((one) => `${kind}: ${one}`));
+    vanished.push(...verdict.vanished);
+    for (const ms of verdict.staleMs.values()) staleMs = Math.max(staleMs, ms);
+  }
+  return { problems, vanished, staleMs };
+}
