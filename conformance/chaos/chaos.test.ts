@@ -249,13 +249,13 @@ function judgeEnd(history: History, shown: readonly (readonly Shown[])[]): void 
 
 /** Queries are reads like others: held to the level, and shown whole transactions. */
 function judgeQueries({ level, habits, staleMsMax }: World, history: History, end: readonly Shown[]): void {
-  const { acknowledged, surveys } = history;
+  const { acknowledged, surveys, swaps } = history;
   const startMs = performance.now();
   const last = [...new Set(end.map(({ pk }) => pk))].map((pk) => {
     const elements = end.filter((item) => item.pk === pk).map(({ id }) => id);
-    return { pk, session: 'the end', startMs, endMs: startMs, elements, companions: [] };
+    return { pk, session: 'the end', startMs, endMs: startMs, elements, registers: new Map() };
   });
-  const { problems, vanished, staleMs } = judgeSurveys(acknowledged, [...surveys, ...last]);
+  const { problems, vanished, staleMs } = judgeSurveys(acknowledged, [...surveys, ...last], swaps);
   console.log(`${level}: ${surveys.length} queries, at most ${Math.ceil(staleMs)} ms behind`);
   expect(surveys.length, 'queries that were answered in one page').toBeGreaterThan(10);
   expect(problems).toEqual([]);

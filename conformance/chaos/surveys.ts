@@ -1,11 +1,14 @@
 import { type Acknowledgement, checkSetReads, type SetRead } from '../../test/checkers/set-reads.ts';
+import type { Swap } from './swaps.ts';
 
 /** What a query showed of one partition key value, in one page. */
 export interface Survey extends SetRead {
   readonly pk: string;
-  /** The elements that were written in one transaction with the values that its registers showed. */
-  readonly companions: readonly string[];
+  /** Their values; empty for one as it began. */
+  readonly registers: ReadonlyMap<string, string>;
 }
+
+type Step = Pick<Swap, 'key' | 'expected' | 'value'>;
 
 export interface SurveyVerdict {
   /** What no level allows, in words. */
@@ -20,10 +23,9 @@ export interface SurveyVerdict {
 export function judgeSurveys(
   added: readonly (Acknowledgement & { readonly pk: string })[],
   surveys: readonly Survey[],
+  swaps: readonly Step[],
 ): SurveyVerdict {
-  const problems = surveys.flatMap(({ elements, companions }) =>
-    companions.filter((one) => !elements.includes(one)).map((one) => `half a transaction: no ${one}`),
-  );
+  const problems = surveys.flatMap((survey) => halvesIn(survey, swaps));
   const vanished: string[] = [];
   let staleMs = 0;
   for (const key of new Set([...added, ...surveys].map(({ pk }) => pk))) {
@@ -35,4 +37,15 @@ export function judgeSurveys(
     for (const ms of verdict.staleMs.values()) staleMs = Math.max(staleMs, ms);
   }
   return { problems, vanished, staleMs };
+}
+
+/** Each value of a register comes with an element: neither is shown before the other. */
+function halvesIn({ elements, registers }: Survey, swaps: readonly Step[]): string[] {
+  const isShown = (value: string) => elements.includes(`element-${value}`);
+  const alone = [...registers.values()].filter((value) => value !== '' && !isShown(value));
+  const early = swaps.filter(({ key, expected, value }) => registers.get(key) === expected && isShown(value));
+  return [
+    ...alone.map((value) => `the value ${value} without its element`),
+    ...early.map(({ value }) => `the element of ${value} without its value`),
+  ];
 }

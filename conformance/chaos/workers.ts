@@ -292,8 +292,8 @@ async function survey(step: Step): Promise<void> {
   noteRegister(step, rows.find((row) => row.id === id) ?? { id }, { region, startMs, endMs });
   const isElement = (row: Row) => row.id.startsWith('element-');
   const elements = rows.filter(isElement).map((row) => row.id);
-  const companions = rows.flatMap((row) => (isElement(row) || !row.value ? [] : elementOf(row.value)));
-  step.history.surveys.push({ pk, session: step.session, startMs, endMs, elements, companions });
+  const registers = new Map(rows.filter((row) => !isElement(row)).map((row) => [row.id, row.value ?? '']));
+  step.history.surveys.push({ pk, session: step.session, startMs, endMs, elements, registers });
 }
 
 /** Reads a register and replaces it if nobody else has meanwhile: what comes late does nothing. */
@@ -350,7 +350,7 @@ async function change(step: Step): Promise<void> {
   step.history.changes.push({ element: id, value, isAcknowledged: isDone });
 }
 
-function elementOf(count: number | string): string {
+function elementOf(count: number): string {
   return `element-${count}`;
 }
 
