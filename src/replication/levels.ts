@@ -75,7 +75,6 @@ export class Levels {
   readonly #committedListeners = new Set<(partition: PartitionNumber) => void>();
   #demand: LevelDemand;
   #hasBegun: boolean;
-  #isMember = true;
 
   constructor(options: LevelsOptions) {
     this.#options = options;
@@ -98,11 +97,10 @@ export class Levels {
   configure(): boolean {
     const before = { ...this.#demand, isWriter: this.#isWriter };
     this.#demand = this.#options.demand();
-    const { kind, operationsMax, lagMsMax, members } = this.#demand;
+    const { kind, operationsMax, lagMsMax } = this.#demand;
     const isTighter = operationsMax < before.operationsMax || lagMsMax < before.lagMsMax;
     // Nobody holds writes back for a region that is no member.
-    const isMember = members.includes(this.#options.self);
-    if (kind !== before.kind || isTighter || !isMember) this.#holder.renounce(this.#nowMs());
+    if (kind !== before.kind || isTighter || !this.#isMember) this.#holder.renounce(this.#nowMs());
     const isNewWriter = this.#isWriter && !before.isWriter;
     if (isNewWriter) this.#quorum.takeOver(this.#demand.everybody, this.#nowMs());
     this.#configure();
@@ -133,7 +131,6 @@ export class Levels {
 
   #configure(): void {
     const { members, writers, quorum, kind } = this.#demand;
-    this.#isMember = members.includes(this.#options.self);
     const givers = kind === 'none' ? [] : writers.filter((origin) => origin !== this.#options.self);
     this.#holder.need(givers, this.#nowMs());
     this.#quorum.configure({ members, set: quorum.origins, epoch: quorum.epoch }, this.#nowMs());
@@ -154,6 +151,10 @@ export class Levels {
 
   #nowMs(): number {
     return this.#options.runtime.monotonicMs();
+  }
+
+  get #isMember(): boolean {
+    return this.#demand.members.includes(this.#options.self);
   }
 
   /** This region vouches for its writes: it takes some, and knows all that it ever answered. */
