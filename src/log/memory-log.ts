@@ -113,8 +113,9 @@ export interface MemoryLog extends Log {
   /**
    * Takes the power away. From now on this log answers nothing, neither good nor bad, as a dead process does;
    * all that it acknowledged is in `medium`.
+   * Returns whether a group was waiting for its sync: only that one meets `fate`.
    */
-  powerLoss(fate: UnsyncedFate): void;
+  powerLoss(fate: UnsyncedFate): boolean;
 }
 
 export function createMemoryLog(options: MemoryLogOptions = {}): MemoryLog {
@@ -202,10 +203,11 @@ class ShelvedLog implements MemoryLog {
     this.#nextFailure = { reason };
   }
 
-  powerLoss(fate: UnsyncedFate): void {
-    if (this.#isDead) return;
+  powerLoss(fate: UnsyncedFate): boolean {
+    if (this.#isDead) return false;
     this.#isDead = true;
     if (this.#underWay !== undefined) this.medium.abandon(this.#underWay, fate);
+    return this.#underWay !== undefined;
   }
 
   async #commit(records: readonly LogRecord[]): Promise<void> {

@@ -23,7 +23,8 @@ interface Medium {
   /** What faults can strike at; undefined when there is none. */
   readonly disk: SimulatedDisk | undefined;
   mount(machine: SimulatedMachine): Promise<{ log: Log; store: Store }>;
-  crash(): void;
+  /** What became of the writes that were not synced, if there were any. */
+  crash(): UnsyncedFate[];
   loseStore(): void;
   /** A copy of what is safe now, without the store. */
   copy(): Medium;
@@ -51,8 +52,10 @@ class LogMedium implements Medium {
     return { log, store: createMemoryStore({ state: this.#store, runtime: machine }) };
   }
 
-  crash(): void {
-    this.#mounted?.powerLoss(this.#random.pick(FATES));
+  crash(): UnsyncedFate[] {
+    if (this.#mounted === undefined) return [];
+    const fate = this.#random.pick(FATES);
+    return this.#mounted.powerLoss(fate) ? [fate] : [];
   }
 
   loseStore(): void {
@@ -90,8 +93,8 @@ class DiskMedium implements Medium {
     return { log, store: createMemoryStore({ state: this.#store, runtime: machine }) };
   }
 
-  crash(): void {
-    this.disk.crash();
+  crash(): UnsyncedFate[] {
+    return this.disk.crash();
   }
 
   loseStore(): void {
@@ -107,6 +110,8 @@ class DiskMedium implements Medium {
 export class Media {
   readonly #options: { readonly random: SeededRandom; readonly hasFileLogs: boolean };
   readonly #media = new Map<string, Medium>();
+  /** How often crashes met writes that were not synced, by what became of those. */
+  readonly counts = new Map<string, number>();
 
   constructor(options: { readonly random: SeededRandom; readonly hasFileLogs: boolean }) {
     this.#options = options;
@@ -120,6 +125,13 @@ export class Media {
       this.#media.set(region, medium);
     }
     return medium;
+  }
+
+  crash(region: string): void {
+    for (const fate of this.of(region).crash()) {
+      const name = `unsynced writes ${fate}, ${this.#options.hasFileLogs ? 'file' : 'memory'} log`;
+      this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+    }
   }
 
   /** Copies what is safe now; what it returns puts that in the place of what the region has. */

@@ -134,14 +134,14 @@ export async function makeProductPlanet(
       roster.leave(name);
       rarePaths.leave(name);
       runners.get(name)?.close();
-      media.of(name).crash();
+      media.crash(name);
     },
     disk: (name) => media.of(name).disk,
     loseStore: (name) => media.of(name).loseStore(),
     copyDisk: (name) => media.copy(name),
     split: splits.split,
     relink: (kind) => directory.execute({ kind: 'changeTopology', topology: { kind } }),
-    tally: () => new Map([...splits.tally(), ...rarePaths.tally()]),
+    tally: () => new Map([...splits.tally(), ...rarePaths.tally(), ...media.counts]),
     async wipe(name) {
       media.lose(name);
       if (planted.keepsOrigins === true || findRegion(directory.state, name) === undefined) return;

@@ -6,6 +6,10 @@ import { FAULTS, type ScaleName } from './swarm.ts';
  * proves nothing about it.
  */
 
+const UNSYNCED = ['file', 'memory'].flatMap((log) =>
+  ['lost', 'torn', 'kept'].map((fate) => `unsynced writes ${fate}, ${log} log`),
+);
+
 /**
  * How often at least in a thousand seeds: about a third of what was seen, or less where it varies much. What
  * is rarer than its share is not expected of short runs.
@@ -13,6 +17,7 @@ import { FAULTS, type ScaleName } from './swarm.ts';
 const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>> = {
   full: {
     ...Object.fromEntries(FAULTS.map((fault) => [`fault ${fault}`, 300])),
+    ...Object.fromEntries(UNSYNCED.map((name) => [name, 30])),
     'fault fullDisk': 100,
     'fault slowDisk': 70,
     'fault oldDisk': 130,
@@ -124,6 +129,7 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
   small: {},
   brief: {
     ...Object.fromEntries(FAULTS.map((fault) => [`fault ${fault}`, 50])),
+    ...Object.fromEntries(UNSYNCED.map((name) => [name, 10])),
     'ranges split': 400,
     'ranges split without waiting for a region': 4,
     'regions added': 200,

@@ -1,4 +1,5 @@
 import { dirname } from 'node:path';
+import type { UnsyncedFate } from '../../src/log/index.ts';
 import type { Disk, DiskFile, Runtime } from '../../src/runtime/index.ts';
 
 /**
@@ -118,9 +119,11 @@ export class SimulatedDisk {
   }
 
   /** The power goes; after a call that failed perhaps the process alone, which could not go on. */
-  crash(): void {
-    if (this.#hasFailed && this.#random() < 0.5) this.processCrash();
-    else this.powerLoss();
+  crash(): UnsyncedFate[] {
+    const endsProcessOnly = this.#hasFailed && this.#random() < 0.5;
+    if (!endsProcessOnly) return this.powerLoss();
+    this.processCrash();
+    return [];
   }
 
   /** The process dies, the machine does not: nothing that was written is lost. */
@@ -133,8 +136,8 @@ export class SimulatedDisk {
     for (const { unsynced } of this.#names.values()) for (const change of unsynced) change.isComplete = true;
   }
 
-  /** Everything that is not synced is at the mercy of chance. */
-  powerLoss(): void {
+  /** Everything that is not synced is at the mercy of chance. Tells of each file that had such writes. */
+  powerLoss(): UnsyncedFate[] {
     this.processCrash();
     const keep = [0, 0.5, 0.9, 1][Math.floor(this.#random() * 4)] ?? 0;
     const names = new Map(this.#syncedNames);
@@ -142,7 +145,13 @@ export class SimulatedDisk {
     this.#names = names;
     this.#syncedNames = new Map(names);
     this.#nameChanges = [];
-    for (const inode of new Set(names.values())) this.#loseUnsynced(inode, keep);
+    return [...new Set(names.values())].flatMap((inode) => {
+      const before = inode.unsynced.length === 0 ? undefined : { ...inode, synced: inode.synced.copy() };
+      this.#loseUnsynced(inode, keep);
+      if (before === undefined || before.synced.equals(before.current)) return [];
+      if (inode.current.equals(before.current)) return 'kept';
+      return inode.current.equals(before.synced) ? 'lost' : 'torn';
+    });
   }
 
   /** Another disk, without faults, with what a power loss would leave of this one for sure. */
@@ -530,6 +539,10 @@ class Content {
   flip(offset: number, bit: number): void {
     if (offset >= this.size) throw new RangeError(`the file ends at ${this.size}`);
     this.#buffer[offset] = (this.#buffer[offset] ?? 0) ^ (1 << bit);
+  }
+
+  equals(other: Content): boolean {
+    return this.read(0, this.size).equals(other.read(0, other.size));
   }
 
   copy(): Content {

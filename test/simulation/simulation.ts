@@ -145,8 +145,11 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   const healedAtMs = await nemesis.stop();
   observer.stop();
   tailers.stop();
-  await Promise.all([observing, tailing]);
-  if (await heals(world, { observer, people }, healedAtMs)) {
+  await observing;
+  const isHealed = await heals(world, { observer, people }, healedAtMs);
+  // Not before: a reader may rest for longer than healing is allowed to take.
+  await tailing;
+  if (isHealed) {
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
     judgeClients(world, { driver, ledger, workload, observer });
