@@ -4,7 +4,7 @@ import type { Swap } from './swaps.ts';
 /** What a query showed of one partition key value, in one page. */
 export interface Survey extends SetRead {
   readonly pk: string;
-  /** Their values; empty for one as it began. */
+  /** The value of each by its id; empty for one as it began. */
   readonly registers: ReadonlyMap<string, string>;
 }
 

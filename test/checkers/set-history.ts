@@ -1,4 +1,4 @@
-/** A set that only grows, and that is read whole: what became of each element (Jepsen's set-full). */
+/** A set that only grows, read whole in the end: what became of each element. Before: set-reads.ts. */
 export interface Addition {
   readonly element: string;
   /** False when it was refused for certain; undefined when nobody knows. */
