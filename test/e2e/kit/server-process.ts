@@ -53,14 +53,17 @@ export class ServerProcess {
   /** The first line on standard output; rejects with all output when the process ends without one. */
   async firstLine(): Promise<string> {
     const deadline = Date.now() + READY_MS;
-    let isOver = false;
-    void this.exited.then(() => {
-      isOver = true;
+    let exit: Exit | undefined;
+    void this.exited.then((how) => {
+      exit = how;
     });
     for (;;) {
       const end = this.stdout.indexOf('\n');
       if (end >= 0) return this.stdout.slice(0, end);
-      if (isOver || Date.now() > deadline) throw new Error(`no ready line: ${this.stdout}${this.stderr}`);
+      if (exit !== undefined || Date.now() > deadline) {
+        const fate = exit === undefined ? 'still running' : `ended with ${exit.signal ?? exit.code}`;
+        throw new Error(`no ready line, ${fate}: ${this.stdout}${this.stderr}`);
+      }
       await pause(10);
     }
   }
