@@ -3,7 +3,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { createNodeRuntime } from '../runtime/index.ts';
 import { firstAnswer } from './first-answer.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 
 /** Asks regions that behave so; gives the outcome, and how many were asked. */
 async function ask(...regions: readonly (() => Promise<string>)[]) {

@@ -9,7 +9,7 @@ import { DATA_START, encodeSegmentHeader, segmentPath } from './segment-header.t
 // Simulated syncs take real milliseconds here, and the machine may be busy.
 vi.setConfig({ testTimeout: 60_000 });
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const DIRECTORY = '/log';
 
 function newDisk(options: { seed?: number; latency?: Latency } = {}): SimulatedDisk {

@@ -22,7 +22,7 @@ interface Bench {
 // One of the disks is real, and the machine may be busy.
 vi.setConfig({ testTimeout: 60_000 });
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 
 async function memoryBench(): Promise<Bench> {
   let log = createMemoryLog({ runtime });

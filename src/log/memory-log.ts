@@ -136,7 +136,7 @@ class ShelvedLog implements MemoryLog {
   constructor(options: MemoryLogOptions) {
     this.medium = options.medium ?? new MemoryMedium();
     this.syncMs = options.syncMs ?? 0;
-    this.#runtime = options.runtime ?? createNodeRuntime({ timersHoldProcess: true });
+    this.#runtime = options.runtime ?? createNodeRuntime();
     this.#table = this.medium.recover();
     this.#commits = new GroupCommit(this.#table, this.#runtime, {
       commit: (records) => this.#commit(records),

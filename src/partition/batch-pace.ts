@@ -35,7 +35,6 @@ export class BatchPace {
         this.#endRest = undefined;
         resolve();
       });
-      // A process that stops may have nothing else to do, and does not wait for timers.
       this.#endRest = () => {
         cancel();
         resolve();

@@ -10,7 +10,7 @@ import { type ItemKey, itemKey } from './item-key.ts';
 
 const NUMBER = 8;
 const IDS = ['a', 'b', 'c', 'd'];
-const real = createNodeRuntime({ timersHoldProcess: true });
+const real = createNodeRuntime();
 const everything = () => true;
 const put = (id: string, ttl?: number): Intent => ({
   kind: 'put',

@@ -68,7 +68,7 @@ test('an item that is renewed while deadlines are put in order stands at its new
 });
 
 test('expired items that carry more conflicts along than fit one entry go in several', async () => {
-  const real = createNodeRuntime({ timersHoldProcess: true });
+  const real = createNodeRuntime();
   let aheadMs = 0;
   const runtime = { ...real, nowMs: () => real.nowMs() + aheadMs };
   const [west, east] = [

@@ -8,7 +8,7 @@ import { type IndexRun, keyTerm } from './index-runs.ts';
 import { itemKey } from './item-key.ts';
 import { blockKey, kindEnd } from './store-key.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const NUMBER = 3;
 
 function start(folder: string, state: MemoryStoreState): Promise<PartitionNode> {

@@ -11,7 +11,7 @@ import { IndexReader } from './index-reader.ts';
 import { ALL_TERM, keyTerm } from './index-runs.ts';
 import { itemKey } from './item-key.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const NUMBER = 5;
 const policy = (included: string[], excluded: string[], indexingMode: 'consistent' | 'none' = 'consistent') =>
   compileIndexingPolicy({

@@ -5,7 +5,7 @@ import { createNodeRuntime } from '../runtime/index.ts';
 import { decodeEntry, encodeEntry } from './entry.ts';
 import { PartitionLog } from './partition-log.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const bytes = (text: string) => Buffer.from(text);
 
 let log: Log;

@@ -20,7 +20,7 @@ async function write(partition: Partition, count: number): Promise<void> {
 }
 
 test('a query finds what was just written while others have their turn', async () => {
-  const real = createNodeRuntime({ timersHoldProcess: true });
+  const real = createNodeRuntime();
   let turns = 0;
   const runtime: Runtime = {
     ...real,
@@ -41,7 +41,7 @@ test('a query finds what was just written while others have their turn', async (
 });
 
 test('what is written while a query begins is not in it', async () => {
-  const real = createNodeRuntime({ timersHoldProcess: true });
+  const real = createNodeRuntime();
   let hurries = false;
   // Time flies: whoever asks for a turn has worked for long enough.
   let ms = 0;

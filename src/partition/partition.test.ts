@@ -16,7 +16,7 @@ import { itemKey } from './item-key.ts';
 import type { Partition } from './partition.ts';
 import { PartitionHost } from './partition-host.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const indexer = compileIndexingPolicy({
   indexingMode: 'consistent',
   automatic: true,

@@ -29,7 +29,7 @@ const indexer = compileIndexingPolicy({
   includedPaths: [{ path: '/*' }],
   excludedPaths: [],
 });
-const real = createNodeRuntime({ timersHoldProcess: true });
+const real = createNodeRuntime();
 
 const key = (id: string) => itemKey('0A', id);
 

@@ -12,7 +12,7 @@ const WAITED_MS = 1_000;
  * passes: `rests` are the pauses that it makes, and last until somebody ends them if they are endless.
  */
 async function open({ isEndless = false, item = {} } = {}) {
-  const real = createNodeRuntime({ timersHoldProcess: true });
+  const real = createNodeRuntime();
   const rests: number[] = [];
   let nowMs = 0;
   let begin = () => {};

@@ -5,7 +5,7 @@ import { createLocalNetwork } from './local-network.ts';
 import type { Channel } from './network.ts';
 import { createNodeRuntime } from './node-runtime.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 
 /** Both ends of a channel. */
 async function ends(): Promise<[Channel, Channel]> {

@@ -16,7 +16,7 @@ export type { Channel, Network, NetworkListener } from './network.ts';
 export { createNodeDisk } from './node-disk.ts';
 export { listenHttp } from './node-http.ts';
 export { createTcpNetwork } from './node-network.ts';
-export { createNodeRuntime, type NodeRuntimeOptions } from './node-runtime.ts';
+export { createNodeRuntime } from './node-runtime.ts';
 export {
   type CertificateWithKey,
   createDevelopmentCertificates,

@@ -53,10 +53,10 @@ test('the clock is in Unix milliseconds, GUIDs are lower case and differ, chance
   for (let i = 0; i < 100; i++) expect(runtime.random()).toBeLessThan(1);
 });
 
-test.each([false, true])('a waiting timer holds the process only when asked: %s', (timersHoldProcess) => {
+test('a waiting timer holds the process', () => {
   const holders = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
   const before = holders();
-  const cancel = createNodeRuntime({ timersHoldProcess }).after(60_000, () => undefined);
-  expect(holders() - before).toBe(timersHoldProcess ? 1 : 0);
+  const cancel = createNodeRuntime().after(60_000, () => undefined);
+  expect(holders() - before).toBe(1);
   cancel();
 });

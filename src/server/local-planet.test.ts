@@ -11,7 +11,7 @@ import { createNodeDisk, createNodeRuntime, type HttpResponse } from '../runtime
 import { LocalPlanet } from './local-planet.ts';
 
 const REGIONS = ['One', 'Two', 'Three'];
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 
 let folder: string;
 let accountLog: Log;

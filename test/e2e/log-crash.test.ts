@@ -18,7 +18,7 @@ const PARTITIONS = [1, 2, 3, 4, 5, 6, 7, 8];
 const ROUNDS = 8;
 
 const disk = createNodeDisk();
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 let directory: string;
 
 beforeEach(async () => {

@@ -260,6 +260,17 @@ test('an older copy of everything gives no number out again to what is written a
   ]);
 });
 
+test('a start goes on while it waits for nothing but a write from far away', async () => {
+  const first = await start();
+  await first.client.makeContainer('d', 'c');
+  await manage(first.ready, 'POST', '/faults', { kind: 'isolate', region: 'Two' });
+  await first.client.create(DOCS, 'lacking');
+  await first.server.stop('SIGKILL');
+
+  const { ready } = await start('--restored', '--latency', '100');
+  await expectEverywhere(ready, new Set(['lacking']));
+});
+
 test('a region makes its views anew for what an older disk led to and nobody remembered in time', async () => {
   const [last, ids] = [join(own.data, 'regions', 'Three'), new Set(['x', 'y'])];
   const { server, ready, client } = await start('--regions', 'One,Two,Three');

@@ -38,7 +38,7 @@ export class EnginePlanet {
   readonly #accountLog: Log;
 
   private constructor(directory: Directory, accountLog: Log, options: EnginePlanetOptions) {
-    const real = createNodeRuntime({ timersHoldProcess: true });
+    const real = createNodeRuntime();
     this.runtime = {
       ...real,
       nowMs: () => real.nowMs() + this.skewMs + this.stoodStillMs,
@@ -63,7 +63,7 @@ export class EnginePlanet {
   }
 
   static async open(options: EnginePlanetOptions = {}): Promise<EnginePlanet> {
-    const runtime = createNodeRuntime({ timersHoldProcess: true });
+    const runtime = createNodeRuntime();
     const log = createMemoryLog({ runtime });
     const initial = initialAccountState({
       id: 'tested',

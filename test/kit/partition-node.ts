@@ -24,7 +24,7 @@ export interface PartitionNodeRequest {
   readonly host?: Partial<PartitionHostOptions>;
 }
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 
 /** The indexer of the default policy. */
 export const EVERYTHING = compileIndexingPolicy({

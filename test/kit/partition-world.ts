@@ -16,7 +16,7 @@ import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 import { randomSource } from './array-source.ts';
 import { randomItems } from './query-generator.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const environment = beginEnvironment({ nowMs: () => 1_700_000_000_000, random: () => 0.5 });
 const NUMBER = 9;
 

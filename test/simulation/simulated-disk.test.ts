@@ -3,7 +3,7 @@ import { createNodeRuntime, type Disk, sleep } from '../../src/runtime/index.ts'
 import { SeededRandom } from './seeded-random.ts';
 import { type Latency, SimulatedDisk } from './simulated-disk.ts';
 
-const runtime = createNodeRuntime({ timersHoldProcess: true });
+const runtime = createNodeRuntime();
 const SEEDS = Array.from({ length: 60 }, (_, seed) => seed);
 
 function newDisk(seed: number, latency?: Latency): SimulatedDisk {
