@@ -9,8 +9,9 @@ export class ByteWriter {
   #buffer: Buffer;
   #length = 0;
 
-  constructor(initialBytes = 256) {
-    this.#buffer = Buffer.allocUnsafe(initialBytes);
+  /** `room`: how many bytes it begins with, or the memory itself. */
+  constructor(room: number | Buffer = 256) {
+    this.#buffer = typeof room === 'number' ? Buffer.allocUnsafe(room) : room;
   }
 
   get length(): number {

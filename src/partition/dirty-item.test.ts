@@ -37,7 +37,7 @@ test('lists and batches keep what was so then, while its memory is used again', 
           batch = batch.length === 0 ? dirty.feed().map(asOfNow) : [];
         } else {
           const item = version(what, lsn);
-          const before = dirty.get(item.key) ?? cache.get(item.key);
+          const before = dirty.get(item.key) ?? cache.get(item.key) ?? stored.get(item.key);
           expect(textOf(before)).toBe(textOf(newest.get(item.key)));
           dirty.replace(before, item, undefined);
           newest.set(item.key, item);

@@ -147,14 +147,15 @@ export class DirtyItems {
     return false;
   }
 
-  /** The store now holds one that `feed` gave. When that is the item's newest state, it goes to the cache. */
+  /** The store now holds one that `feed` gave. When that is the item's newest state, it is dirty no more. */
   fed(given: DirtyItem): void {
     const { key } = given;
     const newest = this.#items.get(key);
     assert(newest?.feeding === given, 'an item is dirty until it is fed');
     if (newest === given) {
       this.#items.delete(key);
-      this.#cache.pack(key, given.form);
+      // Most new items are not asked for soon, and a load of them would push out all that is.
+      if (given.stored !== undefined) this.#cache.pack(key, given.form);
     } else {
       this.#enter(key, newest.peek(), given.peek()).terms = newest.terms;
       this.#leave(newest);

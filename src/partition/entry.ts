@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteWriter } from '../base/index.ts';
+import { assert, ByteReader, ByteSlabs, ByteWriter } from '../base/index.ts';
 import { type Dot, type HybridTime, VersionVector } from '../causality/index.ts';
 import { LogDamagedError } from '../log/index.ts';
 import { decodeLosers, encodeLosers, type ItemOperation } from '../merge/index.ts';
@@ -71,12 +71,15 @@ const KINDS = {
   refer: KIND_REFER,
 } as const;
 
+/** Buffer's own pool holds six entries of a kilobyte, and each new one costs more than they do. */
+const entries = new ByteSlabs();
+
 export function encodeEntry({ changes, replaced }: Entry): Buffer {
   const [first] = changes;
   assert(first !== undefined, 'an entry changes something');
   const { operation, itemKey } = first;
   const isSingle = changes.length === 1;
-  const writer = new ByteWriter(96 + (isSingle ? itemKey.length + sizeOf(operation) : 4096));
+  const writer = new ByteWriter(isSingle ? entries.take(96 + itemKey.length + sizeOf(operation)) : 4096);
   writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
   writer.u8(isSingle ? kindOf(operation) : KIND_TRANSACTION);
   writer.uint(operation.dot.origin).uint(operation.dot.n);

@@ -8,7 +8,7 @@
  */
 import { assert, WeightedCache } from '../base/index.ts';
 import { encodeFences, RunBuilder } from '../index/index.ts';
-import type { Runtime } from '../runtime/index.ts';
+import { type Runtime, sleep } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
 import { IndexReader } from './index-reader.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
@@ -19,8 +19,13 @@ import { blockKey, fencesKey } from './store-key.ts';
 const FAN_IN = 8;
 /** Runs up to this size are in the lowest tier. */
 const SMALLEST_TIER_BYTES = 16_384;
-/** Postings merged before the event loop gets its turn; a term counts as much as some of them. */
+/**
+ * Postings merged for each millisecond of rest, in about a sixth of one; a term counts as much as some of
+ * them. A write takes three turns of the event loop: with a slice in each, a region could do half as many.
+ */
 const SLICE_POSTINGS = 2_048;
+/** With so many runs mergers have fallen behind, and queries suffer more than writes would: no more rests. */
+const RUNS_URGENT = 64;
 const POSTINGS_PER_TERM = 16;
 const BATCH_BYTES = 1 << 20;
 /** Blocks deleted in one batch. */
@@ -153,7 +158,7 @@ export class IndexCompactor {
     const writer = new RunWriter(partition, id, store);
     const scan = reader.scan({ from: '', to: LAST });
     let work = 0;
-    let sliceEnd = SLICE_POSTINGS;
+    let rested = 0;
     for (;;) {
       const part = scan.next(true);
       if (part !== undefined) {
@@ -164,9 +169,10 @@ export class IndexCompactor {
       } else if (scan.pending === undefined) break;
       else await scan.pending;
       if (writer.isFull) await writer.flush();
-      if (work + scan.summed >= sliceEnd) {
-        sliceEnd = work + scan.summed + SLICE_POSTINGS;
-        await new Promise<void>((resolve) => this.#options.runtime.soon(resolve));
+      const slices = Math.floor((work + scan.summed - rested) / SLICE_POSTINGS);
+      if (slices > 0) {
+        rested = work + scan.summed;
+        await this.#rest(partition, slices);
       }
       if (this.#isOver(partition)) return await writer.abandon();
     }
@@ -174,6 +180,12 @@ export class IndexCompactor {
     if (this.#isOver(partition)) return;
     index.finish({ replaced, by });
     this.#options.onMerged(partition);
+  }
+
+  #rest({ index }: Partition, slices: number): Promise<void> {
+    const { runtime } = this.#options;
+    if (index.committed.runs.length < RUNS_URGENT) return sleep(runtime, slices);
+    return new Promise((resolve) => runtime.soon(resolve));
   }
 }
 

@@ -7,7 +7,8 @@ import type { EffectivePartitionKey } from '../resource/index.ts';
 export type ItemKey = string;
 
 export function itemKey(epk: EffectivePartitionKey, id: string): ItemKey {
-  return `${epk}/${id}`;
+  // In one piece: a concatenation stays a pair to V8, and keys are hashed and copied character by character.
+  return [epk, id].join('/');
 }
 
 export function idIn(key: ItemKey): string {

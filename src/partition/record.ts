@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteWriter } from '../base/index.ts';
+import { assert, ByteReader, ByteSlabs, ByteWriter } from '../base/index.ts';
 import { type HybridTime, VersionVector } from '../causality/index.ts';
 import type { Lsn } from '../log/index.ts';
 import {
@@ -65,9 +65,12 @@ export function decodePosition(bytes: Uint8Array): Position {
   };
 }
 
+const documents = new ByteSlabs();
+
 /** A visible item: its key, the write that it is, its text. */
 export function encodeDocument(key: ItemKey, put: StoredPut): Buffer {
-  return writePut(new ByteWriter(key.length + put.body.length + 48).string(key), put).take();
+  const writer = new ByteWriter(documents.take(key.length + put.body.length + 48));
+  return writePut(writer.string(key), put).take();
 }
 
 /** `incarnation`: the number in the record's key. The body is a view. */

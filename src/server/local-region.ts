@@ -69,6 +69,9 @@ interface Open {
 /** Over all regions of a process. */
 const CACHE_BYTES = 96 << 20;
 const DIRTY_BYTES = 96 << 20;
+/** The larger a store's write buffer, the less often it rewrites its first level; below the least it stalls. */
+const WRITE_BUFFER_BYTES = 48 << 20;
+const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 
 /**
  * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
@@ -236,7 +239,9 @@ export class LocalRegion {
   async #openStore(): Promise<Store> {
     const { disk, paths } = this.#options;
     await disk.makeDirectory(paths.root);
-    const options = { directory: paths.store, formatVersion: STORE_FORMAT };
+    const share = Math.floor(WRITE_BUFFER_BYTES / this.#options.regionsInProcess());
+    const writeBufferBytes = Math.max(WRITE_BUFFER_BYTES_MIN, share);
+    const options = { directory: paths.store, formatVersion: STORE_FORMAT, writeBufferBytes };
     try {
       return await openLevelStore(options);
     } catch (error) {

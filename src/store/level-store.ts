@@ -8,6 +8,7 @@
  */
 import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
+import { type LevelBatch, LevelBatches } from './level-batches.ts';
 import { clearRange } from './range-clearing.ts';
 import {
   type ScanRange,
@@ -44,7 +45,6 @@ const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
-type LevelBatch = ReturnType<Level['batch']>;
 type LevelSnapshotHandle = ReturnType<Level['snapshot']>;
 
 export interface LevelStoreOptions {
@@ -156,12 +156,14 @@ class LevelStore implements Store {
   readonly #level: Level;
   readonly #life = new StoreLife();
   readonly #turns = new WriteTurns();
+  readonly #batches: LevelBatches;
   /** Number of the last batch; see write-marks.ts. */
-  #batches: number;
+  #lastBatch: number;
 
-  constructor(level: Level, batches: number) {
+  constructor(level: Level, lastBatch: number) {
     this.#level = level;
-    this.#batches = batches;
+    this.#batches = new LevelBatches(level);
+    this.#lastBatch = lastBatch;
   }
 
   get(key: Uint8Array): Buffer | undefined {
@@ -197,16 +199,22 @@ class LevelStore implements Store {
   /** The engine copies what it is given at once, so nothing of a batch waits in our memory. */
   batch(): StoreBatch {
     this.#life.check();
-    const batch = this.#level.batch();
+    let batch: LevelBatch | undefined = this.#batches.take();
+    const end = (): LevelBatch => {
+      const gathered = batch;
+      assert(gathered !== undefined, 'a batch ends once');
+      batch = undefined;
+      return gathered;
+    };
     return {
       set(key, value) {
+        assert(batch !== undefined, 'a batch that has ended takes nothing');
         assert(key.length > 0, 'keys have at least one byte');
         assert(key[0] !== 0xff || compareBytes(key, RESERVED) < 0, 'keys sort below the reserved ones');
-        if (value === undefined) batch.del(key);
-        else batch.put(key, toStored(value));
+        batch.set(key, value && toStored(value));
       },
-      commit: () => this.#commit(batch),
-      abandon: () => batch.close(),
+      commit: async () => this.#commit(end()),
+      abandon: async () => this.#batches.giveBack(end()),
     };
   }
 
@@ -229,31 +237,30 @@ class LevelStore implements Store {
   }
 
   async writeFormat(version: number): Promise<void> {
-    await this.#commit(this.#level.batch().put(FORMAT_KEY, Buffer.from(String(version))));
+    const batch = this.#batches.take();
+    batch.set(FORMAT_KEY, Buffer.from(String(version)));
+    await this.#commit(batch);
   }
 
   async #commit(batch: LevelBatch): Promise<void> {
     this.#life.enter();
     try {
-      await this.#turns.take(() => (batch.length === 0 ? batch.close() : this.#apply(batch)));
+      await this.#turns.take(() => this.#apply(batch));
     } finally {
+      await this.#batches.giveBack(batch);
       this.#life.leave();
     }
   }
 
   async #apply(batch: LevelBatch): Promise<void> {
+    if (batch.bytes === 0) return;
+    // A batch that was waiting behind one that failed must not reach the disk: it would leave a hole.
+    this.#life.checkFailure();
     try {
-      // A batch that was waiting behind one that failed must not reach the disk: it would leave a hole.
-      this.#life.checkFailure();
-    } catch (error) {
-      await batch.close();
-      throw error;
-    }
-    try {
-      const n = this.#batches + 1;
-      batch.put(markKey(n), markValue(n));
-      await batch.write({ sync: true });
-      this.#batches = n;
+      const n = this.#lastBatch + 1;
+      batch.set(markKey(n), markValue(n));
+      await batch.write();
+      this.#lastBatch = n;
     } catch (error) {
       throw this.#life.fail(error);
     }

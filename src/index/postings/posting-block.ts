@@ -82,8 +82,7 @@ export class BlockBuilder {
     writeNumbers(part, list, { from, to, withRemovals });
     reserve(room, part.length + NUMBER_BYTES_MAX);
     writeVarint(room, part.length);
-    part.bytes.copy(room.bytes, room.length, 0, part.length);
-    room.length += part.length;
+    append(room, part);
   }
 
   /** The block, in memory of its own; the builder is empty again. */
@@ -101,6 +100,14 @@ export class BlockBuilder {
     this.#lastTerm = '';
     return block;
   }
+}
+
+/** Most lists have a few bytes: a loop is through before the runtime's copy has begun. */
+function append(room: ByteRoom, { bytes, length }: ByteRoom): void {
+  const target = room.bytes;
+  const start = room.length;
+  for (let i = 0; i < length; i++) target[start + i] = bytes[i] as number;
+  room.length = start + length;
 }
 
 function sharedLength(a: TermText, b: TermText): number {

@@ -54,10 +54,10 @@ export class PostingMerge {
       let equal = 1;
       while (equal < front.length && front[equal]?.term === term) equal++;
       const numbers = equal === 1 ? takeAll(first) : this.#takeEqual(equal);
-      const taken = front.splice(0, equal);
-      for (const cursor of taken) {
+      for (let at = equal - 1; at >= 0; at--) {
+        const cursor = front[at] as RunCursor;
         if (cursor.place >= cursor.numbers.length) cursor.advance();
-        this.#place(cursor);
+        this.#sink(at);
       }
       if (withEmpty || numbers.length > 0) return { term, numbers };
     }
@@ -70,9 +70,8 @@ export class PostingMerge {
    */
   #takeEqual(equal: number): SignedNumber[] {
     const sign = this.#reverse ? -1 : 1;
-    const cursors = this.#front.slice(0, equal);
     // Runs of new items have stretches of numbers of their own: taken in this order, they need no sorting.
-    cursors.sort((a, b) => sign * compareSigned(a.numbers[a.place] as number, b.numbers[b.place] as number));
+    const cursors = byFirstNumber(this.#front, equal, sign);
     let bound = Number.POSITIVE_INFINITY;
     for (const { numbers, goesOn } of cursors) {
       if (!goesOn) continue;
@@ -101,17 +100,42 @@ export class PostingMerge {
   }
 
   #place(cursor: RunCursor): void {
-    const { term } = cursor;
-    if (term === undefined) {
-      if (cursor.wanted !== undefined) this.#lacking.push(cursor);
-      return;
-    }
-    const front = this.#front;
-    let at = 0;
-    if (this.#reverse) while (at < front.length && (front[at]?.term as TermText) > term) at++;
-    else while (at < front.length && (front[at]?.term as TermText) < term) at++;
-    front.splice(at, 0, cursor);
+    this.#front.unshift(cursor);
+    this.#sink(0);
   }
+
+  /** Moves the cursor at `from` to its place among those behind it; out of the front if it has no head. */
+  #sink(from: number): void {
+    const front = this.#front;
+    const cursor = front[from] as RunCursor;
+    const { term } = cursor;
+    let at = from;
+    for (; at + 1 < front.length; at++) {
+      const next = front[at + 1] as RunCursor;
+      const other = next.term as TermText;
+      if (term !== undefined && (this.#reverse ? other <= term : other >= term)) break;
+      front[at] = next;
+    }
+    front[at] = cursor;
+    if (term !== undefined) return;
+    front.pop();
+    if (cursor.wanted !== undefined) this.#lacking.push(cursor);
+  }
+}
+
+/** The first `count` cursors, sorted by insertion: they are few, and mostly in order. */
+function byFirstNumber(cursors: readonly RunCursor[], count: number, sign: number): RunCursor[] {
+  const rankOf = ({ numbers, place }: RunCursor) => sign * numberIn(numbers[place] as number);
+  const sorted = cursors.slice(0, count);
+  for (let from = 1; from < count; from++) {
+    const cursor = sorted[from] as RunCursor;
+    const rank = rankOf(cursor);
+    let at = from;
+    for (; at > 0 && rankOf(sorted[at - 1] as RunCursor) > rank; at--)
+      sorted[at] = sorted[at - 1] as RunCursor;
+    sorted[at] = cursor;
+  }
+  return sorted;
 }
 
 function takeAll(cursor: RunCursor): readonly SignedNumber[] {
