@@ -59,3 +59,14 @@ test('versions that were replaced or fed give their memory back', () => {
   }
   expect([2_048, 4_096]).toContain(cache.waiting.bytes);
 });
+
+test('what the cache had of an item does not outlast its being made anew', () => {
+  const cache = new ItemCache(CACHE_BYTES).forPartition();
+  const dirty = new DirtyItems(cache);
+  const item = version(0, 1);
+  // The filter of stored keys knows nothing of one that is gone, so nobody finds this.
+  cache.set({ ...item, state: { siblings: [], dead: [] }, visible: undefined });
+  dirty.replace(undefined, item, undefined);
+  for (const given of dirty.feed()) dirty.fed(given);
+  expect(cache.get(item.key)).toBeUndefined();
+});

@@ -138,7 +138,7 @@ export class DirtyItems {
    */
   replace(before: HeldItem | undefined, after: HeldItem, terms: KnownTerms | undefined): boolean {
     const old = this.#items.get(after.key);
-    if (old === undefined && before !== undefined) this.#cache.delete(after.key);
+    if (old === undefined) this.#cache.delete(after.key);
     const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored);
     dirty.feeding = old?.feeding;
     dirty.terms = terms;
