@@ -11,10 +11,10 @@ const common = {
 } as const;
 
 /** Those that take longest begin first, so that none of them goes on when all else is done. */
-const LONG = ['chaos', 'changing-regions', 'durability', 'splits', 'consistency', 'regions'];
+const LONG = ['chaos', 'changing-regions', 'durability', 'ranges', 'consistency', 'regions'];
 
 /** What could depend on whether regions share a process runs both ways. The server reads the variable too. */
-const BOTH_WAYS = ['regions', 'durability', 'consistency', 'splits', 'changing-regions'].map(
+const BOTH_WAYS = ['regions', 'durability', 'consistency', 'ranges', 'changing-regions'].map(
   (name) => `suites/${name}.test.ts`,
 );
 

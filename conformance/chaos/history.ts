@@ -1,8 +1,7 @@
 import type { CausalOperation } from '../../test/checkers/causal-history.ts';
 import type { RegisterOperation } from '../../test/checkers/register-history.ts';
 import type { SessionOperation } from '../../test/checkers/session-history.ts';
-import type { Addition } from '../../test/checkers/set-history.ts';
-import type { Acknowledgement } from '../../test/checkers/set-reads.ts';
+import type { Acknowledgement, Addition } from '../../test/checkers/set-history.ts';
 import type { Survey } from './surveys.ts';
 import type { Swap } from './swaps.ts';
 

@@ -1,4 +1,4 @@
-import { type Acknowledgement, checkSetReads, type SetRead } from '../../test/checkers/set-reads.ts';
+import { type Acknowledgement, checkSetReads, type SetRead } from '../../test/checkers/set-history.ts';
 import type { Swap } from './swaps.ts';
 
 /** What a query showed of one partition key value, in one page. */

@@ -12,6 +12,7 @@ import {
   initialRanges,
   offerRid,
   RID_NUMBER_MAX,
+  rangesNeeded,
   SCRIPTS_MAX,
   type ScriptDefinition,
   type Throughput,
@@ -23,6 +24,7 @@ import { type AccountLookups, AccountView, own } from './account-view.ts';
 import type { Command, CommandResult } from './command.ts';
 import { checkConsistencyPolicy } from './consistency-policy.ts';
 import { allot, type Decision, step } from './decision.ts';
+import { beginMerge, reportMerge } from './merges.ts';
 import { replaceQuorum } from './quorum.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
@@ -33,7 +35,6 @@ import type {
   OfferRecord,
   PartitionRecord,
   ScriptRecord,
-  SplitRecord,
 } from './state.ts';
 import { checkTopology } from './topology.ts';
 
@@ -85,6 +86,9 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'holdSplit':
     case 'finishSplit':
       return decideSplit(view.state, command);
+    case 'beginMerge':
+    case 'reportMerge':
+      return decideMerge(view, command);
     default:
       return decideRegions(view.state, command);
   }
@@ -330,13 +334,13 @@ function changeTopology(state: AccountState, command: Of<'changeTopology'>): Dec
 function decideSplit(
   state: AccountState,
   command: Of<'beginSplit' | 'reportSplit' | 'holdSplit' | 'finishSplit'>,
-): Decision<SplitRecord | ContainerRecord> {
+): Decision<readonly string[] | ContainerRecord> {
   const old = find(state.containers, command.containerRid);
   const { rangeId } = command;
   if (command.kind === 'beginSplit') {
-    const { container, split } = beginSplit(old, command, state.next.partition);
-    const next = { ...state.next, partition: state.next.partition + split.children.length };
-    return { change: { ...step(state), fields: { next }, containers: { put: [container] } }, result: split };
+    const { container, into } = beginSplit(old, command, state.next.partition);
+    const next = { ...state.next, partition: state.next.partition + into.length };
+    return { change: { ...step(state), fields: { next }, containers: { put: [container] } }, result: into };
   }
   const result =
     command.kind === 'reportSplit'
@@ -345,6 +349,19 @@ function decideSplit(
         ? holdSplit(old, rangeId)
         : finishSplit(old, rangeId);
   return { change: { ...step(state), containers: { put: [result] } }, result };
+}
+
+function decideMerge(view: AccountView, command: Of<'beginMerge' | 'reportMerge'>): Decision {
+  const { state } = view;
+  const old = find(state.containers, command.containerRid);
+  if (command.kind === 'reportMerge') {
+    const put = [reportMerge(old, command, state)];
+    return { change: { ...step(state), containers: { put } }, result: undefined };
+  }
+  const offer = view.offerFor(old.rid);
+  const rangesMin = offer === undefined ? 1 : rangesNeeded(throughputRate(offer.throughput));
+  const { container, merge } = beginMerge(old, command.rangeId, { epoch: state.epoch, rangesMin });
+  return { change: { ...step(state), containers: { put: [container] } }, result: merge };
 }
 
 /** Revisions never repeat, so neither do etags; 0 is no region's origin. */

@@ -1,14 +1,15 @@
 import type { Origin } from '../causality/index.ts';
 import type { ContainerDefinition, ScriptDefinition, Throughput } from '../resource/index.ts';
+import type { MergeReport } from './merges.ts';
 import type {
   AccountState,
   ContainerRecord,
   DatabaseRecord,
   Handover,
+  MergeRecord,
   OfferRecord,
   RegionRecord,
   ScriptRecord,
-  SplitRecord,
   Topology,
 } from './state.ts';
 
@@ -108,7 +109,10 @@ export type Command =
       readonly at?: string | undefined;
     }
   | {
-      /** A region has made ready what takes the range's place; the last one's word splits it. */
+      /**
+       * A region has made ready what takes the range's place; the last one's word splits it. Here and in the
+       * next two, `rangeId` is the split's `parent`.
+       */
       readonly kind: 'reportSplit';
       readonly containerRid: string;
       readonly rangeId: string;
@@ -126,6 +130,13 @@ export type Command =
       readonly containerRid: string;
       readonly rangeId: string;
     }
+  | {
+      /** One range is to take the place of this one and the one above it, once the regions are ready. */
+      readonly kind: 'beginMerge';
+      readonly containerRid: string;
+      readonly rangeId: string;
+    }
+  | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
   | RegionCommand;
 
 /** Commands that change which regions there are, and which of them writes. All name regions. */
@@ -199,10 +210,13 @@ export interface CommandResults {
   readonly changeQuorum: AccountState['quorum'];
   readonly changeConsistency: AccountState['consistency'];
   readonly changeTopology: Topology;
-  readonly beginSplit: SplitRecord;
+  /** Ids of the ranges that take its place. */
+  readonly beginSplit: readonly string[];
   readonly reportSplit: ContainerRecord;
   readonly holdSplit: ContainerRecord;
   readonly finishSplit: ContainerRecord;
+  readonly beginMerge: MergeRecord;
+  readonly reportMerge: undefined;
   readonly addRegion: RegionRecord;
   readonly admitRegion: RegionRecord;
   readonly beginRemoval: RegionRecord;

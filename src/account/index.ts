@@ -12,6 +12,17 @@ export type { Directory } from './directory.ts';
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './embedded-directory.ts';
 export { type Hub, hubOf } from './hub.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
+export { dueReport } from './merges.ts';
+export {
+  changeOf,
+  formerRangesOf,
+  type ListedRange,
+  mergeOf,
+  nextRangeId,
+  rangeById,
+  rangeIdOf,
+  rangesOf,
+} from './ranges.ts';
 export { greatCircleLatency, REGION_NAMES } from './region-map.ts';
 export { displayedRegionName, foldedRegionName, regionNameProblem } from './region-name.ts';
 export {
@@ -29,6 +40,7 @@ export type {
   ConsistencyLevel,
   ContainerRecord,
   DatabaseRecord,
+  MergeRecord,
   OfferRecord,
   PartitionRecord,
   RegionPhase,

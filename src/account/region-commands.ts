@@ -268,8 +268,11 @@ export function renewOrigin(state: AccountState, name: string): Decision<RegionR
  * their writes, so they count as ended. Each makes session tokens a little longer for ever.
  */
 const UNKNOWN_LIVES = 8;
-/** The same for changes of the membership: clients take the token with the higher epoch for the newer one. */
-const UNKNOWN_EPOCHS = 1000;
+/**
+ * The same for changes of the membership and merges of ranges, which raise the versions of session tokens:
+ * clients take the one with the higher version for the newer.
+ */
+const UNKNOWN_EPOCHS = 1_000_000_000;
 
 /** All regions were put back to one moment. */
 export function renewAllOrigins(state: AccountState): Decision<undefined> {

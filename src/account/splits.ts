@@ -2,6 +2,7 @@ import type { Origin } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import { middleOf } from '../resource/index.ts';
+import { demandAtRest, type ListedRange, listedAs, nextRangeId, rangeById, rangeIdOf } from './ranges.ts';
 import type { ContainerRecord, PartitionRecord, RegionRecord, SplitRecord } from './state.ts';
 
 /**
@@ -12,37 +13,36 @@ import type { ContainerRecord, PartitionRecord, RegionRecord, SplitRecord } from
 /** Halves of rising range. A partition's numbers of new items are shared out among them: every second one. */
 const HALVES = [0, 1] as const;
 
+interface BegunSplit {
+  readonly container: ContainerRecord;
+  /** Ids of the two ranges that take its place. */
+  readonly into: readonly string[];
+}
+
 /**
- * The container with the split of a range begun, in its middle or `at` a key. `next`: a partition number that
- * was never used, like all above it.
+ * The container with the split of a range begun, in its middle or `at` a key. One that was merged is split
+ * at once, between two of its partitions. `next`: a partition number that was never used, like the one above.
  * @throws DatabaseError `PartitionKeyRangeGone` when there is no such range, `Conflict` when it is being
- * split, `BadRequest` when nothing lies between its bounds.
+ * split or merged, `BadRequest` when it cannot be cut (there).
  */
 export function beginSplit(
   container: ContainerRecord,
   { rangeId, at }: { readonly rangeId: string; readonly at?: string | undefined },
   next: PartitionNumber,
-): { readonly container: ContainerRecord; readonly split: SplitRecord } {
-  const { partitions, splits = [], definition } = container;
-  const parent = partitions.find(({ id }) => id === rangeId);
-  if (parent === undefined) {
-    throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' does not exist.`);
-  }
-  if (splits.some((one) => one.parent === rangeId)) {
-    throw new DatabaseError('Conflict', `The partition key range '${rangeId}' is being split already.`);
-  }
+): BegunSplit {
+  const { splits = [], definition } = container;
+  const range = rangeById(container, rangeId);
+  demandAtRest(container, range);
+  if (range.partitions.length > 1) return takeApart(container, range, at);
+  const [parent] = range.partitions;
   const middle = at ?? middleOf(definition.partitionKey, parent.range);
   if (middle === undefined) {
     throw new DatabaseError('BadRequest', `The partition key range '${rangeId}' is too small to be split.`);
   }
-  if (!/^[0-9A-F]+$/.test(middle) || middle <= parent.range.min || middle >= parent.range.max) {
-    throw new DatabaseError(
-      'BadRequest',
-      `The partition key range '${rangeId}' cannot be cut at '${middle}'.`,
-    );
-  }
+  if (!/^[0-9A-F]+$/.test(middle) || middle <= parent.range.min || middle >= parent.range.max)
+    throw uncuttable(rangeId, middle);
   const { ancestors = [], share = 0 } = parent;
-  const firstId = nextId(container);
+  const firstId = nextRangeId(container);
   const children = HALVES.map(
     (half): PartitionRecord => ({
       id: String(firstId + half),
@@ -51,16 +51,28 @@ export function beginSplit(
       parents: [...parent.parents, parent.id],
       ancestors: [...ancestors, parent.number],
       share: share + half * 2 ** ancestors.length,
+      // What clients have folded of tokens from before a merge must never be taken for a partition's own.
+      ...(parent.listing && { listing: listedAs(parent, String(firstId + HALVES.length + half)) }),
     }),
   );
-  const split: SplitRecord = { parent: rangeId, children, ready: [] };
-  return { container: { ...container, splits: [...splits, split] }, split };
+  const split: SplitRecord = { parent: parent.id, children, ready: [] };
+  return { container: { ...container, splits: [...splits, split] }, into: children.map(rangeIdOf) };
 }
 
-/** Ids of ranges never repeat, and those that are gone are named by their children. */
-function nextId({ partitions, splits = [] }: ContainerRecord): number {
-  const known = [...partitions, ...splits.flatMap(({ children }) => children)];
-  return Math.max(...known.flatMap(({ id, parents }) => [id, ...parents]).map(Number)) + 1;
+function takeApart(container: ContainerRecord, whole: ListedRange, at: string | undefined): BegunSplit {
+  const { partitions: parts } = whole;
+  const cut = at === undefined ? parts.length >> 1 : parts.findIndex(({ range }) => range.min === at);
+  if (cut < 1) throw uncuttable(whole.id, at);
+  const firstId = nextRangeId(container);
+  const partitions = container.partitions.map((one) => {
+    const place = parts.indexOf(one);
+    return place < 0 ? one : { ...one, listing: listedAs(one, String(firstId + (place < cut ? 0 : 1))) };
+  });
+  return { container: { ...container, partitions }, into: HALVES.map((half) => String(firstId + half)) };
+}
+
+function uncuttable(rangeId: string, at: string | undefined): DatabaseError {
+  return new DatabaseError('BadRequest', `The partition key range '${rangeId}' cannot be cut at '${at}'.`);
 }
 
 /**

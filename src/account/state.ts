@@ -59,7 +59,7 @@ export interface DatabaseRecord {
 
 /** One partition set: the same range in every region. */
 export interface PartitionRecord {
-  /** Name of the range on the wire: '0', '1', … within its container. */
+  /** '0', '1', … within its container. Also the id of its range on the wire, unless it has a `listing`. */
   readonly id: string;
   readonly number: PartitionNumber;
   readonly range: EpkRange;
@@ -72,11 +72,38 @@ export interface PartitionRecord {
    * all that came from one partition have different ones. Undefined: 0.
    */
   readonly share?: number;
+  /**
+   * The range that clients know it by, once it or an ancestor was merged. Neighbours with the same id are one
+   * range.
+   */
+  readonly listing?: {
+    readonly id: string;
+    /** Ranges that it was a part of before, oldest first. */
+    readonly parents: readonly string[];
+  };
+}
+
+/** By id of partition, the entries of a version vector. */
+export type Positions = Readonly<Record<string, readonly (readonly [Origin, number])[]>>;
+
+/** Two neighbouring ranges that are to become one; they serve until then. See merges.ts. */
+export interface MergeRecord {
+  /** Of the range that takes their place. */
+  readonly id: string;
+  /** Their ids, the lower range first. */
+  readonly parents: readonly [string, string];
+  /** The membership that the rounds so far were for. */
+  readonly epoch: number;
+  readonly round: 'heard' | 'told' | 'reached';
+  /** Origins of the regions that have done their part in this round. */
+  readonly ready: readonly Origin[];
+  /** All that the regions have told of. */
+  readonly goal: Positions;
 }
 
 /** A range that is being split: it serves until the regions have made ready what takes its place. */
 export interface SplitRecord {
-  /** Id of the range. */
+  /** Id of its partition. */
   readonly parent: string;
   /** By rising range. */
   readonly children: readonly PartitionRecord[];
@@ -96,6 +123,8 @@ export interface ContainerRecord {
   readonly partitions: readonly PartitionRecord[];
   /** Undefined for none. */
   readonly splits?: readonly SplitRecord[];
+  /** Undefined when none was ever begun. */
+  readonly merges?: readonly MergeRecord[];
 }
 
 export interface OfferRecord {

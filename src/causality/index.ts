@@ -1,5 +1,6 @@
 /** Who had seen what: version vectors, hybrid time, session tokens. */
 export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
+export { formatMergedToken, withoutLanes } from './merged-token.ts';
 export { type ClockReading, type ClockStanding, PeerClocks } from './peer-clocks.ts';
 export { formatSessionToken, parseSessionTokens, type SessionToken } from './session-token.ts';
 export { type Membership, type StabilityReport, StabilityTracker } from './stability-tracker.ts';

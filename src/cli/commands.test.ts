@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { explain } from './explain-command.ts';
 import { fault } from './fault-command.ts';
-import { split } from './split-command.ts';
+import { merge, split } from './range-commands.ts';
 import { start } from './start-command.ts';
 import { status } from './status-command.ts';
 import type { Terminal } from './terminal.ts';
@@ -192,6 +192,19 @@ describe('orrery split', () => {
     expect(await splitHere()).toMatchObject({ code: 2, out: [] });
     expect(asked).toHaveLength(1);
   });
+});
+
+test('orrery merge tells what became of the ranges, or is becoming', async () => {
+  const mergeHere = (...argv: string[]) => run(merge, [...argv, '--management', management]);
+  const body = { container: 'rid', ranges: ['1', '2'], into: '3' };
+  answers['POST /merge'] = { status: 200, body: { ...body, isDone: true } };
+  expect(await mergeHere('shop/orders')).toMatchObject({
+    code: 0,
+    out: ['ranges 1 and 2 were merged into 3'],
+  });
+  answers['POST /merge'] = { status: 200, body: { ...body, isDone: false } };
+  expect((await mergeHere('shop/orders', '--range', '1')).out[0]).toContain('are being merged into 3');
+  expect(asked.at(-1)).toBe('POST /merge {"container":"shop/orders","range":"1"}');
 });
 
 test('start tells every bad flag at once and exits 2, as JSON when asked', async () => {

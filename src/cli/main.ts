@@ -17,6 +17,8 @@ orrery explain DATABASE/CONTAINER QUERY [flags]
                           run a page of a query and show how it was answered
 orrery split DATABASE/CONTAINER [--range ID] [flags]
                           split a range of a container, the largest unless told which
+orrery merge DATABASE/CONTAINER [--range ID] [flags]
+                          merge a range with the one above it, the two smallest unless told which
 orrery --help | --version
 
 Flags of start (a flag beats its variable):
@@ -60,7 +62,8 @@ async function run(command: string | undefined, argv: readonly string[]): Promis
   if (command === 'start') return (await import('./start-command.ts')).start(argv, terminal);
   if (command === 'status') return (await import('./status-command.ts')).status(argv, terminal);
   if (command === 'fault') return (await import('./fault-command.ts')).fault(argv, terminal);
-  if (command === 'split') return (await import('./split-command.ts')).split(argv, terminal);
+  if (command === 'split') return (await import('./range-commands.ts')).split(argv, terminal);
+  if (command === 'merge') return (await import('./range-commands.ts')).merge(argv, terminal);
   if (command === 'regions') return (await import('./region-command.ts')).regions(argv, terminal);
   if (command === 'failover') return (await import('./region-command.ts')).failover(argv, terminal);
   if (command === 'explain') return (await import('./explain-command.ts')).explain(argv, terminal);

@@ -131,15 +131,15 @@ export const CLIENT_OPTIONS = {
   json: OPTIONS.json,
 } as const satisfies OptionTable;
 
-/** What `orrery split` takes. */
-export const SPLIT_OPTIONS = {
+/** What `orrery split` and `orrery merge` take. */
+export const RANGE_OPTIONS = {
   ...CLIENT_OPTIONS,
   range: {
     type: 'text',
     placeholder: 'ID',
     default: undefined,
     variable: false,
-    help: 'The partition key range to split; the largest unless given.',
+    help: 'The range to split, or to merge with the one above it; chosen by size unless given.',
   },
 } as const satisfies OptionTable;
 

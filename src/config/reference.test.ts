@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { flagOf, type Option, type OptionTable, variableOf } from './option.ts';
-import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, SPLIT_OPTIONS } from './options.ts';
+import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, RANGE_OPTIONS } from './options.ts';
 
 /** docs/configuration.md says more than `--help`, in its own words; what can be compared has to be the same. */
 
@@ -35,7 +35,7 @@ function showsDefault({ default: standard }: Option, shown: string): boolean {
 test.each<[string, OptionTable]>([
   ['`orrery start`', OPTIONS],
   ['The other commands', CLIENT_OPTIONS],
-  ['`orrery split`', { range: SPLIT_OPTIONS.range }],
+  ['`orrery split` and `orrery merge`', { range: RANGE_OPTIONS.range }],
   ['`orrery explain`', EXPLAIN_OPTIONS],
 ])('%s: the page has every option, and no other', (heading, table) => {
   const rows = rowsUnder(heading);

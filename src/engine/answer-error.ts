@@ -15,21 +15,22 @@ export class AnswerError extends DatabaseError {
   /** The same failure with its position; other errors pass through as they are. */
   static withHead(error: unknown, head: AnswerHead): unknown {
     if (!(error instanceof DatabaseError) || error instanceof AnswerError) return error;
-    return AnswerError.#of(error, head);
+    return AnswerError.at(error, head);
   }
 
   /** The same failure, charged `factor` times; errors without a charge pass through as they are. */
   static withCharge(error: unknown, factor: number): unknown {
     if (!(error instanceof AnswerError)) return error;
-    return AnswerError.#of(error, { ...error.head, charge: error.head.charge * factor });
+    return AnswerError.at(error, { ...error.head, charge: error.head.charge * factor });
   }
 
   /** The same failure with another session token. */
   static withToken(error: AnswerError, sessionToken: string): AnswerError {
-    return AnswerError.#of(error, { ...error.head, sessionToken });
+    return AnswerError.at(error, { ...error.head, sessionToken });
   }
 
-  static #of(error: DatabaseError, head: AnswerHead): AnswerError {
+  /** The same failure with this head, whichever it had. */
+  static at(error: DatabaseError, head: AnswerHead): AnswerError {
     const { retryAfterMs, additionalInfo, substatus } = error;
     return new AnswerError(error.code, error.message, head, {
       cause: error,

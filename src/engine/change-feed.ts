@@ -24,7 +24,7 @@ import type { Containers } from './containers.ts';
 import { tooLate } from './deadlines.ts';
 import type { AnswerHead, ChangeAnswer, ChangeRequest, ChangeStart, ContainerPath } from './engine.ts';
 import { scopeOf } from './feed-scope.ts';
-import { intersectRanges } from './feed-token.ts';
+import { EVERYTHING, intersectRanges } from './feed-token.ts';
 import type { ItemOperations } from './item-operations.ts';
 import type { LevelGate } from './level-gate.ts';
 import type { RangeNews } from './range-news.ts';
@@ -67,7 +67,8 @@ interface Step {
 /** An answer in the making. */
 interface Page {
   readonly request: ChangeRequest;
-  readonly confine: ReturnType<typeof scopeOf>['confine'];
+  /** The keys that are asked for. */
+  readonly confine: EpkRange;
   readonly itemCountMax: number;
   readonly turn: () => Promise<void>;
   readonly isOverdue: () => boolean;
@@ -104,7 +105,7 @@ export class ChangeFeed {
     const handle = containers.owner(request.path);
     checkConsistency(directory.state, request.consistency);
     checkIntendedContainer(handle, request);
-    const { confine, records } = scopeOf(handle, request);
+    const { confine = EVERYTHING, asked, records } = scopeOf(handle, request);
     if (records.length > RANGES_MAX)
       throw new DatabaseError(
         'BadRequest',
@@ -112,7 +113,7 @@ export class ChangeFeed {
       );
     const identity = { container: handle.record.rid, mode: request.mode };
     const steps = await this.#steps(handle, records, request, identity);
-    const page = this.#begin(request, confine);
+    const page = this.#begin(request, intersectRanges(confine, asked) ?? NO_KEYS);
     const read: Step[] = [];
     for (const step of steps) {
       const reached = await this.#reach(step, page);
@@ -256,7 +257,7 @@ export class ChangeFeed {
       seen,
       knownLsn: place.known.life === this.#life ? place.known.lsn : 0,
       // What came from a split has the whole log of what it was a part of.
-      range: intersectRanges(record.range, page.confine ?? record.range) ?? NO_KEYS,
+      range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
       since: place.since,
       itemCountMax: page.itemCountMax - page.rows.length,
       bytesMax: PAGE_BYTES_MAX - page.bytes,

@@ -123,14 +123,6 @@ export function partitionFor(handle: ContainerHandle, epk: EffectivePartitionKey
   throw new DatabaseError('InternalServerError', `No partition key range holds the effective key ${epk}.`);
 }
 
-export function partitionById(handle: ContainerHandle, rangeId: string): PartitionRecord {
-  const partition = handle.record.partitions.find((candidate) => candidate.id === rangeId);
-  if (partition === undefined) {
-    throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' does not exist.`);
-  }
-  return partition;
-}
-
 /** Partitions that hold any part of `range`, by rising range. */
 export function partitionsOverlapping(handle: ContainerHandle, range: EpkRange): readonly PartitionRecord[] {
   return handle.record.partitions.filter(

@@ -15,6 +15,7 @@ import { runBatch } from './item-batch.ts';
 import { ItemOperations } from './item-operations.ts';
 import type { LevelGate } from './level-gate.ts';
 import { LevelItems } from './level-items.ts';
+import { MergedRanges } from './merged-ranges.ts';
 import { Meter } from './meter.ts';
 import { deletePartitionKey } from './partition-key-deletion.ts';
 import { RangeNews } from './range-news.ts';
@@ -90,7 +91,8 @@ export function createEngine(given: EngineOptions): EngineParts {
   const scripts = createScriptOperations(options, containers, options.forwarder);
   const news = new RangeNews({ ...options, patienceMs: options.sessionPatienceMs });
   const items = createItems({ ...options, news }, containers, scripts, options.forwarder);
-  const timed = new TimedItems(items, { ...options, deadlines, meter, news });
+  const ranges = new MergedRanges(options);
+  const timed = new TimedItems(items, { ...options, deadlines, meter, news, ranges });
   const hub = new ConflictHub({ ...options, containers, openSource: openSourceOf(host) });
   const engine: Engine = {
     get account() {
@@ -103,7 +105,7 @@ export function createEngine(given: EngineOptions): EngineParts {
     scripts: {
       ...createScriptResources({ ...options, containers }),
       execute: (execution) =>
-        timed.run('execute', () => items.transact(() => scripts.execute(execution), execution), execution),
+        timed.run('execute', execution, (inward) => items.transact(() => scripts.execute(inward), inward)),
     },
   };
   return {

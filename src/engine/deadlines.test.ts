@@ -104,7 +104,9 @@ describe('timed items', () => {
     const meter = new Meter();
     const deadlines = new Deadlines(runtime, 5_000);
     const news = { awaited: () => undefined };
-    const items = new TimedItems({ read } as unknown as Items, { runtime, deadlines, meter, news });
+    const same = <T>(value: T) => value;
+    const ranges = { inward: same, outward: same, outwardFailure: same };
+    const items = new TimedItems({ read } as unknown as Items, { runtime, deadlines, meter, news, ranges });
     return { run, meter, items, read: () => items.read({} as ItemTarget) };
   }
 

@@ -156,7 +156,7 @@ export interface QueryRequest extends FeedScope {
   readonly spec: QuerySpec;
   /** What the answer's metrics tell; without it there are none. */
   readonly metrics?: TraceDetail;
-  /** When the named range was split, those in its place answer for it, as the one that it was. */
+  /** When the named range was split or merged, those that have its keys answer as the one that it was. */
   readonly followsSplits?: boolean;
   /** Refuses a query that concerns several ranges, unless it names one or filters by one partition key. */
   readonly staysInOneKey?: boolean;

@@ -1,52 +1,51 @@
-import type { PartitionRecord } from '../account/index.ts';
+import { formerRangesOf, type PartitionRecord, rangeById } from '../account/index.ts';
 import { type EpkRange, partitionKeyRange } from '../resource/index.ts';
-import { type ContainerHandle, partitionById, partitionsOverlapping } from './container-handle.ts';
+import { type ContainerHandle, partitionsOverlapping } from './container-handle.ts';
 import type { FeedScope, QueryRequest } from './engine.ts';
-import { type FeedStep, intersectRanges } from './feed-token.ts';
+import { EVERYTHING, type FeedStep, intersectRanges } from './feed-token.ts';
 
-const EVERYTHING: EpkRange = { min: '', max: 'FF' };
-
-/** The ranges a request touches, and the part of the key space it is confined to. */
+/** The partitions a request touches, and the part of the key space it is confined to. */
 export interface RequestScope {
+  /** By its partition key; undefined without one. */
   readonly confine: EpkRange | undefined;
+  /** By its bounds, which clients change from page to page as ranges change. */
+  readonly asked: EpkRange;
   readonly records: readonly PartitionRecord[];
-  /** The same if the request named no range. */
+  /** The same if the request named no range, and no bounds. */
   readonly all: readonly PartitionRecord[];
   /** Whether they are to be read as one. */
   readonly isWhole: boolean;
 }
 
+/** `confine`: that of a query which has rows of one partition key only, and comes without it. */
 export function scopeOf(
   handle: ContainerHandle,
   scope: FeedScope & Pick<QueryRequest, 'followsSplits'>,
+  confine = keyRangeOf(handle, scope),
 ): RequestScope {
-  let confine: EpkRange | undefined;
-  if (scope.partitionKey !== undefined && !isWholeLegacyContainer(handle, scope)) {
-    confine = partitionKeyRange(handle.record.definition.partitionKey, scope.partitionKey);
-  }
-  if (scope.epkRange !== undefined) {
-    const { min, max } = confine ?? EVERYTHING;
-    const inner = scope.epkRange;
-    confine = {
-      min: compareKeys(min, inner.min) < 0 ? inner.min : min,
-      max: compareKeys(max, inner.max) < 0 ? max : inner.max,
-    };
-  }
+  const { rangeId, epkRange: asked = EVERYTHING } = scope;
   const all = partitionsOverlapping(handle, confine ?? EVERYTHING);
-  const { rangeId } = scope;
-  if (rangeId !== undefined) {
-    const heirs = handle.record.partitions.filter(({ parents }) => parents.includes(rangeId));
-    const isWhole = scope.followsSplits === true && heirs.length > 0;
-    return { confine, records: isWhole ? heirs : [partitionById(handle, rangeId)], all, isWhole };
-  }
+  const named = rangeId === undefined ? handle.record.partitions : partitionsOf(handle, rangeId, scope);
+  const keys = intersectRanges(confine ?? EVERYTHING, asked);
+  const touched = keys === undefined ? [] : named.filter(({ range }) => intersectRanges(range, keys));
   // An empty slice of the key space still belongs to somebody, who answers with nothing.
-  const records = all.length > 0 ? all : handle.record.partitions.slice(0, 1);
-  return { confine, records, all, isWhole: false };
+  const records = touched.length > 0 ? touched : named.slice(0, 1);
+  return { confine, asked, records, all, isWhole: rangeId !== undefined && records.length > 1 };
 }
 
-/** Keys are compared as plain text. */
-function compareKeys(a: string, b: string): number {
-  return a < b ? -1 : a === b ? 0 : 1;
+function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undefined {
+  if (scope.partitionKey === undefined || isWholeLegacyContainer(handle, scope)) return undefined;
+  return partitionKeyRange(handle.record.definition.partitionKey, scope.partitionKey);
+}
+
+/** @throws DatabaseError `PartitionKeyRangeGone` */
+function partitionsOf(
+  { record }: ContainerHandle,
+  rangeId: string,
+  { followsSplits = false }: Pick<QueryRequest, 'followsSplits'>,
+): readonly PartitionRecord[] {
+  const heirs = followsSplits ? record.partitions.filter((one) => formerRangesOf(one).includes(rangeId)) : [];
+  return heirs.length > 0 ? heirs : rangeById(record, rangeId).partitions;
 }
 
 /** In a legacy container `[]` on a feed means all of it. */

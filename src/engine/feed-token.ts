@@ -21,7 +21,7 @@ export interface FeedToken {
   readonly segments: readonly FeedSegment[];
 }
 
-const FORMAT = 2;
+const FORMAT = 3;
 /** Clients keep tokens in headers. */
 const TOKEN_LENGTH_MAX = 1_024;
 
@@ -79,60 +79,67 @@ export function intersectRanges(a: EpkRange, b: EpkRange): EpkRange | undefined 
 /** A part of what a feed still has to read. */
 export interface FeedStep<T> extends FeedSegment {
   /**
-   * The partitions that hold it, by rising range: one, unless what was begun in one was split since. Such
-   * partitions are read as the one that they were: which rows were given already can depend on all items.
+   * The partitions that hold it, by rising range: one, unless they were merged or it was split since it was
+   * begun. Such partitions are read as one: which rows were given already can depend on all items.
    */
   readonly records: readonly [T, ...T[]];
 }
 
-/** All of these partitions as the one that they came from. */
-export function stepOver<T extends Ranged>(records: readonly T[]): FeedStep<T>[] {
-  const [first, ...others] = records;
-  if (first === undefined) return [];
-  const { max } = others.at(-1)?.range ?? first.range;
-  return [{ records: [first, ...others], range: { min: first.range.min, max }, inner: undefined }];
-}
+export const EVERYTHING: EpkRange = { min: '', max: 'FF' };
 
 interface Ranged {
   readonly range: EpkRange;
 }
 
+/** All of these partitions as one, as far as their keys are `asked` for. */
+export function stepOver<T extends Ranged>(records: readonly T[], asked: EpkRange): FeedStep<T>[] {
+  const [first, ...others] = records;
+  if (first === undefined) return [];
+  const { max } = others.at(-1)?.range ?? first.range;
+  const range = intersectRanges({ min: first.range.min, max }, asked);
+  return [range === undefined ? nothingOf(first) : { records: [first, ...others], range, inner: undefined }];
+}
+
 /**
  * What is left to read of `records`, by rising range, when `token` is where the page before ended. `all`: the
- * partitions that hold any part of what the request is about, also where it names only one of them. What was
- * begun as a whole is read with the first of those that hold it, and nothing of it with the others.
+ * partitions that hold any part of what the query is about, whichever of them and whichever keys are `asked`
+ * for. What was begun as a whole is read to its end for the request that has its lowest key, and nothing of
+ * it for the others: after splits and merges clients name some of its heirs with bounds, and some without.
  */
 export function stepsAfter<T extends Ranged>(
   records: readonly T[],
   token: FeedToken | undefined,
   all: readonly T[] = records,
+  asked: EpkRange = EVERYTHING,
 ): FeedStep<T>[] {
-  if (token === undefined)
-    return records.map((record) => ({ records: [record], range: record.range, inner: undefined }));
-  const last = token.segments[token.segments.length - 1]?.range.max ?? '';
-  const steps = records.flatMap((record): FeedStep<T>[] => {
-    const own = token.segments.flatMap((segment) => stepIn(segment, record, all));
-    const rest = intersectRanges(record.range, { min: last, max: record.range.max });
-    return rest === undefined ? own : [...own, { records: [record], range: rest, inner: undefined }];
-  });
+  const segments = token?.segments ?? [];
+  const rest = { range: { min: segments.at(-1)?.range.max ?? '', max: EVERYTHING.max }, inner: undefined };
+  const steps = records.flatMap((record) =>
+    [...segments, rest].flatMap((segment) => stepIn(segment, record, { all, asked })),
+  );
   const [first] = records;
   if (steps.length > 0 || first === undefined) return steps;
-  const isElsewhere = token.segments.some(({ range }) => intersectRanges(range, first.range) !== undefined);
-  const nothing = { min: first.range.min, max: first.range.min };
-  return isElsewhere ? [{ records: [first], range: nothing, inner: undefined }] : [];
+  const isElsewhere = segments.some(({ range }) => intersectRanges(range, first.range) !== undefined);
+  return isElsewhere || token === undefined ? [nothingOf(first)] : [];
 }
 
 function stepIn<T extends Ranged>(
   { range, inner }: FeedSegment,
   record: T,
-  all: readonly T[],
+  { all, asked }: { readonly all: readonly T[]; readonly asked: EpkRange },
 ): FeedStep<T>[] {
   const common = intersectRanges(range, record.range);
-  if (common === undefined) return [];
-  const [first, ...others] =
-    inner === undefined ? [] : all.filter((one) => intersectRanges(range, one.range));
-  if (first === undefined || others.length === 0) return [{ records: [record], range: common, inner }];
-  return first === record ? [{ records: [first, ...others], range, inner }] : [];
+  const wanted = common && intersectRanges(common, asked);
+  if (common === undefined || wanted === undefined) return [];
+  if (inner === undefined) return [{ records: [record], range: wanted, inner }];
+  const [first = record, ...others] = all.filter((one) => intersectRanges(range, one.range));
+  if (first !== record || wanted.min !== common.min) return [];
+  return [{ records: [first, ...others], range: others.length === 0 ? common : range, inner }];
+}
+
+/** An empty slice of the key space still belongs to somebody, who answers with nothing. */
+function nothingOf<T extends Ranged>(record: T): FeedStep<T> {
+  return { records: [record], range: { min: record.range.min, max: record.range.min }, inner: undefined };
 }
 
 /** The segments to name when these steps are left: those behind the last one begun go without saying. */

@@ -146,7 +146,7 @@ export class Feeds {
     // Code that never ran before is slow: all of a first query in one turn is long, however small it is.
     await pace.turn();
     const scope = scopeOf(handle, request);
-    const { confine, records, all, ...found } =
+    const { confine, asked, records, all, ...found } =
       scope.records.length === 1 || scope.isWhole
         ? scope
         : await this.#narrowed(handle, request, compiled, scope, pace);
@@ -160,8 +160,8 @@ export class Feeds {
     const isWhole = found.isWhole || (isServableAsOne(compiled) && request.rangeId === undefined);
     const steps =
       isWhole && token === undefined && records.length <= RANGES_MAX
-        ? stepOver(records)
-        : stepsAfter(records, token, all);
+        ? stepOver(records, asked)
+        : stepsAfter(records, token, all, asked);
     // Ranks rest on all rows: those of a range mean nothing, while nobody but us knows those of a key.
     const isPart = steps.length > 1 || (compiled.tree.isRanked && partitionKey === undefined);
     if (isPart && !isServableAcrossPartitions(compiled))
@@ -257,7 +257,7 @@ export class Feeds {
     // Ranks rest on all rows; and a client with a token of its own has begun to put ranges together.
     const isApart = compiled.tree.isRanked || request.continuation?.startsWith('{') === true;
     const isNarrower = request.partitionKey !== undefined || request.epkRange !== undefined;
-    return isApart || isNarrower ? scope : scopeOf(handle, { ...request, epkRange: key });
+    return isApart || isNarrower ? scope : scopeOf(handle, request, key);
   }
 
   #paceFrom(startMs: number): Pace {

@@ -1,4 +1,4 @@
-import type { ContainerRecord, Directory } from '../account/index.ts';
+import { type ContainerRecord, type Directory, nextRangeId } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { ContainerPath, RequestContext } from './engine.ts';
 
@@ -33,7 +33,7 @@ export class RangeNews {
     if (newest === 0) return undefined;
     const record = this.#options.directory.findContainer(path.database, path.container);
     if (record === undefined) return undefined;
-    if (record.splits === undefined && newest <= rangesOf(record).newest) return undefined;
+    if (record.splits === undefined && newest <= knownRangesOf(record).newest) return undefined;
     return this.awaitedRanges(path, rangesIn(sessionToken));
   }
 
@@ -61,12 +61,12 @@ export class RangeNews {
 }
 
 function isKnown(record: ContainerRecord, rangeId: number): boolean {
-  const { newest, toCome } = rangesOf(record);
+  const { newest, toCome } = knownRangesOf(record);
   return rangeId <= newest && !toCome.has(rangeId);
 }
 
 interface KnownRanges {
-  /** Ids rise with each split, and those of ranges that were split are lower than those in their place. */
+  /** Ids rise with each split and merge: what is gone has a lower one than what is in its place. */
   readonly newest: number;
   /** Of two splits that are under way the one that was begun later may end first. */
   readonly toCome: ReadonlySet<number>;
@@ -75,12 +75,12 @@ interface KnownRanges {
 /** Records are immutable, and every request with a token asks. */
 const known = new WeakMap<ContainerRecord, KnownRanges>();
 
-function rangesOf(record: ContainerRecord): KnownRanges {
+function knownRangesOf(record: ContainerRecord): KnownRanges {
   let ranges = known.get(record);
   if (ranges === undefined) {
-    const { partitions, splits = [] } = record;
+    const { splits = [] } = record;
     const toCome = splits.flatMap(({ children }) => children.map(({ id }) => Number(id)));
-    ranges = { newest: Math.max(...partitions.map(({ id }) => Number(id))), toCome: new Set(toCome) };
+    ranges = { newest: nextRangeId(record) - 1, toCome: new Set(toCome) };
     known.set(record, ranges);
   }
   return ranges;

@@ -93,7 +93,7 @@ export function regionsThatLead(
 const knownOrigins = new WeakMap<AccountState, readonly Origin[]>();
 
 /** Every origin that ever was, in rising order: a session token lists them all. */
-function originsOf(state: AccountState): readonly Origin[] {
+export function originsOf(state: AccountState): readonly Origin[] {
   let origins = knownOrigins.get(state);
   if (origins === undefined) {
     const all = [...state.regions.map((region) => region.origin), ...state.retiredOrigins];

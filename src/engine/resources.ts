@@ -8,6 +8,7 @@ import {
   type Directory,
   demandWriteRole,
   type OfferRecord,
+  rangesOf,
 } from '../account/index.ts';
 import type { JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -163,7 +164,8 @@ class AccountResources implements Resources {
   listPartitionKeyRanges(path: ContainerPath): JsonObject[] {
     const { record } = this.#containers.owner(path);
     const self = selfLink(record.rid);
-    return record.partitions.map(({ id, range, parents }) => {
+    const ranges = rangesOf(record);
+    return ranges.map(({ id, range, parents }) => {
       const rid = childRid('partitionKeyRange', record.rid, Number(id) + 1);
       return {
         _rid: rid,
@@ -173,7 +175,7 @@ class AccountResources implements Resources {
         maxExclusive: range.max,
         ridPrefix: Number(id),
         _self: childSelfLink('partitionKeyRange', self, rid),
-        throughputFraction: 1 / record.partitions.length,
+        throughputFraction: 1 / ranges.length,
         status: 'online',
         parents: [...parents],
         _ts: record.ts,

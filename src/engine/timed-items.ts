@@ -16,6 +16,7 @@ import type {
   QueryRequest,
   RequestContext,
 } from './engine.ts';
+import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 import type { RangeNews } from './range-news.ts';
 
@@ -24,11 +25,16 @@ export interface TimedItemsOptions {
   readonly deadlines: Deadlines;
   readonly meter: Meter;
   readonly news: Pick<RangeNews, 'awaited'>;
+  readonly ranges: Pick<MergedRanges, 'inward' | 'outward' | 'outwardFailure'>;
 }
+
+/** What every operation on items is asked with. */
+type Request = Parameters<RangeNews['awaited']>[0];
 
 /**
  * Items with a clock beside them: every operation ends in time, if only with `RequestTimeout`, which says
- * that nobody knows whether a write took effect; and every end is counted.
+ * that nobody knows whether a write took effect; and every end is counted. As the outermost shell it is also
+ * where clients' ranges become partitions, and back.
  */
 export class TimedItems implements Items {
   readonly #inner: Items;
@@ -42,8 +48,9 @@ export class TimedItems implements Items {
   }
 
   /** As synchronous as what it reads from: what is at hand needs no deadline. */
-  read(target: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
-    const { runtime } = this.#options;
+  read(asked: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+    const { runtime, ranges } = this.#options;
+    const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
     let answer: ItemAnswer | Promise<ItemAnswer>;
     try {
@@ -52,69 +59,74 @@ export class TimedItems implements Items {
       answer = news === undefined ? this.#inner.read(target) : news.then(() => this.#inner.read(target));
     } catch (error) {
       this.#reads.failed(runtime.monotonicMs() - startMs, error);
-      throw error;
+      throw ranges.outwardFailure(error, target);
     }
-    if (answer instanceof Promise) return this.#inTime(this.#reads, startMs, answer);
+    if (answer instanceof Promise) return this.#inTime(this.#reads, startMs, answer, target);
     this.#reads.succeeded(runtime.monotonicMs() - startMs, answer.charge);
-    return answer;
+    return ranges.outward(answer, target);
   }
 
   list(scope: FeedScope): Promise<FeedAnswer> {
-    return this.run('list', () => this.#inner.list(scope), scope);
+    return this.run('list', scope, (inward) => this.#inner.list(inward));
   }
 
   query(request: QueryRequest): Promise<FeedAnswer> {
-    return this.run('query', () => this.#inner.query(request), request);
+    return this.run('query', request, (inward) => this.#inner.query(inward));
   }
 
   changes(request: ChangeRequest): Promise<ChangeAnswer> {
-    return this.run('changes', () => this.#inner.changes(request), request);
+    return this.run('changes', request, (inward) => this.#inner.changes(inward));
   }
 
   create(write: ItemWrite): Promise<ItemAnswer> {
-    return this.run('create', () => this.#inner.create(write), write);
+    return this.run('create', write, (inward) => this.#inner.create(inward));
   }
 
   upsert(write: ItemWrite): Promise<ItemAnswer> {
-    return this.run('upsert', () => this.#inner.upsert(write), write);
+    return this.run('upsert', write, (inward) => this.#inner.upsert(inward));
   }
 
   replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
-    return this.run('replace', () => this.#inner.replace(target, body), target);
+    return this.run('replace', target, (inward) => this.#inner.replace(inward, body));
   }
 
   patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
-    return this.run('patch', () => this.#inner.patch(target, body), target);
+    return this.run('patch', target, (inward) => this.#inner.patch(inward, body));
   }
 
   delete(target: ItemTarget): Promise<ItemAnswer> {
-    return this.run('delete', () => this.#inner.delete(target), target);
+    return this.run('delete', target, (inward) => this.#inner.delete(inward));
   }
 
   deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {
-    return this.run('deletePartitionKey', () => this.#inner.deletePartitionKey(scope), scope);
+    return this.run('deletePartitionKey', scope, (inward) => this.#inner.deletePartitionKey(inward));
   }
 
   batch(request: BatchRequest): Promise<BatchAnswer> {
-    return this.run('batch', () => this.#inner.batch(request), request);
+    return this.run('batch', request, (inward) => this.#inner.batch(inward));
   }
 
-  /**
-   * Something else on items that is to end in time, counted under a name of its own. `request`: what it is
-   * asked with, unless there is no session.
-   */
-  run<A extends { readonly charge: number }>(
+  /** Something else on items that is to end in time, counted under a name of its own. */
+  run<R extends Request, A extends AnswerHead>(
     operation: string,
-    begin: () => Promise<A>,
-    request?: Parameters<RangeNews['awaited']>[0],
+    asked: R,
+    begin: (request: R) => Promise<A>,
   ): Promise<A> {
-    const meter = this.#options.meter.of(operation);
-    const startMs = request?.requestedAtMs ?? this.#options.runtime.monotonicMs();
-    if (request !== undefined && this.#isOver(request)) {
-      return this.#inTime(meter, startMs, Promise.reject(tooLateToBegin(this.#options.deadlines.lengthMs)));
-    }
-    const news = request && this.#options.news.awaited(request);
-    return this.#inTime(meter, startMs, news === undefined ? begin() : news.then(begin));
+    const { runtime, deadlines, meter, news, ranges } = this.#options;
+    const request = ranges.inward(asked);
+    const startMs = request.requestedAtMs ?? runtime.monotonicMs();
+    const answering = this.#isOver(request)
+      ? Promise.reject(tooLateToBegin(deadlines.lengthMs))
+      : (news.awaited(request)?.then(() => begin(request)) ?? begin(request));
+    return this.#inTime(meter.of(operation), startMs, answering, request);
+  }
+
+  /** The same for what has neither a session nor a charge that anybody counts. */
+  async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
+    const { runtime, meter } = this.#options;
+    const startMs = runtime.monotonicMs();
+    const ending = async () => ({ answer: await begin(), charge: 0 });
+    return (await this.#inTime(meter.of(operation), startMs, ending(), {})).answer;
   }
 
   /** Whether the request of which this is an operation has had its time. */
@@ -128,19 +140,20 @@ export class TimedItems implements Items {
     meter: OperationMeter,
     startMs: number,
     answering: Promise<A>,
+    request: RequestContext,
   ): Promise<A> {
-    const { runtime, deadlines } = this.#options;
+    const { runtime, deadlines, ranges } = this.#options;
     return new Promise((resolve, reject) => {
       const fail = (error: unknown) => {
         meter.failed(runtime.monotonicMs() - startMs, error);
-        reject(error);
+        reject(ranges.outwardFailure(error, request));
       };
       const deadline = deadlines.begin(startMs, () => fail(tooLate(deadlines.lengthMs)));
       answering.then(
         (answer) => {
           if (!deadline.end()) return;
           meter.succeeded(runtime.monotonicMs() - startMs, answer.charge);
-          resolve(answer);
+          resolve(hasHead(answer) ? ranges.outward(answer, request) : answer);
         },
         (error: unknown) => {
           if (deadline.end()) fail(error);
@@ -150,15 +163,15 @@ export class TimedItems implements Items {
   }
 }
 
-/** The conflicts feed under the same deadlines. What it charges is that of metadata, which nobody counts. */
+function hasHead<A extends object>(answer: A): answer is A & AnswerHead {
+  return 'sessionToken' in answer;
+}
+
+/** The conflicts feed under the same deadlines. What it charges is that of metadata. */
 export function timedConflicts(timed: TimedItems, inner: Conflicts): Conflicts {
-  const run = async <A>(operation: string, begin: () => Promise<A>): Promise<A> => {
-    const ended = await timed.run(operation, async () => ({ answer: await begin(), charge: 0 }));
-    return ended.answer;
-  };
   return {
-    list: (path) => run('listConflicts', () => inner.list(path)),
-    read: (path, id) => run('readConflict', () => inner.read(path, id)),
-    delete: (path, id) => run('deleteConflict', () => inner.delete(path, id)),
+    list: (path) => timed.runUncharged('listConflicts', () => inner.list(path)),
+    read: (path, id) => timed.runUncharged('readConflict', () => inner.read(path, id)),
+    delete: (path, id) => timed.runUncharged('deleteConflict', () => inner.delete(path, id)),
   };
 }

@@ -1,5 +1,7 @@
 import type { CompositeIndex, Coverage, Indexer, PathSegment } from '../index/index.ts';
+import { ShiftedSource } from './shifted-source.ts';
 import type {
+  Cursor,
   Estimate,
   IndexScope,
   ItemNumber,
@@ -94,14 +96,19 @@ export class JoinedSource implements QuerySource {
   }
 }
 
-/** Partitions that never were one, for queries whose rows exist only when the items of all were read. */
+/**
+ * Partitions that never were one, so that their items may have the same numbers. Each gets a band of its own,
+ * by rising key range: which is the order of their rids too.
+ */
 export class SourcesApart extends JoinedSource {
   readonly apart: readonly QuerySource[];
 
   /** As `JoinedSource`. */
   constructor(sources: readonly QuerySource[]) {
-    super(sources);
-    this.apart = sources;
+    const size = 2 ** (53 - Math.ceil(Math.log2(sources.length)));
+    const shifted = sources.map((source, place) => new ShiftedSource(source, { first: place * size, size }));
+    super(shifted);
+    this.apart = shifted;
   }
 }
 
@@ -123,11 +130,6 @@ function commonIndexer(indexers: readonly QuerySource['indexer'][]): QuerySource
       return least ?? { indexed: false, explicit: false };
     },
   };
-}
-
-interface Cursor<T> {
-  next(count: number): Promise<T[]>;
-  close(): Promise<void>;
 }
 
 interface Lane<T> {

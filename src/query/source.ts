@@ -25,6 +25,12 @@ export interface Posting {
   readonly number: ItemNumber;
 }
 
+/** What all cursors of a source have in common. */
+export interface Cursor<T> {
+  next(count: number): Promise<T[]>;
+  close(): Promise<void>;
+}
+
 export interface PostingCursor {
   /**
    * Up to `count` further postings, ordered by (value, number), or exactly reversed; fewer only at the end.
@@ -102,8 +108,8 @@ export interface QuerySource {
   /** Asks the vector index of a path; undefined when there is none that could tell now. */
   nearest?(request: NearestRequest): Promise<Nearest | undefined>;
   /**
-   * Of a source that is several whose items have numbers of their own: these, by rising key range. Only
-   * queries that gather can read it, one after the other; nothing else can be asked of it but estimates.
+   * Of a source that is several, each with a band of numbers of its own: these, by rising key range. Queries
+   * that gather read one after the other, which costs less than side by side.
    */
   readonly apart?: readonly QuerySource[];
   /** Names what is read from and its state: sources with one name have the same items. */

@@ -69,7 +69,7 @@ interface Open {
 /** Over all regions of a process. */
 const CACHE_BYTES = 96 << 20;
 const DIRTY_BYTES = 96 << 20;
-/** The larger a store's write buffer, the less often it rewrites its first level; below the least it stalls. */
+/** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
 const WRITE_BUFFER_BYTES = 48 << 20;
 const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 

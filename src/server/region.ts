@@ -28,6 +28,7 @@ import { type Partition, PartitionHost, type PartitionTable } from '../partition
 import { Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener, Runtime } from '../runtime/index.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { Merges } from './merges.ts';
 import { RegionClock } from './region-clock.ts';
 import type {
   NodeMetrics,
@@ -64,6 +65,7 @@ class RegionNode implements Region {
   readonly #parts: EngineParts;
   readonly #forwarder: Forwarder;
   readonly #splits: Splits;
+  readonly #merges: Merges;
   readonly #book: StabilityBook;
   readonly #levels: Levels;
   readonly #clock: RegionClock;
@@ -151,6 +153,8 @@ class RegionNode implements Region {
       rangeBytesMax: options.rangeBytesMax ?? RANGE_BYTES_MAX,
       onFailed,
     });
+    const vectorOf = (number: number) => this.#host.get(number)?.vector;
+    this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
     this.#book = new StabilityBook(this.origin, directory.state);
     this.#neighbours = neighboursOf(directory.state, region);
   }
@@ -262,7 +266,7 @@ class RegionNode implements Region {
 
   async #openContainer(record: ContainerRecord): Promise<void> {
     await this.#parts.open(record);
-    await this.#splits.look();
+    await Promise.all([this.#splits.look(), this.#merges.look()]);
   }
 
   async #attempt(work: Promise<void>): Promise<void> {
@@ -334,6 +338,7 @@ class RegionNode implements Region {
       // That this region decides conflicts from now on may rest on what others reported.
       this.#parts.decideConflicts();
       void this.#attempt(this.#splits.tick());
+      void this.#attempt(this.#merges.look());
       // A round may take a while when a region comes back: nothing else waits for its end.
       this.#collecting ??= this.#attempt(this.collect()).finally(() => {
         this.#collecting = undefined;
@@ -450,6 +455,7 @@ class RegionNode implements Region {
     for (const remove of this.#removals) remove();
     this.#clock.endCheck();
     this.#splits.stop();
+    this.#merges.stop();
     this.#parts.stop();
     this.#forwarder.close();
     await this.#forwardListener?.close();

@@ -1,4 +1,12 @@
-import type { Command, ContainerRecord, Directory, PartitionRecord, SplitRecord } from '../account/index.ts';
+import {
+  type Command,
+  type ContainerRecord,
+  changeOf,
+  type Directory,
+  type ListedRange,
+  rangesOf,
+  type SplitRecord,
+} from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
@@ -53,7 +61,7 @@ interface News {
   readonly ticks: number;
 }
 
-interface Overloaded extends PartitionRecord {
+interface Overloaded extends ListedRange {
   /** Throughput does not call for it. */
   readonly isForSize: boolean;
 }
@@ -117,17 +125,24 @@ export class Splits {
     const { regions } = directory.state;
     const first = regions.find(({ name }) => name === region || !this.#isSilent(name));
     if (first?.name !== region) return;
-    const nowMs = this.#options.runtime.monotonicMs();
     for (const container of Object.values(directory.state.containers)) {
-      for (const { id: rangeId, number, range, isForSize } of this.#overloaded(container)) {
-        if (isForSize && nowMs < (this.#wholeUntilMs.get(number) ?? 0)) continue;
-        const hasItems = (part: EpkRange) => this.#options.hasItems(number, part);
-        const at = await keyBetweenItems(container.definition.partitionKey, range, hasItems);
-        // What has one partition key is not cut in two, however large it is.
-        if (at === undefined && isForSize) this.#wholeUntilMs.set(number, nowMs + LOOK_AGAIN_MS);
-        else await this.#execute({ kind: 'beginSplit', containerRid: container.rid, rangeId, at });
-      }
+      for (const range of this.#overloaded(container)) await this.#begin(container, range);
     }
+  }
+
+  async #begin(container: ContainerRecord, overloaded: Overloaded): Promise<void> {
+    const { id: rangeId, partitions, range, isForSize } = overloaded;
+    const command = { kind: 'beginSplit', containerRid: container.rid, rangeId } as const;
+    // One that was merged comes apart where it was put together.
+    if (partitions.length > 1) return this.#execute(command);
+    const [{ number }] = partitions;
+    const nowMs = this.#options.runtime.monotonicMs();
+    if (isForSize && nowMs < (this.#wholeUntilMs.get(number) ?? 0)) return;
+    const hasItems = (part: EpkRange) => this.#options.hasItems(number, part);
+    const at = await keyBetweenItems(container.definition.partitionKey, range, hasItems);
+    // What has one partition key is not cut in two, however large it is.
+    if (at === undefined && isForSize) this.#wholeUntilMs.set(number, nowMs + LOOK_AGAIN_MS);
+    else await this.#execute({ ...command, at });
   }
 
   #isSilent(region: string): boolean {
@@ -172,19 +187,22 @@ export class Splits {
   /**
    * Ranges that are to be split now: as many as throughput calls for, the largest first, and the too large.
    */
-  #overloaded({ rid, partitions, splits = NONE }: ContainerRecord): readonly Overloaded[] {
+  #overloaded(container: ContainerRecord): readonly Overloaded[] {
     const { directory, bytesOf, rangeBytesMax } = this.#options;
+    const { rid, splits = NONE } = container;
+    const ranges = rangesOf(container);
     const offer = directory.offerFor(rid);
     const needed = offer === undefined ? 1 : rangesNeeded(throughputRate(offer.throughput));
-    const lacking = needed - partitions.length - splits.length;
+    const lacking = needed - ranges.length - splits.length;
+    const bytesIn = ({ partitions }: ListedRange) =>
+      partitions.reduce((sum, { number }) => sum + (bytesOf(number) ?? 0), 0);
     // Nearly always there is nothing to do, and there may be thousands of containers.
-    const isTooLarge = ({ number }: PartitionRecord) => (bytesOf(number) ?? 0) > rangeBytesMax;
-    if (lacking <= 0 && !partitions.some(isTooLarge)) return NONE;
-    const whole = partitions
-      .filter(({ id }) => !splits.some(({ parent }) => parent === id))
-      .map((record) => ({ ...record, bytes: bytesOf(record.number) ?? 0 }))
-      .sort((a, b) => b.bytes - a.bytes || a.parents.length - b.parents.length)
-      .map((record, place) => ({ ...record, isForSize: place >= lacking }));
+    const isTooLarge = (range: ListedRange) => bytesIn(range) > rangeBytesMax;
+    if (lacking <= 0 && !ranges.some(isTooLarge)) return NONE;
+    const whole = ranges
+      .filter((range) => changeOf(container, range) === undefined)
+      .sort((a, b) => bytesIn(b) - bytesIn(a) || a.parents.length - b.parents.length)
+      .map((range, place) => ({ ...range, isForSize: place >= lacking }));
     return whole.filter((one) => !one.isForSize || isTooLarge(one));
   }
 

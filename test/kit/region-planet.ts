@@ -27,6 +27,7 @@ import {
   type RegionHosts,
 } from '../../src/server/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
+import { reachedFrom } from '../simulation/reached-directory.ts';
 import { SeededRandom } from '../simulation/seeded-random.ts';
 import { type LinkQuality, SimulatedNetwork } from '../simulation/simulated-network.ts';
 import { type SimulatedMachine, SimulatedRuntime } from '../simulation/simulated-runtime.ts';
@@ -258,7 +259,7 @@ export class RegionPlanet {
       },
       log,
       store: createMemoryStore({ state: store, runtime: machine }),
-      directory: this.directory,
+      directory: reachedFrom(machine, this.directory),
       region: name,
       runner: impatientRunner(machine),
       listenAddresses: addressesOf(name),

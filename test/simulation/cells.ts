@@ -24,7 +24,8 @@ const FIRST_NUMBER = 1_000_000;
  * partition's entries may say nothing.
  */
 export function cellsOf(container: ContainerRecord, swarm: Swarm): readonly Cell[] {
-  if (!swarm.faults.has('split')) return container.partitions.map(wholePartition);
+  if (!swarm.faults.has('split') && !swarm.faults.has('merge'))
+    return container.partitions.map(wholePartition);
   return Array.from({ length: swarm.partitionKeys }, (_, place): Cell => {
     const epk = effectivePartitionKey(container.definition.partitionKey, [`p${place + 1}`]);
     const prefix = `${epk}/`;

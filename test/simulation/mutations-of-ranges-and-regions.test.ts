@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { expectFound, firstViolation, SEEDS_MAX, uproot } from './planted-faults.ts';
 import type { Fault, Swarm } from './swarm.ts';
 
-/* Faults in what readers of changes are told, in splits of ranges, and where regions come and go. */
+/* Faults in what readers of changes are told, in splits and merges of ranges, and where regions come and go. */
 
 afterEach(uproot);
 
@@ -122,6 +122,49 @@ describe('in splits', () => {
       mix: { ...swarm.mix, delete: 0 },
     });
     await expectFound({}, strong);
+  });
+});
+
+describe('in merges', () => {
+  const merging = (swarm: Swarm): Swarm => ({
+    ...swarm,
+    ...{ account: 'multi', tokens: 'own', throughput: 25_000 },
+    link: { ...swarm.link, delayMs: 500 },
+    faults: new Map([
+      ['split', 3_000],
+      ['merge', 1_500],
+    ]),
+  });
+
+  test('a merge does not wait until all regions have what older tokens name', async () => {
+    vi.doMock('../../src/server/merges.ts', async (original) => {
+      const { Merges } = await original<{ Merges: new (options: object) => object }>();
+      const { VersionVector } = await import('../../src/causality/index.ts');
+      return {
+        Merges: class extends Merges {
+          constructor(options: object) {
+            super({ ...options, vectorOf: () => new VersionVector() });
+          }
+        },
+      };
+    });
+    await expectFound({}, merging);
+  });
+
+  test('the lanes of a token ask for nothing', async () => {
+    vi.doMock('../../src/causality/merged-token.ts', async (original) => ({
+      ...(await original<object>()),
+      withoutLanes: (header: string) => header.replaceAll(/#\d{5,}=\d+/g, ''),
+    }));
+    await expectFound({}, merging);
+  });
+
+  test('partitions that never were one are read as if their items had different numbers', async () => {
+    vi.doMock('../../src/query/joined-source.ts', async (original) => {
+      const sources = await original<{ JoinedSource: unknown }>();
+      return { ...sources, SourcesApart: sources.JoinedSource };
+    });
+    await expectFound({}, merging);
   });
 });
 

@@ -380,6 +380,11 @@ export class PlanetDriver {
     if (await this.#options.planet.split?.(chance)) this.#options.runtime.note('a range is to be split');
   }
 
+  /** Has two of its ranges merged. */
+  async merge(chance: number): Promise<void> {
+    if (await this.#options.planet.merge?.(chance)) this.#options.runtime.note('two ranges are to be merged');
+  }
+
   /** Changes which regions replicate with which; false where that is not to be had. */
   relink(topology: Topology['kind']): boolean {
     return this.#options.planet.relink?.(topology) !== undefined;

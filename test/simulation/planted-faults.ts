@@ -28,6 +28,7 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'the hybrid clock ignores what it receives': 14,
   'each region passes on its own entries only': 11,
   'a split forgets tombstones and losers': 2,
+  'a merge does not wait until all regions have what older tokens name': 3,
   'one is listed before it has caught up': 1,
   'children number new items as if each were alone': 12,
   'what waits for other regions is let go when its range is split': 20,
@@ -101,6 +102,9 @@ export function uproot(): void {
   vi.doUnmock('../../src/engine/change-place.ts');
   vi.doUnmock('../../src/server/catching-up.ts');
   vi.doUnmock('../../src/account/region-roles.ts');
+  vi.doUnmock('../../src/server/merges.ts');
+  vi.doUnmock('../../src/causality/merged-token.ts');
+  vi.doUnmock('../../src/query/joined-source.ts');
 }
 
 /** Worlds in which a fault was noticed, as they were changed for its test. */

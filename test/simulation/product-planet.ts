@@ -5,24 +5,27 @@ import {
   findRegion,
   initialAccountState,
   openEmbeddedDirectory,
+  rangesOf,
 } from '../../src/account/index.ts';
 import { assert } from '../../src/base/index.ts';
 import type { BatchOperation, ChangeRequest, ItemAnswer } from '../../src/engine/index.ts';
 import { DatabaseError } from '../../src/errors/index.ts';
 import { createMemoryLog, type Log } from '../../src/log/index.ts';
 import { itemKey, Partition, withoutOthers } from '../../src/partition/index.ts';
-import { effectivePartitionKey, normalizeScript } from '../../src/resource/index.ts';
+import { type EpkRange, effectivePartitionKey, normalizeScript } from '../../src/resource/index.ts';
 import { createInProcessRunner, loadInstance, SCRIPT_LIMITS } from '../../src/script/index.ts';
 import { openRegion, type Region } from '../../src/server/index.ts';
 import type { Store } from '../../src/store/index.ts';
 import { ANY_RANGE, type Cell, cellsOf } from './cells.ts';
+import { ClientTokens } from './client-tokens.ts';
 import { containerOf, PROCEDURE } from './container-under-test.ts';
 import { isList } from './lists.ts';
 import { Media } from './media.ts';
 import { dotOfEtag, nameOf } from './model-item.ts';
 import { BOX, patchBody } from './patch-shapes.ts';
-import { splitsOf } from './range-splits.ts';
+import { RangeChanges } from './range-changes.ts';
 import { RarePaths } from './rare-paths.ts';
+import { reachedFrom } from './reached-directory.ts';
 import { RegionRoster } from './region-roster.ts';
 import type {
   ChangePage,
@@ -83,7 +86,8 @@ export async function makeProductPlanet(
   const cells = cellsOf(container, swarm);
   const runners = new Map<string, UnhurriedRunner>();
   const rarePaths = new RarePaths({ directory, container, network });
-  const splits = splitsOf(directory, container);
+  const ranges = new RangeChanges(directory, container);
+  const tokens = new ClientTokens(present);
   const media = new Media({ random, hasFileLogs: swarm.hasFileLogs });
   const roster = new RegionRoster({
     directory,
@@ -111,7 +115,7 @@ export async function makeProductPlanet(
         network: network.forRegion(opening),
         log: wrapLog(log),
         store: wrapStore(store),
-        directory,
+        directory: reachedFrom(opening, directory),
         region: name,
         runner,
         listenAddresses: addressesOf(name),
@@ -128,7 +132,7 @@ export async function makeProductPlanet(
         await store.close();
       };
       const members = swarm.hasPatchShapes ? BOX : {};
-      return wrapRegion(new ProductRegion({ region, cells, members, unmount, container: present }));
+      return wrapRegion(new ProductRegion({ region, cells, tokens, members, unmount, container: present }));
     },
     crash(name) {
       roster.leave(name);
@@ -139,9 +143,10 @@ export async function makeProductPlanet(
     disk: (name) => media.of(name).disk,
     loseStore: (name) => media.of(name).loseStore(),
     copyDisk: (name) => media.copy(name),
-    split: splits.split,
+    split: (chance) => ranges.split(chance),
+    merge: (chance) => ranges.merge(chance),
     relink: (kind) => directory.execute({ kind: 'changeTopology', topology: { kind } }),
-    tally: () => new Map([...splits.tally(), ...rarePaths.tally(), ...media.counts]),
+    tally: () => new Map([...ranges.tally(), ...tokens.tally(), ...rarePaths.tally(), ...media.counts]),
     async wipe(name) {
       media.lose(name);
       if (planted.keepsOrigins === true || findRegion(directory.state, name) === undefined) return;
@@ -191,7 +196,22 @@ async function createContainer(
 
 interface PageRequest {
   readonly rangeId: string;
+  /** The keys that it is for. */
+  readonly range: EpkRange;
+  readonly epkRange?: EpkRange;
   readonly continuation?: string;
+}
+
+/** As clients do: the same continuation goes to each range that has the keys, with bounds if any has more. */
+function inPlaceOf(gone: PageRequest, container: ContainerRecord): PageRequest[] {
+  const { min, max } = gone.range;
+  const heirs = rangesOf(container).filter(({ range }) => range.min < max && min < range.max);
+  const isWider = heirs.some(({ range }) => range.min < min || range.max > max);
+  const confine = isWider ? { epkRange: gone.epkRange ?? gone.range } : {};
+  return heirs.map(({ id, range }) => {
+    const common = { min: range.min < min ? min : range.min, max: range.max > max ? max : range.max };
+    return { ...gone, ...confine, rangeId: id, range: common };
+  });
 }
 
 interface VersionRow {
@@ -208,6 +228,7 @@ class ProductRegion implements RegionUnderTest {
   readonly #region: Region;
   readonly #container: () => ContainerRecord;
   readonly #cells: readonly Cell[];
+  readonly #tokens: ClientTokens;
   readonly #members: object;
   /** By partition key: hashing it for every look at an item would cost more than the request. */
   readonly #epks = new Map<string, string>();
@@ -218,6 +239,7 @@ class ProductRegion implements RegionUnderTest {
     /** As it is now. */
     readonly container: () => ContainerRecord;
     readonly cells: readonly Cell[];
+    readonly tokens: ClientTokens;
     /** What all bodies have. */
     readonly members: object;
     readonly unmount: () => Promise<void>;
@@ -226,17 +248,20 @@ class ProductRegion implements RegionUnderTest {
     this.#region = parts.region;
     this.#container = parts.container;
     this.#cells = parts.cells;
+    this.#tokens = parts.tokens;
     this.#members = parts.members;
     this.#unmount = parts.unmount;
   }
 
   async call(request: ClientRequest): Promise<ClientAnswer> {
-    const answer = await this.#answer(request);
-    return { etag: answer.etag, body: answer.body?.toString('utf8'), sessionToken: answer.sessionToken };
+    const { cell } = this.#placeOf(request.item);
+    const answer = await this.#answer(request, this.#tokens.sent(request, cell));
+    const sessionToken = this.#tokens.kept(answer.sessionToken, cell, request);
+    return { etag: answer.etag, body: answer.body?.toString('utf8'), sessionToken };
   }
 
-  #answer(request: ClientRequest): ItemAnswer | Promise<ItemAnswer> {
-    const { kind, item, ifMatch, sessionToken, level } = request;
+  #answer(request: ClientRequest, sessionToken: string | undefined): ItemAnswer | Promise<ItemAnswer> {
+    const { kind, item, ifMatch, level } = request;
     const { items } = this.#region.engine;
     const context = {
       path: PATH,
@@ -271,18 +296,21 @@ class ProductRegion implements RegionUnderTest {
       return { kind: 'upsert', body: bodyOf(request, this.#members) };
     });
     const [first] = requests;
-    const { sessionToken } = first ?? {};
+    assert(first !== undefined, 'a batch has requests');
+    const { cell } = this.#placeOf(first.item);
+    const sessionToken = this.#tokens.sent(first, cell);
     const answer = await this.#region.engine.items.batch({
       path: PATH,
-      partitionKey: [first?.item.partitionKey ?? ''],
+      partitionKey: [first.item.partitionKey],
       operations,
       ...(sessionToken === undefined ? {} : { sessionToken }),
     });
+    const kept = this.#tokens.kept(answer.sessionToken, cell, first);
     return answer.results.map((result): ClientAnswer => {
       if (typeof result === 'object' && 'error' in result) throw result.error;
       // The error that all the others depend on is among the results.
       const { etag, body } = typeof result === 'object' ? result : { etag: undefined, body: undefined };
-      return { etag, body: body?.toString('utf8'), sessionToken: answer.sessionToken };
+      return { etag, body: body?.toString('utf8'), sessionToken: kept };
     });
   }
 
@@ -292,19 +320,17 @@ class ProductRegion implements RegionUnderTest {
         ? { query: 'SELECT * FROM c', parameters: [] }
         : { query: 'SELECT * FROM c WHERE c["value"] = @value', parameters: [{ name: '@value', value }] };
     const rows: string[] = [];
-    const left: PageRequest[] = this.#container().partitions.map(({ id }) => ({ rangeId: id }));
+    const left: PageRequest[] = rangesOf(this.#container()).map(({ id, range }) => ({ rangeId: id, range }));
     for (let next = left.shift(); next !== undefined; next = left.shift()) {
-      const { rangeId } = next;
-      const request = { path: PATH, spec, itemCountMax: PAGE_ITEMS, ...next };
+      const { range, ...page } = next;
       try {
+        const request = { path: PATH, spec, itemCountMax: PAGE_ITEMS, ...page };
         const { rows: more, continuation } = await this.#region.engine.items.query(request);
         rows.push(...more.map(String));
-        if (continuation !== undefined) left.unshift({ rangeId, continuation });
+        if (continuation !== undefined) left.unshift({ ...next, continuation });
       } catch (error) {
         if (!(error instanceof DatabaseError) || error.code !== 'PartitionKeyRangeGone') throw error;
-        // As clients do: the same continuation goes to each range in its place.
-        const heirs = this.#container().partitions.filter(({ parents }) => parents.includes(rangeId));
-        left.unshift(...heirs.map(({ id }) => ({ ...request, rangeId: id })));
+        left.unshift(...inPlaceOf(next, this.#container()));
       }
     }
     return rows;
@@ -377,7 +403,12 @@ class ProductRegion implements RegionUnderTest {
     };
   }
 
-  locate({ partitionKey, id }: ItemName) {
+  locate(item: ItemName) {
+    const { key, cell, record } = this.#placeOf(item);
+    return { partition: cell.number, key, rangeId: record.number === cell.number ? record.id : ANY_RANGE };
+  }
+
+  #placeOf({ partitionKey, id }: ItemName) {
     const definition = this.#container().definition.partitionKey;
     const epk = this.#epks.get(partitionKey) ?? effectivePartitionKey(definition, [partitionKey]);
     this.#epks.set(partitionKey, epk);
@@ -385,7 +416,7 @@ class ProductRegion implements RegionUnderTest {
     const cell = this.#cells.find((one) => one.holds(key));
     const record = cell?.record(this.#container());
     if (cell === undefined || record === undefined) throw new RangeError(`no range holds ${epk}`);
-    return { partition: cell.number, key, rangeId: record.number === cell.number ? record.id : ANY_RANGE };
+    return { key, cell, record };
   }
 
   collect(): Promise<void> {

@@ -153,6 +153,8 @@ export interface PlanetUnderTest {
   disk?(region: string): SimulatedDisk | undefined;
   /** Begins to split a range of the container, anyone; false when there are enough. `chance`: from 0 to 1. */
   split?(chance: number): Promise<boolean>;
+  /** The same for a merge of two; false when no neighbours are at rest. */
+  merge?(chance: number): Promise<boolean>;
   /** Changes which regions replicate with which. */
   relink?(topology: Topology['kind']): Promise<unknown>;
   /** What else happened, and how often. */

@@ -73,6 +73,8 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
       return () => void driver.start(one);
     case 'split':
       return split(context, one, chance);
+    case 'merge':
+      return merge(context, chance);
     case 'skew':
       driver.setSkew(one, chance.between(-swarm.skewMsMax, swarm.skewMsMax));
       return () => undefined;
@@ -243,6 +245,11 @@ function split({ driver, runtime }: StrikeContext, name: string, chance: SeededR
   if (!chance.chance(0.4)) return () => undefined;
   driver.crash(name);
   return () => void runtime.sleep(ABSENCE_MS, 'absence').then(() => driver.start(name));
+}
+
+function merge({ driver }: StrikeContext, chance: SeededRandom): Undo {
+  void driver.merge(chance.next());
+  return () => undefined;
 }
 
 function wipe(driver: PlanetDriver, name: string): Undo | undefined {

@@ -26,6 +26,7 @@ export const FAULTS = [
   'storeLoss',
   'oldDisk',
   'split',
+  'merge',
   'addRegion',
   'removeRegion',
   'failOver',
@@ -190,6 +191,9 @@ const LATER_FAULTS: readonly Fault[] = ['storeLoss', 'oldDisk'];
 /** Splits are no fault of anybody's, but they come as suddenly. */
 const SPLIT_SHARE = 0.25;
 const SPLITS = 6;
+/** Of the worlds with splits. */
+const MERGE_SHARE = 0.7;
+const MERGES = 8;
 /** What an account's regions go through, in some worlds. */
 const CHURN: readonly Fault[] = ['addRegion', 'removeRegion', 'failOver', 'takeOffline', 'restartServer'];
 const CHURN_SHARE = 0.3;
@@ -345,7 +349,7 @@ interface FaultDraw {
 function drawFaults(random: SeededRandom, draw: FaultDraw): Map<Fault, number> {
   const isThere = (fault: Fault) => draw.hasFileLogs || !DISK_FAULTS.includes(fault);
   const isLater = (fault: Fault) =>
-    fault === 'split' || [...LATER_FAULTS, ...CHURN, ...REWIRINGS].includes(fault);
+    ['split', 'merge', ...LATER_FAULTS, ...CHURN, ...REWIRINGS].includes(fault);
   const possible = FAULTS.filter((fault) => isThere(fault) && !isLater(fault));
   const { strikesMin, isPaced } = draw.scale;
   const fewest = strikesMin > 0 ? 2 : 0;
@@ -365,6 +369,8 @@ function drawFaults(random: SeededRandom, draw: FaultDraw): Map<Fault, number> {
   }
   if (draw.hasFileLogs && later.chance(BIT_FLIP_SHARE)) faults.set('bitFlip', draw.durationMs / 16);
   if (random.split('split').chance(SPLIT_SHARE)) faults.set('split', draw.durationMs / SPLITS);
+  const hasMerges = faults.has('split') && random.split('merge').chance(MERGE_SHARE);
+  if (hasMerges) faults.set('merge', draw.durationMs / MERGES);
   const rewiring = random.split('rewiring');
   for (const fault of REWIRINGS) if (rewiring.chance(REWIRING_SHARE)) faults.set(fault, draw.durationMs / 6);
   const churn = random.split('churn');

@@ -14,8 +14,8 @@ import { parseFault } from './fault-body.ts';
 import { metricsText } from './metrics-text.ts';
 import type { PartitionStatus, Planet, RegionStatus } from './planet.ts';
 import { differences } from './quiescence.ts';
+import { containerNamed, mergeRanges, splitRange } from './range-routes.ts';
 import { changeRegion, regionRows } from './region-routes.ts';
-import { containerNamed, splitRange } from './split-range.ts';
 
 export interface ManagementOptions {
   readonly runtime: Runtime;
@@ -40,6 +40,7 @@ const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/account$/, isFault: false, run: showAccount },
   { method: 'PATCH', pattern: /^\/account$/, isFault: false, run: changeAccount },
   { method: 'POST', pattern: /^\/split$/, isFault: false, run: split },
+  { method: 'POST', pattern: /^\/merge$/, isFault: false, run: merge },
   { method: 'GET', pattern: /^\/regions$/, isFault: false, run: listRegions },
   {
     method: 'POST',
@@ -136,6 +137,10 @@ async function changeAccount({ planet }: ManagementOptions, request: HttpRequest
 
 async function split(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   return json(200, await splitRange(options, bodyOf(request)));
+}
+
+async function merge(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(200, await mergeRanges(options, bodyOf(request)));
 }
 
 async function listRegions({ planet }: ManagementOptions): Promise<HttpResponse> {

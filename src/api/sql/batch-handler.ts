@@ -1,3 +1,4 @@
+import { rangeIdOf as listedIdOf } from '../../account/index.ts';
 import type { AnswerHead, BatchResult, ItemAnswer, ItemTarget, ItemWrite } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../resource/index.ts';
@@ -45,7 +46,7 @@ export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
 function checkRange({ request, route, service }: Exchange): void {
   const rangeId = rangeIdOf(request);
   const { partitions } = service.engine.resources.containerOf(containerPath(route));
-  if (rangeId === undefined || partitions.some(({ id }) => id === rangeId)) return;
+  if (rangeId === undefined || partitions.some((one) => listedIdOf(one) === rangeId)) return;
   throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' is gone.`);
 }
 

@@ -1,22 +1,24 @@
-import type { Container, CosmosClient, SqlQuerySpec } from '@azure/cosmos';
+import type { Container, CosmosClient } from '@azure/cosmos';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, SDKS, type Sdk } from '../harness/sdks.ts';
 import { runCommand, ServerProcess } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
-interface Split {
-  readonly range: string;
-  readonly into: readonly string[];
-  readonly isDone: boolean;
-}
-
-async function split(management: string, container: Container): Promise<Split> {
-  const response = await fetch(`${management}/split`, {
+/** Splits the largest range, or merges the two smallest; whether that is done. */
+async function change(kind: 'split' | 'merge', management: string, container: Container): Promise<boolean> {
+  const response = await fetch(`${management}/${kind}`, {
     method: 'POST',
     body: JSON.stringify({ container: `${container.database.id}/${container.id}` }),
   });
   if (response.status !== 200) throw new Error(`${response.status}: ${await response.text()}`);
-  return (await response.json()) as Split;
+  return ((await response.json()) as { readonly isDone: boolean }).isDone;
+}
+
+async function provide(client: CosmosClient, container: Container, throughput: number): Promise<void> {
+  const { resource: offer } = await container.readOffer();
+  if (offer?.content === undefined) throw new Error('the container has an offer');
+  offer.content.offerThroughput = throughput;
+  await client.offer(offer.id).replace(offer);
 }
 
 async function rangesOf(container: Container): Promise<number> {
@@ -24,9 +26,19 @@ async function rangesOf(container: Container): Promise<number> {
   return resources.length;
 }
 
+const QUERIES = [
+  'SELECT * FROM c',
+  'SELECT c.id, c.n FROM c ORDER BY c.n',
+  'SELECT c.id, c.n FROM c ORDER BY c.n DESC',
+  'SELECT VALUE COUNT(1) FROM c',
+  'SELECT DISTINCT VALUE c.g FROM c',
+  'SELECT c.g, COUNT(1) AS count FROM c GROUP BY c.g',
+  'SELECT c.id FROM c ORDER BY c.n OFFSET 7 LIMIT 60',
+];
+
 const server = TestedServer.during();
 
-describe.each(SDKS)('clients of version $version while their container splits', ({ sdk }) => {
+describe.each(SDKS)('clients of version $version while ranges are split and merged', ({ sdk }) => {
   let client: CosmosClient;
 
   beforeAll(() => {
@@ -37,11 +49,11 @@ describe.each(SDKS)('clients of version $version while their container splits', 
     const container = await makeContainer(await makeDatabase(client));
     let isOver = false;
     const workers = Array.from({ length: 8 }, (_, worker) => work(container, `w${worker}`, () => isOver));
-    for (let count = 1; count < 5; count++)
-      expect((await split(server.management, container)).isDone).toBe(true);
+    for (const kind of ['split', 'split', 'split', 'merge', 'merge', 'split', 'split', 'merge'] as const)
+      expect(await change(kind, server.management, container)).toBe(true);
     isOver = true;
     const counts = await Promise.all(workers);
-    expect(await rangesOf(container)).toBe(5);
+    expect(await rangesOf(container)).toBe(3);
     await server.faults.quiesce();
     for (const view of await server.viewsOf(sdk, container)) {
       const { resources } = await view.items.query('SELECT VALUE COUNT(1) FROM c').fetchAll();
@@ -52,27 +64,42 @@ describe.each(SDKS)('clients of version $version while their container splits', 
   test('read every row once of queries that they began before', { timeout: 120_000 }, async () => {
     const container = await makeContainer(await makeDatabase(client), { throughput: 12_000 });
     await fill(container, 120);
-    const queries: (string | SqlQuerySpec)[] = [
-      'SELECT * FROM c',
-      'SELECT c.id, c.n FROM c ORDER BY c.n',
-      'SELECT c.id, c.n FROM c ORDER BY c.n DESC',
-      'SELECT VALUE COUNT(1) FROM c',
-      'SELECT DISTINCT VALUE c.g FROM c',
-      'SELECT c.g, COUNT(1) AS count FROM c GROUP BY c.g',
-      'SELECT c.id FROM c ORDER BY c.n OFFSET 7 LIMIT 60',
-    ];
-    for (const query of queries) {
+    for (const query of QUERIES) {
       const expected = await readAll(container, query);
       const found = await readAll(container, query, async (pages) => {
-        if (pages === 1) await split(server.management, container);
+        if (pages === 1) await change('split', server.management, container);
       });
-      expect(sorted(found), String(query)).toEqual(sorted(expected));
+      expect(sorted(found), query).toEqual(sorted(expected));
+    }
+    await provide(client, container, 400);
+    for (const query of QUERIES) {
+      const expected = await readAll(container, query);
+      const found = await readAll(container, query, async (pages) => {
+        if (pages === 1) await change('merge', server.management, container);
+      });
+      expect(sorted(found), query).toEqual(sorted(expected));
+    }
+  });
+
+  test('find the same in ranges that were made one as in those that they were', async () => {
+    const made = await makeContainer(await makeDatabase(client), { throughput: 18_000 });
+    await fill(made, 120);
+    const expected = await Promise.all(QUERIES.map((query) => readAll(made, query)));
+    await provide(client, made, 400);
+    for (let left = 2; left > 0; left--) await change('merge', server.management, made);
+    const newcomer = connect(sdk, { endpoint: server.endpoint });
+    const container = newcomer.database(made.database.id).container(made.id);
+    expect(await container.getFeedRanges()).toHaveLength(1);
+    for (const [place, query] of QUERIES.entries()) {
+      const [found, before = []] = [await readAll(container, query), expected[place]];
+      if (query.includes('ORDER BY')) expect(found, query).toEqual(before);
+      else expect(sorted(found), query).toEqual(sorted(before));
     }
   });
 
   test('follow changes that they began to follow before', { timeout: 120_000 }, async () => {
     const container = await makeContainer(await makeDatabase(client));
-    await fill(container, 60);
+    await fill(container, 90);
     const changes = container.items.getChangeFeedIterator<{ id: string }[]>({
       maxItemCount: 10,
       changeFeedStartFrom: sdk.ChangeFeedStartFrom.Beginning(),
@@ -82,9 +109,10 @@ describe.each(SDKS)('clients of version $version while their container splits', 
       const page = await changes.readNext();
       if (page.statusCode === 304) break;
       found.push(...page.result.map(({ id }) => id));
-      if (pages < 4) await split(server.management, container);
+      const kind = (['split', 'split', 'split', 'merge', 'merge', 'merge'] as const)[pages - 1];
+      if (kind !== undefined) await change(kind, server.management, container);
     }
-    expect(found.sort()).toEqual(Array.from({ length: 60 }, (_, at) => `i${at}`).sort());
+    expect(found.sort()).toEqual(Array.from({ length: 90 }, (_, at) => `i${at}`).sort());
   });
 });
 
@@ -134,7 +162,7 @@ async function fill(container: Container, count: number): Promise<void> {
 
 async function readAll(
   container: Container,
-  query: string | SqlQuerySpec,
+  query: string,
   afterPage: (pages: number) => Promise<void> = async () => undefined,
 ): Promise<unknown[]> {
   const iterator = container.items.query(query, { maxItemCount: 10 });
@@ -157,16 +185,13 @@ test('more throughput brings more ranges, by itself', { timeout: 60_000 }, async
   const client = connect(currentSdk, { endpoint: server.endpoint });
   const container = await makeContainer(await makeDatabase(client));
   await fill(container, 50);
-  const { resource: offer } = await container.readOffer();
-  if (offer?.content === undefined) throw new Error('the container has an offer');
-  offer.content.offerThroughput = 40_000;
-  await client.offer(offer.id).replace(offer);
+  await provide(client, container, 40_000);
   await expect.poll(() => rangesOf(container), { timeout: 30_000 }).toBe(4);
   const { resources } = await container.items.query('SELECT VALUE COUNT(1) FROM c').fetchAll();
   expect(resources).toEqual([50]);
 });
 
-test('orrery split tells what it did', async () => {
+test('orrery split and orrery merge tell what they did', async () => {
   const client = connect(currentSdk, { endpoint: server.endpoint });
   const container = await makeContainer(await makeDatabase(client));
   const path = `${container.database.id}/${container.id}`;
@@ -175,6 +200,9 @@ test('orrery split tells what it did', async () => {
   const again = await runCommand(['split', path, '--range', '0', '--management', server.management]);
   expect(again.code).toBe(1);
   expect(again.stderr).toContain("range '0' does not exist");
+  const merge = () => runCommand(['merge', path, '--management', server.management]);
+  expect(await merge()).toMatchObject({ code: 0, stdout: 'ranges 1 and 2 were merged into 3' });
+  expect(await merge()).toMatchObject({ code: 1, stderr: expect.stringContaining('one range only') });
 });
 
 test('a server that is killed in the middle of splits has everything', { timeout: 120_000 }, async () => {
@@ -202,7 +230,7 @@ test('a server that is killed in the middle of splits has everything', { timeout
         }
       }
     });
-    const splitting = split(process.management, container).catch(() => undefined);
+    const splitting = change('split', process.management, container).catch(() => undefined);
     // At another moment of the split each time.
     await new Promise((resolve) => setTimeout(resolve, 3 + round * 12));
     await process.kill();

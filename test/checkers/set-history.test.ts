@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkSetReads, type SetRead } from './set-reads.ts';
+import { checkSetReads, type SetRead } from './set-history.ts';
 
 const SOUND = { lost: [], staleMs: new Map(), vanished: [], neverRead: [], duplicated: [] };
 const ADDED = [{ element: 'a', session: 'writer', atMs: 10 }];

@@ -1,0 +1,126 @@
+import {
+  type AccountState,
+  type ContainerRecord,
+  changeOf,
+  type ListedRange,
+  rangesOf,
+} from '../../account/index.ts';
+import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { Planet } from './planet.ts';
+
+/** The answer says so when a split or merge takes longer; it goes on all the same. */
+const PATIENCE_MS = 30_000;
+const POLL_MS = 25;
+
+interface Surroundings {
+  readonly planet: Planet;
+  readonly runtime: Runtime;
+}
+
+/** A range with what it stores; undefined bytes while it is being split or merged. */
+interface Weighed {
+  readonly id: string;
+  readonly bytes: number | undefined;
+}
+
+/**
+ * Splits one range of a container, the largest unless the body names one, and waits for it: a range with much
+ * in it takes its time, while it serves as before.
+ * @throws DatabaseError `BadRequest`, `NotFound`, and what the directory refuses.
+ */
+export async function splitRange(around: Surroundings, body: Json | undefined): Promise<JsonObject> {
+  const { planet } = around;
+  const { container, range } = readBody(planet, body);
+  const { rid } = container;
+  const rangeId = range ?? firstBy(await weigh(planet, container), (bytes) => -bytes);
+  const into = await planet.directory.execute({ kind: 'beginSplit', containerRid: rid, rangeId });
+  return { container: rid, range: rangeId, into: [...into], isDone: await untilGone(around, rid, rangeId) };
+}
+
+/**
+ * Merges a range with the one above it, the two that store least unless the body names one, and waits for it:
+ * that takes a word of every region.
+ * @throws DatabaseError as `splitRange`.
+ */
+export async function mergeRanges(around: Surroundings, body: Json | undefined): Promise<JsonObject> {
+  const { planet } = around;
+  const { container, range } = readBody(planet, body);
+  const { rid } = container;
+  const rangeId = range ?? firstBy(inPairs(await weigh(planet, container)), (bytes) => bytes);
+  const { id, parents } = await planet.directory.execute({ kind: 'beginMerge', containerRid: rid, rangeId });
+  return { container: rid, ranges: [...parents], into: id, isDone: await untilGone(around, rid, rangeId) };
+}
+
+function readBody({ directory }: Planet, body: Json | undefined) {
+  const { container, range } = isJsonObject(body) ? body : {};
+  if (typeof container !== 'string') throw new DatabaseError('BadRequest', 'container must name a container');
+  if (range !== undefined && typeof range !== 'string')
+    throw new DatabaseError('BadRequest', 'range must be the id of a partition key range');
+  return { container: containerNamed(directory.state, container), range };
+}
+
+/** False when the range is there still at the end of the patience. */
+async function untilGone({ planet, runtime }: Surroundings, rid: string, rangeId: string): Promise<boolean> {
+  const isThere = () => {
+    const container = planet.directory.state.containers[rid];
+    return container !== undefined && rangesOf(container).some(({ id }) => id === rangeId);
+  };
+  const deadlineMs = runtime.monotonicMs() + PATIENCE_MS;
+  while (isThere() && runtime.monotonicMs() < deadlineMs) await sleep(runtime, POLL_MS);
+  return !isThere();
+}
+
+/**
+ * `reference`: a container's rid, id, `dbs/…/colls/…` or `database/container`.
+ * @throws DatabaseError `NotFound`, and `BadRequest` when several have the id.
+ */
+export function containerNamed({ containers, databases }: AccountState, reference: string): ContainerRecord {
+  const found = Object.values(containers).filter(({ rid, databaseRid, definition: { id } }) => {
+    const database = databases[databaseRid]?.id;
+    return [rid, id, `dbs/${database}/colls/${id}`, `${database}/${id}`].includes(reference);
+  });
+  const [only] = found;
+  if (only === undefined) throw new DatabaseError('NotFound', `There is no container '${reference}'.`);
+  if (found.length > 1) {
+    throw new DatabaseError('BadRequest', `Several containers are called '${reference}': say dbs/…/colls/….`);
+  }
+  return only;
+}
+
+/** By rising range, as they are when the regions have answered; each by the region that has most of it. */
+async function weigh(planet: Planet, asked: ContainerRecord): Promise<Weighed[]> {
+  const bytes = new Map<string, number>();
+  for (const answer of await Promise.all(planet.regions.map((region) => planet.status(region)))) {
+    for (const { container, pkRangeId, bytes: stored } of answer?.partitions ?? []) {
+      if (container === asked.rid) bytes.set(pkRangeId, Math.max(stored, bytes.get(pkRangeId) ?? 0));
+    }
+  }
+  const container = planet.directory.state.containers[asked.rid] ?? asked;
+  const bytesIn = ({ partitions }: ListedRange) =>
+    partitions.reduce((sum, { id }) => sum + (bytes.get(id) ?? 0), 0);
+  return rangesOf(container).map((range) => ({
+    id: range.id,
+    bytes: changeOf(container, range) === undefined ? bytesIn(range) : undefined,
+  }));
+}
+
+/** Each range together with the one above it. @throws DatabaseError `BadRequest` when there is one only. */
+function inPairs(ranges: readonly Weighed[]): Weighed[] {
+  if (ranges.length < 2) throw new DatabaseError('BadRequest', 'The container has one range only.');
+  return ranges.map(({ id, bytes }, place) => {
+    const above = ranges[place + 1]?.bytes;
+    return { id, bytes: bytes === undefined || above === undefined ? undefined : bytes + above };
+  });
+}
+
+/** Id of the one with the least rank among those at rest; of equal ones, the lowest range's. */
+function firstBy(ranges: readonly Weighed[], rankOf: (bytes: number) => number): string {
+  const ranked = ranges.flatMap(({ id, bytes }) =>
+    bytes === undefined ? [] : [{ id, rank: rankOf(bytes) }],
+  );
+  const [first] = ranked.sort((a, b) => a.rank - b.rank);
+  if (first !== undefined) return first.id;
+  throw new DatabaseError('Conflict', 'The ranges of the container are being split or merged already.');
+}

@@ -1,0 +1,60 @@
+import { environment, RANGE_OPTIONS, readFlags } from '../config/index.ts';
+import { carryOut } from './order.ts';
+import { refuse, type Terminal } from './terminal.ts';
+
+interface SplitAnswer {
+  readonly range: string;
+  readonly into: readonly string[];
+  readonly isDone: boolean;
+}
+
+interface MergeAnswer {
+  readonly ranges: readonly string[];
+  readonly into: string;
+  readonly isDone: boolean;
+}
+
+/**
+ * Runs `orrery split DATABASE/CONTAINER`: exit code 0 when the range is split, or is being split and needs
+ * longer; 1 when it was refused or nobody answers; 2 for a wrong command line.
+ */
+export function split(argv: readonly string[], terminal: Terminal): Promise<number> {
+  return changeRanges('split', argv, terminal, (answer) => describeSplit(answer as SplitAnswer));
+}
+
+/** Runs `orrery merge DATABASE/CONTAINER`; exit codes as of `split`. */
+export function merge(argv: readonly string[], terminal: Terminal): Promise<number> {
+  return changeRanges('merge', argv, terminal, (answer) => describeMerge(answer as MergeAnswer));
+}
+
+async function changeRanges(
+  command: 'split' | 'merge',
+  argv: readonly string[],
+  terminal: Terminal,
+  describe: (answer: unknown) => string,
+): Promise<number> {
+  const { values, positionals, problems } = readFlags(RANGE_OPTIONS, argv, environment());
+  const [container, ...more] = positionals;
+  const found = [...problems, ...more.map((word) => `unexpected argument '${word}'`)];
+  if (container === undefined) found.push(`${command} needs a container: DATABASE/CONTAINER`);
+  if (found.length > 0) {
+    refuse(terminal, values.json, found);
+    return 2;
+  }
+  const { range } = values;
+  const body = range === undefined ? { container } : { container, range };
+  const tell = (answer: unknown) => [describe(answer)];
+  return carryOut({ method: 'POST', path: `/${command}`, body, tell }, values, terminal);
+}
+
+function describeSplit({ range, into, isDone }: SplitAnswer): string {
+  const children = into.join(' and ');
+  if (isDone) return `range ${range} was split into ${children}`;
+  return `range ${range} is being split into ${children}; it serves until they are ready`;
+}
+
+function describeMerge({ ranges, into, isDone }: MergeAnswer): string {
+  const parents = ranges.join(' and ');
+  if (isDone) return `ranges ${parents} were merged into ${into}`;
+  return `ranges ${parents} are being merged into ${into}; they serve until every region is ready`;
+}
