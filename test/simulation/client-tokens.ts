@@ -7,6 +7,7 @@ import type { ClientRequest } from './region-under-test.ts';
 const CELL = 'cell';
 /** Decision 091. Read here by code of our own, so that the product's cannot hide. */
 const LANE_WIDTH = 10_000;
+const EPOCHS = 1_000;
 
 interface Token {
   readonly version: number;
@@ -20,12 +21,14 @@ interface Token {
  */
 export class ClientTokens {
   readonly #container: () => ContainerRecord;
+  readonly #epoch: () => number;
   /** By session, then by range. */
   readonly #latest = new Map<number, Map<string, Token>>();
   #folded = 0;
 
-  /** `container`: as it is now. */
-  constructor(container: () => ContainerRecord) {
+  /** Both as they are now. */
+  constructor(container: () => ContainerRecord, epoch: () => number) {
+    this.#epoch = epoch;
     this.#container = container;
   }
 
@@ -62,7 +65,8 @@ export class ClientTokens {
       return given.join(',');
     const [rangeId, token] = parse(only);
     const former = formerRangesOf(record);
-    if (!former.includes(rangeId)) return only;
+    // An older one may name a write that was lost: once it is folded, nobody can refuse it for that.
+    if (!former.includes(rangeId) || token.version % EPOCHS !== this.#epoch()) return only;
     const others = rangeById(container, rangeIdOf(record)).parents.filter((id) => !former.includes(id));
     const known = others.flatMap((id) => this.#latest.get(session)?.get(id) ?? []);
     if (known.length > 0) this.#folded += 1;

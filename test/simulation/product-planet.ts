@@ -87,7 +87,7 @@ export async function makeProductPlanet(
   const runners = new Map<string, UnhurriedRunner>();
   const rarePaths = new RarePaths({ directory, container, network });
   const ranges = new RangeChanges(directory, container);
-  const tokens = new ClientTokens(present);
+  const tokens = new ClientTokens(present, () => directory.state.epoch);
   const media = new Media({ random, hasFileLogs: swarm.hasFileLogs });
   const roster = new RegionRoster({
     directory,

@@ -398,7 +398,7 @@ export function isTimeCausal(swarm: Swarm): boolean {
 }
 
 /** After these nothing is as it was: rare mistakes hide where several of them meet. */
-const UPHEAVALS: readonly Fault[] = [...CHURN, ...LATER_FAULTS, 'wipe', 'bitFlip', 'split'];
+const UPHEAVALS: readonly Fault[] = [...CHURN, ...LATER_FAULTS, 'wipe', 'bitFlip', 'split', 'merge'];
 
 /** A guess at how likely a world is to find what others have not; only for comparing. */
 export function hardshipOf(swarm: Swarm): number {
