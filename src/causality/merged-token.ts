@@ -20,7 +20,7 @@ export interface MergedToken {
    * Later ranges have higher ids.
    */
   readonly lanesOf: string;
-  /** In the numbers of the origins: of a range that is one partition yet, under that one's id. Else empty. */
+  /** Under the origins' own numbers: the vector of a range that was never merged, else nothing. */
   readonly own: VersionVector;
   /** By id of partition. */
   readonly lanes: ReadonlyMap<string, VersionVector>;

@@ -17,7 +17,10 @@ export interface RequestScope {
   readonly isWhole: boolean;
 }
 
-/** `confine`: that of a query which has rows of one partition key only, and comes without it. */
+/**
+ * What a request is about. `confine`: by its partition key, unless a query without one has rows of one only.
+ * @throws DatabaseError `PartitionKeyRangeGone` when it names a range that there is not.
+ */
 export function scopeOf(
   handle: ContainerHandle,
   scope: FeedScope & Pick<QueryRequest, 'followsSplits'>,

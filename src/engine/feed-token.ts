@@ -119,6 +119,7 @@ export function stepsAfter<T extends Ranged>(
   );
   const [first] = records;
   if (steps.length > 0 || first === undefined) return steps;
+  // A token that reaches in here is read on for another request; any other is of a foreign range: no step.
   const isElsewhere = segments.some(({ range }) => intersectRanges(range, first.range) !== undefined);
   return isElsewhere || token === undefined ? [nothingOf(first)] : [];
 }

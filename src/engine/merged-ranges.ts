@@ -25,9 +25,14 @@ export interface MergedRangesOptions {
 /** What an answer is translated with. */
 interface Answering {
   readonly container: ContainerRecord;
-  readonly head: AnswerHead;
-  readonly request: RequestContext;
+  readonly answered: Tokens;
+  readonly known: Tokens;
+  /** By id of partition, what the new token says of it. */
+  readonly positions: Map<string, VersionVector>;
 }
+
+/** The tokens of a header by their ids: each of many partitions would else look through all of them. */
+type Tokens = ReadonlyMap<string, string>;
 
 /**
  * Inside the engine, session tokens and the heads of answers speak of partitions; clients know ranges, which
@@ -54,8 +59,9 @@ export class MergedRanges {
   outward<A extends AnswerHead>(head: A, request: RequestContext): A {
     const container = this.#options.directory.state.containers[head.containerRid];
     if (container?.merges === undefined) return head;
-    const answering = { container, head, request };
-    const tokens = new Set(head.sessionToken.split(',').flatMap((one) => this.#tokensFor(one, answering)));
+    const [answered, known] = [tokensIn(head.sessionToken), tokensIn(request.sessionToken ?? '')];
+    const answering = { container, answered, known, positions: new Map() };
+    const tokens = new Set([...answered].flatMap(([id, token]) => this.#tokensFor(id, token, answering)));
     const translated = { ...head, sessionToken: [...tokens].join(',') };
     const [holder] = heirsOf(container, head.rangeId);
     if (holder?.listing === undefined) return translated;
@@ -72,9 +78,9 @@ export class MergedRanges {
   }
 
   /** What stands for the token of one partition, which may have been split since. */
-  #tokensFor(token: string, answering: Answering): string[] {
+  #tokensFor(partitionId: string, token: string, answering: Answering): string[] {
     const { container } = answering;
-    const heirs = heirsOf(container, token.slice(0, token.indexOf(':')));
+    const heirs = heirsOf(container, partitionId);
     // Another region has answered, and heard of a split sooner.
     if (heirs.length === 0) return [token];
     return heirs.map((heir) => {
@@ -96,15 +102,20 @@ export class MergedRanges {
     return formatMergedToken(range.id, token, originsOf(state));
   }
 
+  #positionOf(record: PartitionRecord, answering: Answering): VersionVector {
+    const { answered, known, positions } = answering;
+    const position = positions.get(record.id) ?? demandOn(record, answered) ?? this.#mostKnown(record, known);
+    positions.set(record.id, position);
+    return position;
+  }
+
   /**
    * Of a partition that the answer says nothing about, a token has to name all that the session can know: a
    * client that has one for a range sends those of its parents no more.
    */
-  #positionOf(record: PartitionRecord, { head, request }: Answering): VersionVector {
-    const answered = sessionDemand(record, head);
-    if (answered !== undefined) return answered;
+  #mostKnown(record: PartitionRecord, known: Tokens): VersionVector {
     const { host, gate } = this.#options;
-    const position = knownOf(record, request);
+    const position = demandOn(record, known) ?? new VersionVector();
     const partition = servingPartition(host, record);
     if (partition === undefined) return position;
     // Writes come without a token where one region has them all.
@@ -119,12 +130,23 @@ function heirsOf({ partitions }: ContainerRecord, partitionId: string): Partitio
   return partitions.filter(({ id, parents }) => id === partitionId || parents.includes(partitionId));
 }
 
-/** Nothing when the token is not valid: the operation is done by now, and did not depend on it. */
-function knownOf(record: PartitionRecord, request: RequestContext): VersionVector {
+function tokensIn(header: string): Tokens {
+  const tokens = new Map<string, string>();
+  for (const token of header.split(',')) {
+    const id = token.slice(0, token.indexOf(':')).trim();
+    const before = tokens.get(id);
+    tokens.set(id, before === undefined ? token : `${before},${token}`);
+  }
+  return tokens;
+}
+
+/** Undefined also for tokens that are not valid: the operation is done by now, and did not depend on them. */
+function demandOn(record: PartitionRecord, tokens: Tokens): VersionVector | undefined {
+  const sessionToken = [record.id, ...record.parents].flatMap((id) => tokens.get(id) ?? []).join(',');
   try {
-    return sessionDemand(record, request) ?? new VersionVector();
+    return sessionDemand(record, { sessionToken });
   } catch (error) {
-    if (error instanceof DatabaseError) return new VersionVector();
+    if (error instanceof DatabaseError) return undefined;
     throw error;
   }
 }
