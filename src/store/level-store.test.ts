@@ -1,8 +1,10 @@
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { openFilesIn } from '../../test/kit/open-files.ts';
 import {
   destroyLevelStore,
   openLevelStore,
@@ -177,4 +179,20 @@ test('thousands of writes go round the ring of marks', async () => {
   const again = await openLevelStore({ directory });
   expect(again.get(key(1099))).toEqual(Buffer.of(2));
   await again.close();
+});
+
+test.runIf(process.platform === 'linux')('a table that somebody else deletes can still be read', async () => {
+  const value = randomBytes(1 << 20);
+  const first = await openLevelStore({ directory });
+  await first.write(Array.from({ length: 8 }, (_, i) => ({ key: key(i), value })));
+  await first.close();
+  // Opening makes one table of the write-ahead log. The engine maps it; who keeps it open is the store.
+  const store = await openLevelStore({ directory });
+  const tables = () => openFilesIn(directory).filter((name) => name.endsWith('.ldb'));
+  await expect.poll(tables, { timeout: 10_000 }).toHaveLength(1);
+  await removeAll(/\.ldb$/);
+  await expect.poll(tables, { timeout: 10_000 }).toHaveLength(0);
+  expect(store.get(key(7))?.equals(value)).toBe(true);
+  await store.close();
+  expect(openFilesIn(directory)).toEqual([]);
 });

@@ -8,6 +8,7 @@
  */
 import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
+import { GradualDeletion } from '../runtime/index.ts';
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
 import { clearRange } from './range-clearing.ts';
 import {
@@ -41,6 +42,10 @@ const TABLE_BYTES = 3 * MIB;
 const BLOCK_BYTES = 8 << 10;
 /** Files that the engine counts as open beside the tables. */
 const OTHER_FILES = 10;
+/** Tables and write-ahead logs, by their numbers, which never come again. */
+const NUMBERED_FILE = /^\d+\.(ldb|log)$/;
+/** So many of them are deleted gradually: the youngest, since they die first. */
+const GRADUAL_FILES = 128;
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
@@ -94,6 +99,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
       throw new StoreFailedError(`a write in the middle is missing from ${options.directory}`);
     const store = new LevelStore(level, last);
     await settleFormat(store, reserved, options);
+    store.deleteGradually();
     return store;
   } catch (error) {
     await level.close();
@@ -159,6 +165,7 @@ class LevelStore implements Store {
   readonly #batches: LevelBatches;
   /** Number of the last batch; see write-marks.ts. */
   #lastBatch: number;
+  #deletion: GradualDeletion | undefined;
 
   constructor(level: Level, lastBatch: number) {
     this.#level = level;
@@ -228,7 +235,18 @@ class LevelStore implements Store {
       await this.#level.close();
     } catch (error) {
       throw this.#life.fail(error);
+    } finally {
+      await this.#deletion?.close();
     }
+  }
+
+  /**
+   * LevelDB deletes what a compaction has replaced in one go, and under the lock that `get` needs: the event
+   * loop would stand still for as long as the disk takes, 40 ms and more.
+   */
+  deleteGradually(): void {
+    const directory = this.#level.location;
+    this.#deletion = new GradualDeletion({ directory, choose: youngestFirst, filesMax: GRADUAL_FILES });
   }
 
   async isEmpty(): Promise<boolean> {
@@ -265,6 +283,11 @@ class LevelStore implements Store {
       throw this.#life.fail(error);
     }
   }
+}
+
+function youngestFirst(names: readonly string[]): string[] {
+  const numbered = names.filter((name) => NUMBERED_FILE.test(name));
+  return numbered.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
 }
 
 async function readMany(
