@@ -33,17 +33,17 @@ describe.runIf(process.platform === 'linux')('gradual deletion', () => {
     await rm(directory, { recursive: true, force: true });
   });
 
-  test('a deleted file is given back a piece at a time, and then let go', async () => {
+  test('a deleted file is given back a piece at a time, and then let go', async ({ signal }) => {
     await make('1', 6 * MIB);
     watch();
     await expect.poll(held, PATIENCE).toEqual(['1']);
     const witness = await open(join(directory, '1'));
     await rm(join(directory, '1'));
     const sizes = new Set([6]);
-    for (; !sizes.has(1); await turn()) sizes.add(fstatSync(witness.fd).size / MIB);
+    for (; held().length > 1 && !signal.aborted; await turn()) sizes.add(fstatSync(witness.fd).size / MIB);
     await witness.close();
     expect([...sizes]).toEqual([6, 5, 4, 3, 2, 1]);
-    await expect.poll(held, PATIENCE).toEqual([]);
+    expect(held()).toEqual([]);
   });
 
   test('a file that has another name keeps its bytes', async () => {

@@ -64,32 +64,34 @@ export class GradualDeletion {
     for (const [name, file] of this.#held) {
       if (wanted.has(name)) continue;
       this.#held.delete(name);
-      this.#freeing = this.#freeing.then(() => this.#free(file));
+      this.#freeing = this.#freeing.then(() => this.#free(file, join(directory, name)));
     }
     for (const name of wanted) {
-      // Also bounds the space that waits to be freed, should files be deleted faster than that.
-      if (this.#descriptors >= filesMax) return;
       if (this.#held.has(name)) continue;
-      const file = await fs.open(join(directory, name), 'r+').catch(ignore);
+      // Also bounds the space that waits to be freed, should files be deleted faster than that.
+      if (this.#descriptors >= filesMax) await this.#freeing;
+      // Not for writing: an overlay file system would copy it first.
+      const file = await fs.open(join(directory, name), 'r').catch(ignore);
       if (file === undefined) continue;
       this.#held.set(name, file);
       this.#descriptors += 1;
     }
   }
 
-  async #free(file: fs.FileHandle): Promise<void> {
-    await this.#shorten(file).catch(ignore);
+  async #free(file: fs.FileHandle, path: string): Promise<void> {
+    await this.#shorten(file, path).catch(ignore);
     await file.close().catch(ignore);
     this.#descriptors -= 1;
     await this.#rest(REST_MS);
   }
 
-  async #shorten(file: fs.FileHandle): Promise<void> {
+  async #shorten(file: fs.FileHandle, path: string): Promise<void> {
     const { nlink, size, ino } = await file.stat({ bigint: true });
-    // With a name anywhere, in a copy made of links for instance, it is somebody's data.
-    if (nlink > 0 || size <= WHOLE_BYTES_MAX || (await isMapped(ino))) return;
+    // With a name anywhere, in a copy made of links for instance, it is somebody's data. Not every file
+    // system counts names, so its own is looked for as well.
+    if (size <= WHOLE_BYTES_MAX || nlink > 0 || !(await isMissing(path)) || (await isMapped(ino))) return;
     for (let left = Number(size) - STEP_BYTES; left > 0 && !this.#end.signal.aborted; left -= STEP_BYTES) {
-      await file.truncate(left);
+      await fs.truncate(`/proc/self/fd/${file.fd}`, left);
       await this.#rest(REST_MS);
     }
   }
@@ -97,6 +99,13 @@ export class GradualDeletion {
   #rest(ms: number): Promise<void> {
     return sleep(ms, undefined, { signal: this.#end.signal, ref: false }).catch(ignore);
   }
+}
+
+function isMissing(path: string): Promise<boolean> {
+  return fs.lstat(path).then(
+    () => false,
+    (error: NodeJS.ErrnoException) => error.code === 'ENOENT',
+  );
 }
 
 /** A file that was deleted behind its owner's back may be; reading there beyond its end kills the process. */

@@ -42,9 +42,7 @@ const TABLE_BYTES = 3 * MIB;
 const BLOCK_BYTES = 8 << 10;
 /** Files that the engine counts as open beside the tables. */
 const OTHER_FILES = 10;
-/** Tables and write-ahead logs, by their numbers, which never come again. */
-const NUMBERED_FILE = /^\d+\.(ldb|log)$/;
-/** So many of them are deleted gradually: the youngest, since they die first. */
+/** Files that are held open in order to be deleted gradually. */
 const GRADUAL_FILES = 128;
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
@@ -246,7 +244,7 @@ class LevelStore implements Store {
    */
   deleteGradually(): void {
     const directory = this.#level.location;
-    this.#deletion = new GradualDeletion({ directory, choose: youngestFirst, filesMax: GRADUAL_FILES });
+    this.#deletion = new GradualDeletion({ directory, choose: soonestToGo, filesMax: GRADUAL_FILES });
   }
 
   async isEmpty(): Promise<boolean> {
@@ -285,9 +283,11 @@ class LevelStore implements Store {
   }
 }
 
-function youngestFirst(names: readonly string[]): string[] {
-  const numbered = names.filter((name) => NUMBERED_FILE.test(name));
-  return numbered.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
+/** The write-ahead logs, then the tables from the youngest on. Their numbers never come again. */
+function soonestToGo(names: readonly string[]): string[] {
+  const tables = names.filter((name) => /^\d+\.ldb$/.test(name));
+  tables.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
+  return [...names.filter((name) => /^\d+\.log$/.test(name)), ...tables];
 }
 
 async function readMany(
