@@ -9,7 +9,7 @@ import type { RegionStatus } from '../../src/api/fault/index.ts';
 import type { JsonObject } from '../../src/base/index.ts';
 import type { Origin } from '../../src/causality/index.ts';
 import type { Items } from '../../src/engine/index.ts';
-import { createMemoryLog, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
+import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
 import { normalizeContainer } from '../../src/resource/index.ts';
 import {
   createInProcessRunner,
@@ -55,6 +55,13 @@ export interface RegionPlanetOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly rangeBytesMax?: number;
   /** Policies of the container. */
   readonly container?: JsonObject;
+  /** What each life of a region gets in the place of its log and of the directory. */
+  readonly interpose?: (own: Belongings, region: string, machine: SimulatedMachine) => Belongings;
+}
+
+export interface Belongings {
+  readonly log: Log;
+  readonly directory: Directory;
 }
 
 interface Node {
@@ -248,7 +255,9 @@ export class RegionPlanet {
     const store = before?.store ?? new MemoryStoreState();
     const { operationTimeoutMs, rangeBytesMax } = this.#options;
     const network = this.network.forRegion(machine);
+    const own = { log, directory: reachedFrom(machine, this.directory) };
     const opening = openRegion({
+      ...(this.#options.interpose?.(own, name, machine) ?? own),
       runtime: machine,
       network: {
         connect: (address) => network.connect(address),
@@ -257,9 +266,7 @@ export class RegionPlanet {
           return network.listen(address, accept);
         },
       },
-      log,
       store: createMemoryStore({ state: store, runtime: machine }),
-      directory: reachedFrom(machine, this.directory),
       region: name,
       runner: impatientRunner(machine),
       listenAddresses: addressesOf(name),

@@ -7,6 +7,7 @@ import {
   stalenessViolation,
 } from '../checkers/register-history.ts';
 import { RegionPlanet } from '../kit/region-planet.ts';
+import { expectRefusal, haunt } from '../kit/troubles.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
 /** Registers read and written in all regions while links, machines and clocks fail; judged by their level. */
@@ -17,6 +18,8 @@ const KEYS = ['x', 'y'];
 interface Story {
   readonly seed: number;
   readonly consistency: AccountState['consistency'];
+  /** Default: two to five, by the seed. */
+  readonly regionCount?: number;
   readonly multipleWriteRegions?: boolean;
   /** Regions are also given up, come back, and write in turn. */
   readonly isMoving?: boolean;
@@ -25,10 +28,11 @@ interface Story {
 async function live({
   seed,
   consistency,
+  regionCount = 2 + (seed % 4),
   multipleWriteRegions = false,
   isMoving = false,
 }: Story): Promise<RegisterOperation[]> {
-  const regions = ['A', 'B', 'C', 'D', 'E'].slice(0, 2 + (seed % 4));
+  const regions = ['A', 'B', 'C', 'D', 'E'].slice(0, regionCount);
   const link = { delayMs: 5 + (seed % 7) * 20, jitterMs: (seed % 3) * 30 };
   const planet = await RegionPlanet.open({ seed, regions, consistency, multipleWriteRegions, link });
   const { runtime, random } = planet;
@@ -95,19 +99,6 @@ async function live({
   return history;
 }
 
-/** One trouble after the other, now and then two at once. */
-async function haunt(planet: RegionPlanet, endMs: number): Promise<void> {
-  const { runtime, names } = planet;
-  const chance = planet.random.split('haunt');
-  const troubles: Promise<void>[] = [];
-  while (runtime.elapsedMs < endMs) {
-    await runtime.sleep(chance.between(200, 4_000), 'peace');
-    troubles.push(strike(planet, chance));
-  }
-  await Promise.all(troubles);
-  for (const name of names) if (!planet.isUp(name)) await planet.launch(name);
-}
-
 /** The write region moves by hand or by force, and other regions are given up for a while. */
 async function move(planet: RegionPlanet, endMs: number): Promise<void> {
   const { runtime, changes } = planet;
@@ -125,44 +116,6 @@ async function move(planet: RegionPlanet, endMs: number): Promise<void> {
   }
 }
 
-function expectRefusal(error: unknown): void {
-  if (!(error instanceof DatabaseError)) throw error;
-}
-
-async function strike(planet: RegionPlanet, chance: SeededRandom): Promise<void> {
-  const [one = '', other = ''] = chance.shuffled(planet.names);
-  const wait = () => planet.runtime.sleep(chance.between(100, 8_000), 'trouble');
-  switch (chance.integer(0, 6)) {
-    case 0:
-      planet.cut(one, other);
-      await wait();
-      return planet.heal();
-    case 1:
-      planet.network.cut(one, other);
-      await wait();
-      return planet.heal();
-    case 2:
-      planet.isolate(one);
-      await wait();
-      return planet.heal();
-    case 3: {
-      const machine = planet.machine(one);
-      machine.pause();
-      await wait();
-      return machine.resume();
-    }
-    case 4:
-      if (!planet.isUp(one)) return;
-      planet.crash(one);
-      await wait();
-      return planet.launch(one);
-    case 5:
-      return planet.machine(one).setSkew(chance.between(-3_600_000, 3_600_000));
-    default:
-      return planet.machine(one).setDrift(chance.between(-500, 500));
-  }
-}
-
 const seeds = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
 const answered = (history: readonly RegisterOperation[], kind: 'read' | 'write') =>
   history.filter((one) => one.kind === kind && !one.isVoid && Number.isFinite(one.endMs)).length;
@@ -172,8 +125,13 @@ const SEEDS = 12;
 describe('Strong', () => {
   const consistency = { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 } as const;
 
-  test.each(seeds(SEEDS))('seed %i is linearizable', async (seed) => {
-    const history = await live({ seed, consistency });
+  const stories = [
+    ...seeds(SEEDS).map((seed) => ({ seed, regionCount: 2 + (seed % 4) })),
+    ...seeds(3).map((seed) => ({ seed, regionCount: 1 })),
+  ];
+
+  test.each(stories)('seed $seed with $regionCount of the regions is linearizable', async (story) => {
+    const history = await live({ ...story, consistency });
     expect(answered(history, 'read')).toBeGreaterThan(50);
     expect(answered(history, 'write')).toBeGreaterThan(5);
     expect(linearizabilityViolation(history)).toBeUndefined();
