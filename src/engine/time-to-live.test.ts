@@ -67,7 +67,7 @@ async function settle(): Promise<void> {
 
 async function collect(region: EngineRegion): Promise<void> {
   await region.host.collect(
-    ({ vector }) => vector,
+    ({ vector }) => vector.clone(),
     (origin) => origin === region.origin,
     () => [],
   );

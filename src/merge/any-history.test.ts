@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { fits, textOf } from '../../test/kit/item-edits.ts';
+import { applyEdits, textOf } from '../../test/kit/item-edits.ts';
 import { referenceConflicts, referenceVisible, withoutSystem } from '../../test/kit/item-reference.ts';
 import { runs } from '../../test/kit/properties.ts';
 import { ByteReader, ByteWriter, type Json, type JsonObject } from '../base/index.ts';
@@ -50,9 +50,20 @@ const WEIGHTS = {
     gossip: 2,
   },
   dismissed: { put: 2, patch: 8, delete: 1, renew: 0, expire: 0, settle: 6, refer: 0, deliver: 9, gossip: 2 },
+  lineages: {
+    put: 1,
+    patch: 14,
+    delete: 0,
+    renew: 0,
+    expire: 1,
+    settle: 1,
+    refer: 0,
+    deliver: 14,
+    gossip: 0,
+  },
   patches: { put: 1, patch: 9, delete: 0, renew: 0, expire: 0, settle: 1, refer: 0, deliver: 7, gossip: 3 },
 };
-const COMMON = { collect: 3, meet: 1, resolve: 1, replace: 1, suppress: 1 };
+const COMMON = { collect: 3, meet: 1, agree: 1, forget: 2, resolve: 1, replace: 1, suppress: 1 };
 
 type Kind = keyof (typeof WEIGHTS)['even'] | keyof typeof COMMON;
 
@@ -193,7 +204,7 @@ class World {
     this.#perform(kind, region, step);
     // What was delivered is checked at once.
     const hasChanged = state !== region.state || count < known.length;
-    if (kind !== 'deliver' && kind !== 'meet' && hasChanged) this.#check(region);
+    if (kind !== 'deliver' && kind !== 'meet' && kind !== 'agree' && hasChanged) this.#check(region);
   }
 
   region(at: number): Region {
@@ -207,7 +218,12 @@ class World {
     if (kind === 'deliver') this.deliver(region, which);
     else if (kind === 'meet') while (this.deliver(region, 0));
     else if (kind === 'gossip') gossip(region, this.region(which));
-    else if (kind === 'collect') this.collect(region);
+    else if (kind === 'agree') this.#deliverAll([which]);
+    else if (kind === 'forget') {
+      // As early as it can be known that something is stable.
+      for (const other of this.regions) gossip(other, region);
+      this.collect(region);
+    } else if (kind === 'collect') this.collect(region);
     else if (kind === 'suppress') region.isSuppressed = this.#profile.hasUniqueKeys && !region.isSuppressed;
     else if (kind === 'settle' || kind === 'refer' || kind === 'resolve') this.#decide(kind, region, step);
     else this.#write(kind, region, step);
@@ -259,9 +275,10 @@ class World {
 
   #patch(draft: Draft, step: Step, shown: StoredPut): void {
     const item = withoutSystem(shown);
-    const edits = step.edits
-      .map((one) => editOf(one, this.#profile.places))
-      .filter((edit) => fits(item, edit));
+    const edits = applyEdits(
+      item,
+      step.edits.map((one) => editOf(one, this.#profile.places)),
+    );
     const base = patchBase(draft.region.state);
     const { incarnation } = shown;
     this.#addPut(draft, step, item, { incarnation, patch: base && { base, edits } });
@@ -350,7 +367,7 @@ class World {
       const [one, two] = [region, other].map((each) => each.tracker.stable(each.applied));
       const isStable = (dot: Dot) => one?.covers(dot) === true || two?.covers(dot) === true;
       const [mine, theirs] = [region, other].map((each) => this.#collected(each.state, isStable));
-      expectSame(theirs, mine, 'equal after equal collection');
+      expectSame(theirs && competing(theirs), mine && competing(mine), 'equal after equal collection');
     }
   }
 
@@ -375,11 +392,12 @@ class World {
       this.collect(region);
       this.#check(region);
       expectSame(visiblePut(region.state)?.body, visiblePut(hub.state)?.body, 'quiet regions show the same');
-      const { siblings, pending = [], dead, referred = [], ...book } = region.state;
+      const { siblings, pending = [], dead, referred = [], withdrawn, ...book } = region.state;
       const isMark = referred.every(({ conflict }) => isDeepStrictEqual(conflict, siblings[0]?.dot));
       expectSame([dead, book, isMark], [[], {}, true], 'quiet regions forget');
       // What may lose its unique values yet stays as it was written.
       if (this.#keeps && this.#profile.hasUniqueKeys && isMerged(region.state)) continue;
+      expectSame(withdrawn, undefined, 'quiet regions forget withdrawn heads');
       expectSame(siblings.length < 2, true, 'quiet regions forget all but the winner');
       expectSame(siblings[0]?.patch?.context, undefined, 'quiet regions forget what a patch had seen');
       const isRest = pending.every((one) => one.kind === 'count' && one.increments.length === 0);
@@ -398,6 +416,16 @@ class World {
         if (this.deliver(this.region(first + place), next())) isBusy = true;
     }
   }
+}
+
+/** Without lineages that have no sibling: they stay as far collected as they were when they lost the last. */
+function competing(state: ItemState): ItemState {
+  const competes = (base: Dot | undefined) => state.siblings.some(({ patch }) => isAlike(patch?.base, base));
+  return {
+    ...state,
+    withdrawn: state.withdrawn?.filter(({ put }) => competes(put.patch?.base)) ?? [],
+    pending: state.pending?.filter(({ base }) => competes(base)) ?? [],
+  };
 }
 
 const nameOf = ({ origin, n }: Dot) => `${origin}.${n}`;
@@ -510,9 +538,21 @@ const PLANTED: Record<string, Partial<Rules>> = {
       return rest.siblings.length === 1 || referred === undefined ? rest : { ...rest, referred };
     },
   },
-  'what was settled is forgotten': {
+  'heads that compete no more are forgotten': {
     apply: (state, operation) => {
       const { withdrawn: _, ...rest } = applyOperation(state, operation);
+      return rest;
+    },
+  },
+  'whole writes that compete no more are forgotten': {
+    apply: (state, operation) => {
+      const { wholes: _, ...rest } = applyOperation(state, operation);
+      return rest;
+    },
+  },
+  'that a lineage was contested is forgotten': {
+    apply: (state, operation) => {
+      const { contested: _, ...rest } = applyOperation(state, operation);
       return rest;
     },
   },

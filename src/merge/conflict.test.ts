@@ -9,12 +9,10 @@ import { applyOperation, conflictsOf, losersOf } from './conflict.ts';
 import { decodeItemState, encodeItemState } from './item-codec.ts';
 import {
   EMPTY_ITEM,
-  etagOf,
   type ItemState,
   isCollectible,
   liveIncarnations,
   patchBase,
-  type StoredPut,
   visiblePut,
 } from './item-state.ts';
 import type { Delete, ItemOperation, Patch, Put, Refer, Settle } from './operation.ts';
@@ -392,7 +390,7 @@ describe('patches of a write that somebody settled', () => {
     body: Buffer.from(`{"_rid":"r","_self":"s","v":0,"${name}":1}`),
   });
 
-  test('merge whenever they are heard of, and the settled does not come back', () => {
+  test('compete as they were written whenever they are heard of, and the settled does not come back', () => {
     const [a, b] = [new Copy(1), new Copy(2)];
     const base = a.put('{"_rid":"r","_self":"s","v":0}');
     const rival = b.put('{"_rid":"r","_self":"s","v":1}');
@@ -414,10 +412,10 @@ describe('patches of a write that somebody settled', () => {
     const [first, ...others] = orders.map((order) => order.reduce<ItemState>(applyOperation, EMPTY_ITEM));
     for (const other of others) expect(other).toEqual(first);
     const visible = JSON.parse(Buffer.from(visiblePut(first ?? EMPTY_ITEM)?.body ?? []).toString());
-    expect(visible).toMatchObject({ v: 0, x: 1, y: 1 });
+    expect(visible).toMatchObject({ v: 0, y: 1 });
+    expect(conflictsOf(first ?? EMPTY_ITEM).map(({ dot }) => dot)).toEqual([x.dot]);
     const withdrawn = [base, rival, settle].reduce<ItemState>(applyOperation, EMPTY_ITEM);
     expect(visiblePut(withdrawn)?.dot).toEqual(rival.dot);
-    expect(collect(withdrawn, ({ n }) => n !== settle.dot.n)?.withdrawn).toHaveLength(1);
     const rest = collect(withdrawn, () => true);
     expect(rest, 'when everybody knows').toEqual({ siblings: withdrawn.siblings, dead: [] });
     expect(visiblePut(applyOperation(withdrawn, { ...end, context: new VersionVector([[2, 2]]) }))).toBe(
@@ -425,30 +423,28 @@ describe('patches of a write that somebody settled', () => {
     );
   });
 
-  test('merge with the settled one in another version than without, and go on as a whole write', () => {
-    const [a, b, c] = [new Copy(1), new Copy(2), new Copy(6)];
+  test('that win have what the settled one of their lineage did, and so have their patches', () => {
+    const [a, b, c] = [new Copy(1), new Copy(2), new Copy(3)];
     const base = a.put('{"_rid":"r","_self":"s","v":0}');
-    const seen = { ...base, context: a.applied.clone() };
-    const dismissed = a.patch(1) as Put;
-    const rivals = [b.put('{"_rid":"r","_self":"s","v":1}'), b.put('{"_rid":"r","_self":"s","v":2}')];
-    for (const from of [a, b]) deliver(from, c);
-    const settle = c.settle(0) as Settle;
-    expect(settle.conflicts).toEqual([dismissed.dot]);
-    const end: Delete = {
-      ...{ kind: 'delete', dot: { origin: 5, n: 1 }, context: new VersionVector([[2, 2]]), time: 90 },
-      incarnations: rivals.slice(0, 1).map(({ incarnation }) => incarnation),
+    deliver(a, b);
+    const [dismissed, other] = [a.patch(1) as Put, b.patch(2) as Put];
+    deliver(a, c);
+    // As where the item has lost its unique values.
+    const settle: Settle = {
+      ...{ kind: 'settle', dot: { origin: 3, n: 1 }, context: c.applied.clone(), time: 90 },
+      conflicts: [dismissed.dot],
     };
-    const [x, y] = [patch(3, seen, 'x'), patch(4, seen, 'y')];
-    const all = [base, dismissed, ...rivals, settle, end, x];
-    const [without, alone, together] = [[base, x, y], all, [...all, y]].map((known) =>
-      known.reduce<ItemState>(applyOperation, EMPTY_ITEM),
-    ) as [ItemState, ItemState, ItemState];
-    const shown = [without, together].map((state) => visiblePut(state) as StoredPut);
-    expect(shown.map(({ body }) => Buffer.from(body).includes('"m1":1'))).toEqual([false, true]);
-    expect(new Set(shown.map(etagOf)).size).toBe(2);
-    expect(visiblePut(alone)?.dot).toEqual(x.dot);
-    expect(patchBase(alone), 'a patch of this body would not have all that it has seen').toBeUndefined();
-    expect(patchBase(together)).toEqual(base.dot);
+    const orders = [
+      [base, dismissed, settle, other],
+      [base, other, dismissed, settle],
+    ];
+    const [one, two] = orders.map((order) => order.reduce<ItemState>(applyOperation, EMPTY_ITEM)) as [
+      ItemState,
+      ItemState,
+    ];
+    expect(two).toEqual(one);
+    expect(JSON.parse(String(visiblePut(one)?.body))).toMatchObject({ m1: 1, m2: 2 });
+    expect(patchBase(one)).toEqual(base.dot);
   });
 });
 

@@ -12,34 +12,30 @@
  * does.
  */
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
+import { applyWrite, withdraw } from './apply-write.ts';
 import {
-  applyWrite,
   hasConflictBook,
   type ItemState,
-  isMerged,
+  isRival,
   type Referral,
   type Settlement,
   type StoredPut,
-  sorted,
-  withPending,
+  writesOf,
 } from './item-state.ts';
 import type { ItemOperation, Loser, Refer, Settle } from './operation.ts';
 
 /** The state after one more operation; `state` itself is not changed. */
 export function applyOperation(state: ItemState, operation: ItemOperation): ItemState {
   if (operation.kind === 'refer') return withReferrals(state, operation);
-  const maximal = withMaximal(state);
-  if (operation.kind === 'settle') return withConflicts(state, maximal, operation);
-  const next = applyWrite(maximal, operation);
+  if (operation.kind === 'settle') {
+    // What was settled may not win later.
+    const isNamed = ({ dot }: StoredPut) => operation.conflicts.some((conflict) => sameDot(conflict, dot));
+    return withConflicts(state, withdraw(state, isNamed, operation.dot), operation);
+  }
+  const next = applyWrite(state, operation);
   const ended = endedBy(state, operation);
   const isPlain = !hasConflictBook(state) && operation.losers === undefined && ended === NONE;
   return isPlain ? next : withConflicts(state, next, operation, ended);
-}
-
-/** With all maximal puts among the siblings: writes apply to them alike, settled or not. */
-function withMaximal(state: ItemState): ItemState {
-  const { siblings, withdrawn } = state;
-  return withdrawn === undefined ? state : { ...state, siblings: sorted([...siblings, ...withdrawn]) };
 }
 
 /**
@@ -60,9 +56,9 @@ export function conflictsOf(state: ItemState, isSuppressed = false): readonly Lo
 }
 
 function losingSiblings(state: ItemState, isSuppressed: boolean): readonly Loser[] {
-  if (!isSuppressed && (state.siblings.length < 2 || isMerged(state))) return NONE;
   const winner = isSuppressed ? undefined : state.siblings[0];
-  const others = state.siblings.filter((put) => put !== winner && put.keeps === true);
+  const loses = (put: StoredPut) => winner === undefined || isRival(winner, put);
+  const others = state.siblings.filter((put) => put.keeps === true && loses(put));
   return others.map((put) => loserOf(put, winner));
 }
 
@@ -107,10 +103,7 @@ function loserOf({ dot, time, incarnation, body }: StoredPut, winner: StoredPut 
   return { dot, time, incarnation, isCreate: incarnation !== winner?.incarnation, body };
 }
 
-/**
- * `after` with the conflicts that it has once `operation` has been applied to `before`. Settled conflicts
- * leave the siblings too: they may not win later.
- */
+/** `after` with the conflicts that it has once `operation` has been applied to `before`. */
 function withConflicts(
   before: ItemState,
   after: ItemState,
@@ -127,15 +120,12 @@ function withConflicts(
     if (other === undefined) known.push(loser);
     else known[place] = joined(other, loser);
   }
-  const withdrawn = after.siblings.filter((put) => !isOpen(put));
-  const siblings = withdrawn.length === 0 ? after.siblings : after.siblings.filter(isOpen);
   const conflicts = sortedByDot(known.filter(isOpen));
   const isLeft = (loser: Loser) => isOpen(loser) && (isSettle || !operation.context.covers(loser.dot));
   const buried = sortedByDot([...(before.buried ?? NONE).filter(isLeft), ...ended]);
   // What was settled is no longer for anybody, whichever of the two arrived first.
   const referred = (before.referred ?? []).filter(({ conflict }) => isOpen({ dot: conflict }));
-  const writes = withPending({ siblings, dead: after.dead }, after.pending);
-  return withBook(writes, { conflicts, buried, settled: marks, withdrawn, referred });
+  return withBook(after, { conflicts, buried, settled: marks, referred });
 }
 
 /**
@@ -153,30 +143,26 @@ function joined(a: Loser, b: Loser): Loser {
 
 /** The state in which conflicts that nobody has settled are for people to decide. */
 function withReferrals(state: ItemState, { dot, conflicts: named }: Refer): ItemState {
-  const { settled = [], withdrawn = [], conflicts = [], buried = [] } = state;
+  const { settled = [], conflicts = [], buried = [] } = state;
   const isOpen = (conflict: Dot) => !hasMark(settled, conflict);
   let { referred = [] } = state;
   for (const conflict of named.filter(isOpen)) {
     referred = withMark(referred, conflict, (known) => ({ conflict, refers: withDot(known?.refers, dot) }));
   }
-  return withBook(state, { conflicts, buried, settled, withdrawn, referred });
+  return withBook(state, { conflicts, buried, settled, referred });
 }
 
 /**
- * The state without what collection may forget of conflicts: the settled that everybody knows of, and marks
- * of the referred once there is nothing left that they are about. `collectWrites`: the same for writes, given
- * the withdrawn that stay.
+ * `after`, the collected writes of `before`, with its conflicts but for what may be forgotten of them: the
+ * settled that everybody knows of, and marks of the referred once there is nothing left that they are about.
  */
 export function collectConflicts(
   before: ItemState,
+  after: ItemState,
   isStable: (dot: Dot) => boolean,
-  collectWrites: (withdrawn: readonly StoredPut[]) => ItemState,
 ): ItemState {
-  const { conflicts = [], buried = [], settled = [], withdrawn = [], referred = [] } = before;
+  const { conflicts = [], buried = [], settled = [], referred = [] } = before;
   const marks = settled.filter((mark) => !mark.settles.every(isStable));
-  // Whoever writes from here on knows that it was settled, and so neither patches nor covers it.
-  const kept = withdrawn.filter(({ dot }) => hasMark(marks, dot));
-  const after = collectWrites(kept);
   // Also of a write that is alone: the item as a whole may yet lose its unique values.
   const present = [...conflicts, ...buried, ...after.siblings];
   const referrals = referred.filter(
@@ -184,28 +170,23 @@ export function collectConflicts(
   );
   const isSame = marks.length === settled.length && referrals.length === referred.length;
   if (after === before && isSame) return before;
-  return withBook(after, { conflicts, buried, settled: marks, withdrawn: kept, referred: referrals });
+  return withBook(after, { conflicts, buried, settled: marks, referred: referrals });
 }
 
 interface ConflictBook {
   readonly conflicts: readonly Loser[];
   readonly buried: readonly Loser[];
   readonly settled: readonly Settlement[];
-  readonly withdrawn: readonly StoredPut[];
   readonly referred: readonly Referral[];
 }
 
 /** What is empty is left out, so that equal states are equal objects. */
-function withBook(
-  { siblings, dead, pending }: ItemState,
-  { conflicts, buried, settled, withdrawn, referred }: ConflictBook,
-): ItemState {
+function withBook(state: ItemState, { conflicts, buried, settled, referred }: ConflictBook): ItemState {
   return {
-    ...withPending({ siblings, dead }, pending),
+    ...writesOf(state),
     ...(conflicts.length === 0 ? {} : { conflicts }),
     ...(buried.length === 0 ? {} : { buried }),
     ...(settled.length === 0 ? {} : { settled }),
-    ...(withdrawn.length === 0 ? {} : { withdrawn }),
     ...(referred.length === 0 ? {} : { referred }),
   };
 }

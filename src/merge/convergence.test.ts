@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { fits, textOf } from '../../test/kit/item-edits.ts';
+import { applyEdits, textOf } from '../../test/kit/item-edits.ts';
 import { referenceVisible, withoutSystem } from '../../test/kit/item-reference.ts';
 import { runs } from '../../test/kit/properties.ts';
 import type { Json } from '../base/index.ts';
@@ -168,7 +168,7 @@ class World {
       this.#apply(region, operation);
     } else if (step.kind === 'patch' && visible !== undefined) {
       const item = withoutSystem(visible);
-      const edits = step.edits.filter((edit) => fits(item, edit));
+      const edits = applyEdits(item, step.edits);
       const base = patchBase(region.state);
       const patch = base && { base, edits };
       const { incarnation } = visible;

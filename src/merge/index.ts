@@ -1,4 +1,5 @@
 /** Pure: operations in, visible item out. No I/O, no clock, no randomness. */
+export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { collect } from './collection.ts';
 export { applyOperation, conflictsOf, losersOf } from './conflict.ts';
 export { exactSum } from './exact-sum.ts';
@@ -16,12 +17,10 @@ export {
   hasConflictBook,
   type ItemState,
   isCollectible,
+  isEmpty,
   isMerged,
   isSettled,
-  isUnmarked,
   liveIncarnations,
-  marksOf,
-  type PutMarks,
   patchBase,
   type StoredPut,
   visiblePut,

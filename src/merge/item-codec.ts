@@ -1,7 +1,16 @@
 import { assert, type ByteReader, type ByteWriter, type Json } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
 import { decodePath, encodePath } from '../resource/index.ts';
-import type { DeadIncarnation, ItemState, PutMarks, StoredPatch, StoredPut } from './item-state.ts';
+import type { PutMarks } from './apply-write.ts';
+import {
+  type ContestedLineage,
+  type DeadIncarnation,
+  type ItemState,
+  type StoredPatch,
+  type StoredPut,
+  type WithdrawnHead,
+  writesOf,
+} from './item-state.ts';
 import type { Loser } from './operation.ts';
 import type { Counter, PendingEdit, PlacedEdit } from './pending-edit.ts';
 
@@ -12,10 +21,11 @@ import type { Counter, PendingEdit, PlacedEdit } from './pending-edit.ts';
  * Layout: flags, [numbers of siblings, dead and pending edits, unless settled], siblings, dead, pending.
  *   sibling: head (see `encodePutHead`), incarnation, [body]
  *   dead:    incarnation, number of deletes, (origin, n) of each
+ *   lineages (when flagged): wholes; number, (a sibling, by) of each withdrawn; number, (base, incarnation,
+ *     heads) of each contested
  *   conflicts, settled (when flagged): see `encodeLosers`; number, (conflict, settles) of each
  *   referred (when flagged): number, (conflict, refers) of each
  *   buried (when flagged): see `encodeLosers`
- *   withdrawn (when flagged): number, each as a sibling
  *   pending: kind, base, then a counter; or dot, index, context, priority, time, path, value, counters
  *   counter: path, terms, increments
  */
@@ -24,7 +34,7 @@ const FLAG_BODY_ELSEWHERE = 2;
 const FLAG_CONFLICTS = 4;
 const FLAG_REFERRED = 8;
 const FLAG_BURIED = 16;
-const FLAG_WITHDRAWN = 32;
+const FLAG_LINEAGES = 32;
 const LOSER_CREATE = 1;
 const LOSER_REFERRED = 2;
 const LOSER_TOMBSTONE = 4;
@@ -39,7 +49,7 @@ export function encodeItemState(
   options: { readonly withoutVisibleBody?: boolean } = {},
 ): void {
   const { siblings, dead, pending = [], conflicts = [], settled = [], referred = [], buried = [] } = state;
-  const { withdrawn = [] } = state;
+  const hasLineages = (state.wholes ?? state.withdrawn ?? state.contested) !== undefined;
   const hasConflicts = conflicts.length > 0 || settled.length > 0;
   const isSettled = siblings.length === 1 && dead.length === 0 && pending.length === 0;
   const isBodyElsewhere = options.withoutVisibleBody === true && siblings.length > 0;
@@ -49,7 +59,7 @@ export function encodeItemState(
       (hasConflicts ? FLAG_CONFLICTS : 0) |
       (referred.length > 0 ? FLAG_REFERRED : 0) |
       (buried.length > 0 ? FLAG_BURIED : 0) |
-      (withdrawn.length > 0 ? FLAG_WITHDRAWN : 0),
+      (hasLineages ? FLAG_LINEAGES : 0),
   );
   if (!isSettled) writer.uint(siblings.length).uint(dead.length).uint(pending.length);
   for (const [place, sibling] of siblings.entries()) {
@@ -62,6 +72,7 @@ export function encodeItemState(
     encodeDots(writer, mark.deletes);
   }
   for (const edit of pending) encodePending(writer, edit);
+  if (hasLineages) encodeLineages(writer, state);
   if (hasConflicts) {
     encodeLosers(writer, conflicts);
     encodeMarks(
@@ -76,13 +87,37 @@ export function encodeItemState(
     );
   }
   if (buried.length > 0) encodeLosers(writer, buried);
-  if (withdrawn.length > 0) {
-    writer.uint(withdrawn.length);
-    for (const put of withdrawn) {
-      encodePutHead(writer, put);
-      writer.uint(put.incarnation).bytes(put.body);
-    }
+}
+
+function encodeLineages(
+  writer: ByteWriter,
+  { wholes = [], withdrawn = [], contested = [] }: ItemState,
+): void {
+  encodeDots(writer, wholes);
+  writer.uint(withdrawn.length);
+  for (const { put, by } of withdrawn) {
+    encodePutHead(writer, put);
+    encodeDots(writer.uint(put.incarnation).bytes(put.body), by);
   }
+  writer.uint(contested.length);
+  for (const { base, incarnation, heads } of contested) {
+    encodeDot(writer, base);
+    encodeDots(writer.uint(incarnation), heads);
+  }
+}
+
+function decodeLineages(reader: ByteReader): Pick<ItemState, 'wholes' | 'withdrawn' | 'contested'> {
+  const wholes = decodeDots(reader);
+  const withdrawn: WithdrawnHead[] = [];
+  for (let left = reader.uint(); left > 0; left--) {
+    const put = { ...decodePutHead(reader), incarnation: reader.uint(), body: reader.bytes() };
+    withdrawn.push({ put, by: decodeDots(reader) });
+  }
+  const contested: ContestedLineage[] = [];
+  for (let left = reader.uint(); left > 0; left--) {
+    contested.push({ base: decodeDot(reader), incarnation: reader.uint(), heads: decodeDots(reader) });
+  }
+  return { wholes, withdrawn, contested };
 }
 
 /** A conflict, and the operations that dealt with it. */
@@ -127,9 +162,10 @@ export function decodeItemState(reader: ByteReader, visibleBody?: Uint8Array): I
   }
   const pending: PendingEdit[] = [];
   for (let left = pendingCount; left > 0; left--) pending.push(decodePending(reader));
-  const state = pendingCount === 0 ? { siblings, dead } : { siblings, dead, pending };
+  const lineages = (flags & FLAG_LINEAGES) === 0 ? undefined : decodeLineages(reader);
+  const state = writesOf({ siblings, dead, pending, ...lineages });
   const booked = (flags & FLAG_CONFLICTS) === 0 ? state : { ...state, ...decodeConflicts(reader) };
-  if ((flags & (FLAG_REFERRED | FLAG_BURIED | FLAG_WITHDRAWN)) === 0) return booked;
+  if ((flags & (FLAG_REFERRED | FLAG_BURIED)) === 0) return booked;
   const referred = (flags & FLAG_REFERRED) === 0 ? [] : decodeMarks(reader);
   return {
     ...booked,
@@ -137,16 +173,7 @@ export function decodeItemState(reader: ByteReader, visibleBody?: Uint8Array): I
       ? {}
       : { referred: referred.map(([conflict, refers]) => ({ conflict, refers })) }),
     ...((flags & FLAG_BURIED) === 0 ? {} : { buried: decodeLosers(reader) }),
-    ...((flags & FLAG_WITHDRAWN) === 0 ? {} : { withdrawn: decodeWithdrawn(reader) }),
   };
-}
-
-function decodeWithdrawn(reader: ByteReader): StoredPut[] {
-  const puts: StoredPut[] = [];
-  for (let left = reader.uint(); left > 0; left--) {
-    puts.push({ ...decodePutHead(reader), incarnation: reader.uint(), body: reader.bytes() });
-  }
-  return puts;
 }
 
 function decodeConflicts(reader: ByteReader): Pick<ItemState, 'conflicts' | 'settled'> {

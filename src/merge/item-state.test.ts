@@ -297,7 +297,7 @@ describe('collection', () => {
     const other = b.delete();
     a.delete();
     a.receive(other);
-    expect(collect(a.state, (dot) => dot.origin === A)).toBe(a.state);
+    expect(collect(a.state, (dot) => dot.origin === A)?.dead).toBe(a.state.dead);
     expect(collect(a.state, always)).toBeUndefined();
   });
 

@@ -7,15 +7,8 @@ import {
   SYSTEM_PROPERTIES,
   withSystemProperties,
 } from '../resource/index.ts';
-import type { Delete, Expiry, Incarnation, Loser, Put } from './operation.ts';
-import {
-  applyPending,
-  isContested,
-  isWithin,
-  type PatchPut,
-  type PendingEdit,
-  withPatch,
-} from './pending-edit.ts';
+import type { Incarnation, Loser, Put } from './operation.ts';
+import { applyPending, isSeenBy, type PendingEdit } from './pending-edit.ts';
 
 /**
  * What several regions wrote to one item, reduced to the least that still decides what is visible.
@@ -31,12 +24,21 @@ import {
  * arrives can be older than a sibling, so only the arriving operation's context is ever asked.
  */
 export interface ItemState {
-  /** The maximal puts of live incarnations, best first (see `compareWinners`). */
+  /** The maximal puts of live incarnations, best first (see `sorted`). */
   readonly siblings: readonly StoredPut[];
   /** By rising incarnation. Never shares an incarnation with a sibling. */
   readonly dead: readonly DeadIncarnation[];
   /** What patches did that a concurrent patch may still have to be merged with; undefined for nothing. */
   readonly pending?: readonly PendingEdit[] | undefined;
+  /**
+   * Whole writes that no other whole write has seen and that are no siblings any more, by origin and n;
+   * undefined for none. A patch that had not seen one of them merges with nothing.
+   */
+  readonly wholes?: readonly Dot[] | undefined;
+  /** Heads of lineages that compete no more, by origin and n; undefined for none. See apply-write.ts. */
+  readonly withdrawn?: readonly WithdrawnHead[] | undefined;
+  /** By base; undefined for none. */
+  readonly contested?: readonly ContestedLineage[] | undefined;
   /** Conflicts that were covered meanwhile and that nobody has settled; undefined for none. */
   readonly conflicts?: readonly Loser[] | undefined;
   /**
@@ -46,12 +48,6 @@ export interface ItemState {
   readonly buried?: readonly Loser[] | undefined;
   /** Conflicts that were settled; undefined for none. */
   readonly settled?: readonly Settlement[] | undefined;
-  /**
-   * Maximal puts that were settled, best first; undefined for none. They compete no more, but somebody who
-   * does not know that may still patch them, and what that patch goes back to must not depend on which came
-   * first.
-   */
-  readonly withdrawn?: readonly StoredPut[] | undefined;
   /** Conflicts that were referred to people, with the operations that did; undefined for none. */
   readonly referred?: readonly Referral[] | undefined;
 }
@@ -63,15 +59,27 @@ export interface StoredPut extends Omit<Put, 'kind' | 'context' | 'patch' | 'los
 
 /** What is kept of a patch beside its pending edits. */
 export interface StoredPatch {
-  /**
-   * The whole write that the item goes back to. Its own dot for a patch that can be merged with no other any
-   * more, because a whole write has seen its base.
-   */
+  /** What its lineage goes back to. Its own dot for a patch that is in none, and so merges with no other. */
   readonly base: Dot;
   /** What it had seen; undefined once nothing can come that had not seen it. */
   readonly context: VersionVector | undefined;
   /** The concurrent patches that the body is merged from, by origin and n; undefined for one write's own. */
   readonly merged: readonly Dot[] | undefined;
+}
+
+/** A patch that no other of its lineage has seen, and that was covered or settled. */
+export interface WithdrawnHead {
+  readonly put: StoredPut;
+  /** The first operation of each origin that did so, by origin. */
+  readonly by: readonly Dot[];
+}
+
+/** A lineage in which two patches did something to one place, and somebody is to decide. */
+export interface ContestedLineage {
+  readonly base: Dot;
+  readonly incarnation: Incarnation;
+  /** By origin and n: once they are stable no more patches of the base can come. */
+  readonly heads: readonly Dot[];
 }
 
 /** A conflict that was settled: its mark stays until every `settle` that named it is stable. */
@@ -122,26 +130,67 @@ export function visiblePut(state: ItemState): StoredPut | undefined {
   return isMerged(state) ? mergePatches(state) : state.siblings[0];
 }
 
-/** Whether several concurrent patches make the visible item together. */
-export function isMerged({ siblings }: ItemState): boolean {
-  if (siblings.length < 2) return false;
-  const base = siblings[0]?.patch?.base;
-  return (
-    base !== undefined && siblings.every(({ patch }) => patch !== undefined && sameDot(patch.base, base))
-  );
+/**
+ * @internal Best first: by `compareWinners`, but those last that give way to another lineage.
+ *
+ * A region that is busy with an item finds its own patch the latest at all times, so each would stay with its
+ * lineage for good. Of two lineages that knew of each other the same one therefore wins, whoever wrote last.
+ */
+export function sorted(siblings: StoredPut[]): StoredPut[] {
+  if (siblings.length < 2) return siblings;
+  const patches = siblings.filter(isInLineage);
+  const yielding = new Set<StoredPut>(patches.filter((one) => patches.some((to) => yields(one, to))));
+  return siblings.sort((a, b) => Number(yielding.has(a)) - Number(yielding.has(b)) || compareWinners(b, a));
 }
 
-/** The strongest of the competing patches, with everything that the others did added to its body. */
-function mergePatches({ siblings, pending }: ItemState): StoredPut {
+function yields(one: StoredPatchPut, to: StoredPatchPut): boolean {
+  const knows = ({ dot, patch }: StoredPatchPut, other: StoredPatchPut) =>
+    isSeenBy(other.patch.base, { dot, context: patch.context });
+  return compareDots(one.patch.base, to.patch.base) < 0 && knows(one, to) && knows(to, one);
+}
+
+type StoredPatchPut = StoredPut & { readonly patch: StoredPatch };
+
+/** @internal Whether it is a patch that merges with the others of its base. */
+export function isInLineage(put: StoredPut): put is StoredPatchPut {
+  return put.patch !== undefined && !sameDot(put.patch.base, put.dot);
+}
+
+/** @internal */
+export function isOfBase(put: StoredPut, base: Dot): boolean {
+  return isInLineage(put) && sameDot(put.patch.base, base);
+}
+
+/** @internal Whether at most one of two puts can be in the item. */
+export function isRival(one: StoredPut, other: StoredPut): boolean {
+  return one !== other && !(isInLineage(one) && isOfBase(other, one.patch.base));
+}
+
+/** @internal The heads of a lineage, siblings first. */
+export function headsOf({ siblings, withdrawn = [] }: ItemState, base: Dot): StoredPut[] {
+  return [...siblings, ...withdrawn.map(({ put }) => put)].filter((put) => isOfBase(put, base));
+}
+
+/** Whether several concurrent patches make the visible item together. */
+export function isMerged(state: ItemState): boolean {
+  const { siblings, withdrawn } = state;
+  if (siblings.length < 2 && withdrawn === undefined) return false;
   const [best] = siblings;
+  return best !== undefined && isInLineage(best) && headsOf(state, best.patch.base).length > 1;
+}
+
+/** The best patch, with everything that the others of its lineage did added to its body. */
+function mergePatches(state: ItemState): StoredPut {
+  const [best] = state.siblings;
   assert(best?.patch !== undefined, 'patches are merged with patches');
   const { dot, incarnation, priority, patch } = best;
-  const merged = siblings.flatMap((one) => one.patch?.merged ?? [one.dot]).sort(compareDots);
-  const time = Math.max(...siblings.map((one) => one.time));
+  const heads = headsOf(state, patch.base);
+  const merged = heads.flatMap((one) => one.patch?.merged ?? [one.dot]).sort(compareDots);
+  const time = Math.max(...heads.map((one) => one.time));
   const item = parseItem(best.body);
   const { _rid: rid, _self: self } = item;
   for (const name of SYSTEM_PROPERTIES) delete item[name];
-  const own = pending?.filter((edit) => sameDot(edit.base, patch.base)) ?? [];
+  const own = state.pending?.filter((edit) => sameDot(edit.base, patch.base)) ?? [];
   applyPending(item, own, { dot, context: patch.context }, compareWinners);
   const text = Buffer.from(JSON.stringify(item));
   const system = {
@@ -171,7 +220,7 @@ export function etagOf({ dot, time, patch, body }: StoredPut): string {
 
 /**
  * No single write has origin 0, so no merged version has the etag of one. The text has a part in it, since
- * patches do that were settled and compete no more: see `withdrawn`.
+ * the order of its members depends on which head is the best.
  */
 function mergedEtag(dots: readonly Dot[], time: number, text: Uint8Array): string {
   let hash = 0xcbf2_9ce4_8422_2325n;
@@ -188,29 +237,22 @@ export function liveIncarnations(state: ItemState): Incarnation[] {
   return [...new Set(state.siblings.map((sibling) => sibling.incarnation))].sort((a, b) => a - b);
 }
 
-/**
- * What a patch of the visible item has for its base; undefined when the item is in a conflict of whole
- * writes, which a patch resolves like any other whole write. So it does when a patch of the same base was
- * settled, which the visible one had not seen: whoever has seen both has only one of them in the body.
- */
-export function patchBase(state: ItemState): Dot | undefined {
-  const [best, ...others] = state.siblings;
-  if (others.length > 0) return isMerged(state) ? best?.patch?.base : undefined;
-  if (best?.patch === undefined) return best?.dot;
-  const { base, context } = best.patch;
-  const shown = { dot: best.dot, context };
-  const isWhole =
-    state.withdrawn?.some(({ patch }) => patch !== undefined && sameDot(patch.base, base)) !== true &&
-    state.pending?.some((edit) => sameDot(edit.base, base) && !isWithin(edit, shown)) !== true;
-  return isWhole ? base : undefined;
+/** What a patch of the visible item has for its base; undefined when nothing is visible. */
+export function patchBase({ siblings: [best] }: ItemState): Dot | undefined {
+  return best?.patch?.base ?? best?.dot;
 }
 
 /** Whether nothing but the visible put needs to be remembered: the state of nearly every item. */
 export function isSettled(state: ItemState): boolean {
-  const { siblings, dead, pending } = state;
-  if (hasConflictBook(state)) return false;
-  const isSingle = siblings.length === 1 && dead.length === 0 && pending === undefined;
-  return isSingle && siblings[0]?.patch?.context === undefined;
+  const { siblings, dead } = state;
+  if (hasConflictBook(state) || hasPatchBook(state)) return false;
+  return siblings.length === 1 && dead.length === 0 && siblings[0]?.patch?.context === undefined;
+}
+
+/** Whether nothing at all needs to be remembered. */
+export function isEmpty(state: ItemState): boolean {
+  const { siblings, dead } = state;
+  return siblings.length === 0 && dead.length === 0 && !hasConflictBook(state) && !hasPatchBook(state);
 }
 
 /** Whether anything is kept of conflicts beside the siblings. */
@@ -218,165 +260,30 @@ export function hasConflictBook({ conflicts, buried, settled, referred }: ItemSt
   return conflicts !== undefined || buried !== undefined || settled !== undefined || referred !== undefined;
 }
 
+/** Whether anything is kept beside the siblings for patches that may still come. */
+function hasPatchBook({ pending, wholes, withdrawn, contested }: ItemState): boolean {
+  return pending !== undefined || wholes !== undefined || withdrawn !== undefined || contested !== undefined;
+}
+
 /** Whether something waits for all regions to have it, or for somebody to decide; see `collect`. */
 export function isCollectible(state: ItemState): boolean {
   const { siblings, dead, pending, conflicts, buried, settled, referred } = state;
   if (siblings.length > 1 || dead.length > 0) return true;
   if (conflicts !== undefined || buried !== undefined || settled !== undefined) return true;
+  if (state.wholes !== undefined || state.withdrawn !== undefined || state.contested !== undefined)
+    return true;
   // A mark of the write that is shown stays for as long as that.
   if (referred?.some(({ conflict }) => !siblings.some(({ dot }) => sameDot(dot, conflict)))) return true;
   if (siblings[0]?.patch?.context !== undefined) return true;
   return pending?.some((edit) => edit.kind === 'placed' || edit.increments.length > 0) === true;
 }
 
-/** The state after one more write, but for its conflicts: see `applyOperation`. */
-export function applyWrite(state: ItemState, operation: Put | Delete | Expiry): ItemState {
-  if (operation.kind === 'put') return applyPut(state, operation);
-  if (operation.kind === 'delete') return applyDelete(state, operation);
-  return left(state, withoutSuperseded(state.siblings, operation), state.dead, operation);
-}
-
-function applyPut(state: ItemState, put: Put): ItemState {
-  assert(put.priority === undefined || Number.isFinite(put.priority), 'a priority is a finite number');
-  const rivals = withoutSuperseded(state.siblings, put);
-  const grave = state.dead.find((mark) => mark.incarnation === put.incarnation);
-  if (grave !== undefined) {
-    // The put itself is lost, but what it had superseded is gone all the same: otherwise those siblings
-    // would live on only in the regions that heard of the delete first.
-    assert(
-      !grave.deletes.some((dot) => put.context.covers(dot)),
-      'nobody writes to an incarnation they saw end',
-    );
-    const isSame =
-      rivals.length === state.siblings.length && !rivals.some(({ patch }) => patch !== undefined);
-    return isSame ? state : left(state, rivals, state.dead, put);
-  }
-  if (isPatch(put)) return applyPatch(state, put, rivals);
-  const { dot, time, incarnation, priority, ttl, body } = put;
-  const plain: StoredPut = { dot, time, incarnation, priority, ttl, body };
-  const stored = isUnmarked(put) ? plain : Object.assign(plain, marksOf(put));
-  if (rivals.length === 0) return { siblings: [stored], dead: state.dead };
-  const rest = left(state, rivals, state.dead, put);
-  return { ...rest, siblings: sorted([...rest.siblings, stored]) };
-}
-
-function isPatch(put: Put): put is PatchPut {
-  return put.patch !== undefined;
-}
-
-function applyPatch(state: ItemState, put: PatchPut, rivals: readonly StoredPut[]): ItemState {
-  const { dot, context, time, incarnation, priority, ttl, body, patch } = put;
-  // Where nothing of the base is left, a whole write that had seen it has come between.
-  const present = state.siblings.find(
-    (one) => sameDot(one.dot, patch.base) || (one.patch !== undefined && sameDot(one.patch.base, patch.base)),
-  );
-  // Where somebody is to decide, each has to stay as it was written: the base is as good as gone for all.
-  const isAlone = present === undefined || (put.keeps === true && isContested(state.pending ?? [], put));
-  const kept = { base: isAlone ? dot : patch.base, context, merged: undefined };
-  const plain: StoredPut = { dot, time, incarnation, priority, ttl, body, patch: kept };
-  const stored = isUnmarked(put) ? plain : Object.assign(plain, marksOf(put));
-  const rest = left(state, rivals, state.dead, isAlone ? { ...put, patch: undefined } : put);
-  const siblings = sorted([...rest.siblings, stored]);
-  if (isAlone) return withPending({ siblings, dead: rest.dead }, rest.pending);
-  const pending = withPatch(rest.pending ?? [], put, () => parseItem(present.body));
-  return withPending({ siblings, dead: rest.dead }, pending);
-}
-
-/** What not all writes have. */
-export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed'>;
-
-export function isUnmarked({ keeps, contestsDeletes, isUnindexed }: PutMarks): boolean {
-  return keeps !== true && contestsDeletes !== true && isUnindexed !== true;
-}
-
-/**
- * The marks alone; those that a write does not have are left out.
- * Assign them to a new put rather than spreading both: on Node.js 20 each such copy gets a hidden class of
- * its own, and every write of an account with one write region has a mark.
- */
-export function marksOf({ keeps, contestsDeletes, isUnindexed }: PutMarks): PutMarks {
-  return {
-    ...(keeps === true ? { keeps } : {}),
-    ...(contestsDeletes === true ? { contestsDeletes } : {}),
-    ...(isUnindexed === true ? { isUnindexed } : {}),
-  };
-}
-
-/** @internal Best first. */
-export function sorted(siblings: StoredPut[]): StoredPut[] {
-  return siblings.length === 1 ? siblings : siblings.sort((a, b) => compareWinners(b, a));
-}
-
-/**
- * What `operation` leaves of the others. Patches whose base it had seen, while it is none of that base
- * itself, compete as whole writes from now on: their base is gone.
- */
-function left(
-  { pending }: ItemState,
-  rivals: readonly StoredPut[],
-  dead: readonly DeadIncarnation[],
-  operation: Put | Delete | Expiry,
-): ItemState {
-  if (pending === undefined && !rivals.some(({ patch }) => patch !== undefined)) {
-    return { siblings: rivals, dead };
-  }
-  const own = operation.kind === 'put' ? operation.patch?.base : undefined;
-  const isGone = (base: Dot) => operation.context.covers(base) && !(own !== undefined && sameDot(own, base));
-  const siblings = rivals.map((one): StoredPut => {
-    if (one.patch === undefined || !isGone(one.patch.base) || sameDot(one.patch.base, one.dot)) return one;
-    return { ...one, patch: { ...one.patch, base: one.dot } };
-  });
-  return withPending({ siblings, dead }, ofPresentBases(pending, siblings, own));
-}
-
-/** The edits of bases that a sibling still goes back to. `own`: a base that is about to have one. */
-export function ofPresentBases(
-  pending: readonly PendingEdit[] | undefined,
-  siblings: readonly StoredPut[],
-  own?: Dot,
-): readonly PendingEdit[] | undefined {
-  return pending?.filter(
-    ({ base }) =>
-      (own !== undefined && sameDot(own, base)) ||
-      siblings.some(({ patch }) => patch !== undefined && sameDot(patch.base, base)),
-  );
-}
-
-/** Without pending edits the member is left out, so that equal states are equal objects. */
-export function withPending(state: ItemState, pending: readonly PendingEdit[] | undefined): ItemState {
-  const { siblings, dead } = state;
-  return pending === undefined || pending.length === 0 ? { siblings, dead } : { siblings, dead, pending };
-}
-
-function applyDelete(state: ItemState, deletion: Delete): ItemState {
-  const { incarnations } = deletion;
-  const siblings = withoutSuperseded(state.siblings, deletion).filter(
-    (sibling) => !incarnations.includes(sibling.incarnation),
-  );
-  let dead = state.dead;
-  for (const incarnation of incarnations) dead = withDeath(dead, incarnation, deletion.dot);
-  return left(state, siblings, dead, deletion);
-}
-
-/** The siblings that the origin of `operation` had not seen. */
-function withoutSuperseded(
-  siblings: readonly StoredPut[],
-  operation: Put | Delete | Expiry,
-): readonly StoredPut[] {
-  return siblings.filter((sibling) => {
-    const isSeen = operation.context.covers(sibling.dot);
-    assert(
-      isSeen || sibling.dot.origin !== operation.dot.origin,
-      'operations of one origin arrive once and in order',
-    );
-    return !isSeen;
-  });
-}
-
-function withDeath(dead: readonly DeadIncarnation[], incarnation: Incarnation, dot: Dot): DeadIncarnation[] {
-  const deletes = dead.find((mark) => mark.incarnation === incarnation)?.deletes ?? [];
-  assert(!deletes.some((known) => sameDot(known, dot)), 'a delete is applied once');
-  const mark = { incarnation, deletes: [...deletes, dot].sort(compareDots) };
-  const others = dead.filter((other) => other.incarnation !== incarnation);
-  return [...others, mark].sort((a, b) => a.incarnation - b.incarnation);
+/** @internal Without the conflicts, and without what is empty, so that equal states are equal objects. */
+export function writesOf({ siblings, dead, pending, wholes, withdrawn, contested }: ItemState): ItemState {
+  const state: { -readonly [Name in keyof ItemState]: ItemState[Name] } = { siblings, dead };
+  if (pending !== undefined && pending.length > 0) state.pending = pending;
+  if (wholes !== undefined && wholes.length > 0) state.wholes = wholes;
+  if (withdrawn !== undefined && withdrawn.length > 0) state.withdrawn = withdrawn;
+  if (contested !== undefined && contested.length > 0) state.contested = contested;
+  return state;
 }

@@ -57,7 +57,7 @@ export interface Loser {
 
 /** What a partial write did, so that it can be merged with concurrent ones. */
 export interface Patch {
-  /** The whole write that the patched item goes back to: patches merge with patches of the same base only. */
+  /** The write that the patched item goes back to: patches merge with patches of the same base only. */
   readonly base: Dot;
   /** In the order in which they were applied. */
   readonly edits: readonly PathEdit[];

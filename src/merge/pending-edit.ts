@@ -1,9 +1,9 @@
 /**
  * Concurrent patches of one item, merged place by place.
  *
- * A patch goes back to a *base*: the whole write that the item was when it was first patched. As long as only
- * patches of one base compete, all of them count. What they did is kept as pending edits until every region
- * has it. Of edits of one place, or of a place inside another's:
+ * A patch goes back to a *base*: what the item was when it was first patched. All patches of one base count
+ * (see apply-write.ts for when they cease to). What they did is kept as pending edits until every region has
+ * it. Of edits of one place, or of a place inside another's:
  *
  * - one that had seen another replaces it if it is at the same place or around it, and else goes on top;
  * - of two that had not seen each other the one that ranks higher (`compareWinners`) wins what both touch;
@@ -13,7 +13,7 @@
  * Which edits are pending is a function of the set of patches, not of their order, so an edit that lost
  * stays: it may still win when its winner is replaced by somebody who had not seen it.
  */
-import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot, type VersionVector } from '../causality/index.ts';
 import { isAtOrAbove, type PathEdit, removeAt, setAt, valueAt } from '../resource/index.ts';
 import { exactSum } from './exact-sum.ts';
@@ -59,12 +59,12 @@ export type PatchPut = Put & { readonly patch: Patch };
 
 /**
  * The pending edits of a base with those of one more patch of it. `baseItem`: the item before, as any write
- * of that base shows it.
+ * of that base shows it; undefined where none is left, and the patch itself has to tell.
  */
 export function withPatch(
   pending: readonly PendingEdit[],
   put: PatchPut,
-  baseItem: () => JsonObject,
+  baseItem: (() => JsonObject) | undefined,
 ): readonly PendingEdit[] {
   let next = pending;
   for (const [index, edit] of put.patch.edits.entries()) {
@@ -128,10 +128,11 @@ function withPlaced(
 function withIncrement(
   pending: readonly PendingEdit[],
   put: PatchPut,
-  { path, by }: Extract<PathEdit, { kind: 'increment' }>,
-  baseItem: () => JsonObject,
+  edit: Extract<PathEdit, { kind: 'increment' }>,
+  baseItem: (() => JsonObject) | undefined,
 ): readonly PendingEdit[] {
   const { base } = put.patch;
+  const { path, by } = edit;
   const more = { path, by, dot: put.dot };
   let isReplaced = false;
   const next = pending.map((one) => {
@@ -149,9 +150,16 @@ function withIncrement(
     next[place] = { ...known, ...increased(known, more) };
     return next;
   }
-  const before = valueAt(baseItem(), path);
+  const before = baseItem === undefined ? foundBy(put, edit) : valueAt(baseItem(), path);
   const terms = [typeof before === 'number' ? before : 0];
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];
+}
+
+/** What an increment added to. Those of earlier programs only say what came of it. */
+function foundBy({ body }: PatchPut, { path, by, from }: Extract<PathEdit, { kind: 'increment' }>): number {
+  if (from !== undefined) return from;
+  const after = valueAt(JSON.parse(asBuffer(body).toString('utf8')) as Json, path);
+  return typeof after === 'number' ? after - by : 0;
 }
 
 /** Adds `by` to the number at `path`: part of the patch `dot`. */

@@ -1,5 +1,5 @@
 import type { Lsn } from '../log/index.ts';
-import { type Incarnation, type ItemState, type StoredPut, visiblePut } from '../merge/index.ts';
+import { type Incarnation, type ItemState, isMerged, type StoredPut, visiblePut } from '../merge/index.ts';
 import { DocumentCache, type PartitionDocuments } from './document-cache.ts';
 import type { ItemKey } from './item-key.ts';
 import { PackedItem, PackedItems } from './packed-item.ts';
@@ -235,7 +235,7 @@ function weigh(key: ItemKey, item: HeldItem | PackedItem): number {
   for (const sibling of item.state.siblings) bytes += sibling.body.length;
   for (const loser of item.state.conflicts ?? []) bytes += loser.body.length;
   for (const loser of item.state.buried ?? []) bytes += loser.body.length;
-  for (const put of item.state.withdrawn ?? []) bytes += put.body.length;
+  for (const { put } of item.state.withdrawn ?? []) bytes += put.body.length;
   // What several patches make together is none of their own bodies.
   const { visible, state } = item;
   if (visible !== undefined && visible !== state.siblings[0]) bytes += visible.body.length;
@@ -251,7 +251,7 @@ const SLACK_BYTES = 512;
  */
 function unshared(item: HeldItem): HeldItem {
   const visible = item.visible;
-  if (visible === undefined || item.state.siblings.length !== 1) return item;
+  if (visible === undefined || item.state.siblings.length !== 1 || isMerged(item.state)) return item;
   if (visible.body.buffer.byteLength <= visible.body.length + SLACK_BYTES) return item;
   const body = Buffer.allocUnsafeSlow(visible.body.length);
   body.set(visible.body);

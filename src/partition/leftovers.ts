@@ -42,6 +42,7 @@ export function leftoversOf(item: HeldItem): Leftovers | undefined {
 function onlyDelete(state: ItemState): Dot | undefined {
   const { siblings, dead, pending } = state;
   if (dead.length !== 1 || siblings.length > 1 || pending !== undefined || hasConflictBook(state)) return;
+  if (state.withdrawn !== undefined || state.contested !== undefined) return;
   return siblings[0]?.patch?.context === undefined ? dead[0]?.deletes[0] : undefined;
 }
 

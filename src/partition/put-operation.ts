@@ -61,7 +61,7 @@ function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined
   return losers.length === 0 ? undefined : losers;
 }
 
-/** The merge module's account of a patch; undefined where only whole writes can compete. */
+/** The merge module's account of a patch; undefined for a whole write. */
 function patchOf(before: HeldItem | undefined, edits: readonly PathEdit[] | undefined): Patch | undefined {
   if (edits === undefined || before === undefined) return undefined;
   const base = patchBase(before.state);

@@ -9,7 +9,7 @@ import {
   unpackTerms,
 } from '../index/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
-import { etagOf, hasConflictBook, type Incarnation, isSettled, type StoredPut } from '../merge/index.ts';
+import { etagOf, type Incarnation, isEmpty, isSettled, type StoredPut } from '../merge/index.ts';
 import type { StoreBatch } from '../store/index.ts';
 import { termsOf } from './dirty-item.ts';
 import { writeExpiry } from './expiry.ts';
@@ -169,5 +169,5 @@ export function differingTerms(
 
 /** Whether nothing at all is known of the item any more. */
 export function isGone({ state }: HeldItem): boolean {
-  return state.siblings.length === 0 && state.dead.length === 0 && !hasConflictBook(state);
+  return isEmpty(state);
 }

@@ -173,8 +173,8 @@ describe('the edits that replicate', () => {
       { op: 'incr', path: '/m', value: 3 },
     );
     expect(edits).toEqual([
-      { kind: 'increment', path: ['n'], by: 2 },
-      { kind: 'increment', path: ['m'], by: 3 },
+      { kind: 'increment', path: ['n'], by: 2, from: 1 },
+      { kind: 'increment', path: ['m'], by: 3, from: 0 },
     ]);
   });
 

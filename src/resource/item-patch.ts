@@ -5,7 +5,7 @@
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { NESTING_MAX } from './item-text.ts';
-import { appendEdit, defineMember, type PathEdit } from './path-edit.ts';
+import { appendEdit, defineMember, type PathEdit, valueAt } from './path-edit.ts';
 import { isWellFormed } from './resource-id.ts';
 
 export interface Patch {
@@ -144,9 +144,11 @@ function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]
       appendEdit(edits, editOf(item, path));
       return;
     case 'incr': {
+      const before = valueAt(item, path);
+      const from = typeof before === 'number' ? before : 0;
       const by = increment(item, path, value as Json);
       const array = arrayAround(item, path);
-      appendEdit(edits, array === undefined ? { kind: 'increment', path, by } : editOf(item, array));
+      appendEdit(edits, array === undefined ? { kind: 'increment', path, by, from } : editOf(item, array));
       return;
     }
     case 'move': {

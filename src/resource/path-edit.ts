@@ -7,8 +7,13 @@ import { type ByteReader, type ByteWriter, isJsonObject, type Json, type JsonObj
 export type PathEdit =
   | { readonly kind: 'set'; readonly path: readonly string[]; readonly value: Json }
   | { readonly kind: 'remove'; readonly path: readonly string[] }
-  /** Adds to the number at the path; a missing one counts as 0. */
-  | { readonly kind: 'increment'; readonly path: readonly string[]; readonly by: number };
+  /** Adds to the number at the path, which was `from` for its writer; a missing one counts as 0. */
+  | {
+      readonly kind: 'increment';
+      readonly path: readonly string[];
+      readonly by: number;
+      readonly from?: number | undefined;
+    };
 
 /** Whether `above` names the same place as `path`, or an object around it. */
 export function isAtOrAbove(above: readonly string[], path: readonly string[]): boolean {
@@ -67,14 +72,18 @@ export function defineMember(object: JsonObject, name: string, value: Json): voi
 }
 
 const KINDS = ['set', 'remove', 'increment'] as const;
+/** The code of an increment that says `from`, as those of earlier programs do not. */
+const INCREMENT_FROM = 3;
 
 export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]): void {
   writer.uint(edits.length);
   for (const edit of edits) {
-    writer.u8(KINDS.indexOf(edit.kind));
+    const hasFrom = edit.kind === 'increment' && edit.from !== undefined;
+    writer.u8(hasFrom ? INCREMENT_FROM : KINDS.indexOf(edit.kind));
     encodePath(writer, edit.path);
     if (edit.kind === 'set') writer.string(JSON.stringify(edit.value));
     if (edit.kind === 'increment') writer.f64(edit.by);
+    if (hasFrom) writer.f64(edit.from);
   }
 }
 
@@ -82,11 +91,14 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
 export function decodePathEdits(reader: ByteReader): PathEdit[] {
   const edits: PathEdit[] = [];
   for (let left = reader.uint(); left > 0; left--) {
-    const kind = KINDS[reader.u8()];
+    const code = reader.u8();
+    const kind = KINDS[code];
     const path = decodePath(reader);
     if (kind === 'set') edits.push({ kind, path, value: JSON.parse(reader.string()) as Json });
     else if (kind === 'remove') edits.push({ kind, path });
     else if (kind === 'increment') edits.push({ kind, path, by: reader.f64() });
+    else if (code === INCREMENT_FROM)
+      edits.push({ kind: 'increment', path, by: reader.f64(), from: reader.f64() });
     else throw new RangeError('an edit of unknown kind');
   }
   return edits;

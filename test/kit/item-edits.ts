@@ -8,7 +8,7 @@ export function textOf(item: JsonObject): Uint8Array {
 }
 
 /** Applies an edit as an origin would, and tells whether it fitted. */
-export function fits(item: JsonObject, edit: PathEdit): boolean {
+function fits(item: JsonObject, edit: PathEdit): boolean {
   const parent = valueAt(item, edit.path.slice(0, -1));
   if (typeof parent !== 'object' || parent === null || Array.isArray(parent)) return false;
   const old = valueAt(item, edit.path);
@@ -18,4 +18,13 @@ export function fits(item: JsonObject, edit: PathEdit): boolean {
     setAt(item, edit.path, (old ?? 0) + edit.by);
   else return false;
   return true;
+}
+
+/** Applies edits as an origin would; those that fitted, as it would tell them. */
+export function applyEdits(item: JsonObject, edits: readonly PathEdit[]): PathEdit[] {
+  return edits.flatMap((edit) => {
+    const from = Number(valueAt(item, edit.path) ?? 0);
+    if (!fits(item, edit)) return [];
+    return edit.kind === 'increment' ? { ...edit, from } : edit;
+  });
 }

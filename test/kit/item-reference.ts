@@ -29,7 +29,7 @@ export function referenceConflicts(known: readonly ItemOperation[], isSuppressed
   for (const one of known) if (isWrite(one)) losers.push(...(one.losers ?? []));
   for (const put of maximal) {
     // Patches that make the item together have not lost.
-    if (put === visible?.put || visible?.merged !== undefined || put.keeps !== true) continue;
+    if (put === visible?.put || visible?.merged?.puts.includes(put) === true || put.keeps !== true) continue;
     losers.push(loserOf(put, put.incarnation !== visible?.put.incarnation));
   }
   const dead = endedIn(known);
@@ -90,11 +90,35 @@ export function referenceOf(
   maximal: readonly Put[],
   known: readonly ItemOperation[],
 ): ReferenceItem | undefined {
+  const lineages = new Map(maximal.map((put) => [put, lineageOf(put, known)]));
+  const merging = maximal.filter((put) => lineages.get(put) !== undefined);
   let best: Put | undefined;
-  for (const put of maximal) if (best === undefined || beats(put, best)) best = put;
+  for (const put of maximal) {
+    if (merging.includes(put) && merging.some((other) => yields(put, other))) continue;
+    if (best === undefined || beats(put, best)) best = put;
+  }
   if (best === undefined) return undefined;
-  const item = maximal.length > 1 ? mergedItem(maximal, known) : undefined;
-  return { put: best, merged: item && { puts: maximal, item } };
+  const lineage = lineages.get(best) ?? [];
+  // The latest first: they have seen most.
+  const puts = lineage.filter(
+    ({ dot }) => lineage.findLast(({ context }) => context.covers(dot)) === undefined,
+  );
+  const root = known.find((one) => one.kind === 'put' && puts.length > 1 && isBaseOf(one, best));
+  if (root?.kind !== 'put') return { put: best, merged: undefined };
+  return { put: best, merged: { puts, item: replay(withoutSystem(root), editsOf(lineage)) } };
+}
+
+/** Of two patches that had each seen the other's base, that of the higher base goes on. */
+export function yields({ patch, context }: Put, to: Put): boolean {
+  if (patch === undefined || to.patch === undefined) return false;
+  const [own, other] = [patch.base, to.patch.base];
+  return (
+    context.covers(other) && to.context.covers(own) && (own.origin - other.origin || own.n - other.n) < 0
+  );
+}
+
+function isBaseOf({ dot }: Put, { patch }: Put): boolean {
+  return patch !== undefined && isSame(dot, patch.base);
 }
 
 /** Higher number, then any number before none, then later time, higher origin, higher n. */
@@ -111,22 +135,35 @@ interface Edit {
   readonly edit: PathEdit;
 }
 
-/** Undefined when the puts are not all patches of one base that no other write has seen, or in conflict. */
-function mergedItem(maximal: readonly Put[], known: readonly ItemOperation[]): JsonObject | undefined {
-  const base = maximal[0]?.patch?.base;
+/**
+ * The patches that `put` merges with, itself included: those of its base that have seen every whole write.
+ * Undefined when it is none of them, or when they are in conflict.
+ */
+function lineageOf(put: Put, known: readonly ItemOperation[]): PatchPut[] | undefined {
+  const base = put.patch?.base;
   if (base === undefined) return undefined;
-  const isOfBase = (one: ItemOperation): one is PatchPut =>
-    one.kind === 'put' && one.patch !== undefined && isSame(one.patch.base, base);
-  if (!maximal.every(isOfBase)) return undefined;
-  if (known.some((one) => isWrite(one) && one.context.covers(base) && !isOfBase(one))) return undefined;
-  const root = known.find((one) => one.kind === 'put' && isSame(one.dot, base));
-  const edits = known
-    .filter(isOfBase)
-    .flatMap((by) => by.patch.edits.map((edit, index): Edit => ({ by, index, edit })));
+  // The last of each origin is enough: whoever has it has those before.
+  const wholes = new Map<number, Dot>();
+  for (const one of known) {
+    if (one.kind !== 'put' || one.patch !== undefined) continue;
+    if (one.dot.n > (wholes.get(one.dot.origin)?.n ?? 0)) wholes.set(one.dot.origin, one.dot);
+  }
+  const dots = [...wholes.values()];
+  const hasSeenAll = ({ context }: Put) => dots.every((dot) => context.covers(dot));
+  if (!hasSeenAll(put)) return undefined;
+  const lineage = known.filter(
+    (one): one is PatchPut =>
+      one.kind === 'put' && one.patch !== undefined && isSame(one.patch.base, base) && hasSeenAll(one),
+  );
+  if (!lineage.some(({ keeps }) => keeps === true)) return lineage;
   // Somebody is to decide where two did something to one place, and so to see each as it was written.
-  if (edits.some((one) => one.by.keeps === true && edits.some((other) => isContested(one, other))))
-    return undefined;
-  return replay(root?.kind === 'put' ? withoutSystem(root) : {}, edits);
+  const edits = editsOf(lineage);
+  const placed = edits.filter(({ edit }) => edit.kind !== 'increment');
+  return placed.some((one) => edits.some((other) => isContested(one, other))) ? undefined : lineage;
+}
+
+function editsOf(lineage: readonly PatchPut[]): Edit[] {
+  return lineage.flatMap((by) => by.patch.edits.map((edit, index): Edit => ({ by, index, edit })));
 }
 
 function hasSeen(later: Edit, earlier: Edit): boolean {
@@ -135,7 +172,6 @@ function hasSeen(later: Edit, earlier: Edit): boolean {
 
 function isContested(one: Edit, other: Edit): boolean {
   if (one.by === other.by || hasSeen(one, other) || hasSeen(other, one)) return false;
-  if (one.edit.kind === 'increment' && other.edit.kind === 'increment') return false;
   return isAbove(one, other) || isAbove(other, one);
 }
 

@@ -6,7 +6,7 @@ import type { PlanetDriver } from './planet-driver.ts';
 import type { ItemName } from './region-under-test.ts';
 import type { Violations } from './violations.ts';
 
-/** The item of each logical partition that is made once, and then only counted up by patches. */
+/** The item of each logical partition that is made before the faults, and then only counted up. */
 export const COUNTER_ID = 'counter';
 
 export function counterOf(partitionKey: string): ItemName {

@@ -152,10 +152,9 @@ export function visibleOf(
 
 /** What is merged loses nothing; where nothing is visible all have lost. */
 function losersAmong(maximal: readonly Put[], visible: ModelPut | undefined): string[] {
-  if (visible?.parts !== undefined) return [];
-  const winner = visible?.dot;
+  const winners = visible === undefined ? [] : (visible.parts ?? [visible.dot]);
   const losers = maximal.filter(
-    (put) => put.keeps === true && (winner === undefined || !isSameDot(put.dot, winner)),
+    (put) => put.keeps === true && !winners.some((dot) => isSameDot(put.dot, dot)),
   );
   return losers.map(({ dot }) => nameOf(dot)).sort();
 }

@@ -1,6 +1,6 @@
 import type { Dot } from '../../src/causality/index.ts';
 import type { Incarnation, ItemOperation, Put } from '../../src/merge/index.ts';
-import { beats } from '../kit/item-reference.ts';
+import { beats, yields } from '../kit/item-reference.ts';
 
 /** What an item shows: a put, or what several concurrent patches make together, in the shape of one. */
 export interface ModelPut extends Put {
@@ -47,8 +47,11 @@ export function fateOf(put: Put, item: KnownItem): Fate | undefined {
     const successor = writes[place];
     if (successor?.context.covers(put.dot) === true) return { kind: 'covered', by: successor.dot };
   }
-  if (shown !== undefined && beats(shown, put)) return { kind: 'beaten', by: shown.dot };
-  return undefined;
+  if (shown === undefined) return undefined;
+  const isYieldedTo = (one: ItemOperation) =>
+    one.kind === 'put' && yields(put, one) && !writes.some(({ context }) => context.covers(one.dot));
+  const isBeaten = beats(shown, put) || writes.some(isYieldedTo);
+  return isBeaten ? { kind: 'beaten', by: shown.dot } : undefined;
 }
 
 function isSame(a: Dot, b: Dot): boolean {

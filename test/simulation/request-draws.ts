@@ -71,6 +71,11 @@ export class RequestDraws {
     });
   }
 
+  /** One of `shared`, by somebody else. */
+  again(request: ClientRequest): ClientRequest {
+    return { ...request, value: this.#nextValue(), session: ++this.#sessions };
+  }
+
   get #hasCounters(): boolean {
     const { withCount, uniqueValues, conflicts } = this.#swarm;
     // All patches set one member too: where conflicts are kept they are not merged, and count apart.

@@ -62,18 +62,29 @@ export class Workload {
     this.#requestsLeft = options.swarm.requests;
   }
 
-  /** Before anything goes wrong: counters and lists of the logical partitions, known to every region. */
+  /**
+   * Before anything goes wrong: counters and lists of the logical partitions, known to every region. Where
+   * several regions write, two make each counter at once: counting begins while the loser is still kept.
+   */
   async makeShared(): Promise<void> {
-    const { driver, runtime } = this.#options;
-    const life = this.#writing();
-    if (life?.region === undefined) return;
+    const { driver, runtime, swarm } = this.#options;
+    const first = this.#writing();
+    if (first?.region === undefined) return;
+    const { region: maker } = first;
+    const rival =
+      swarm.account === 'multi' ? driver.open().find(({ name }) => name !== first.name) : undefined;
     for (const request of this.#draws.shared()) {
-      await this.#perform(life, life.region, [request]);
-      const isKnown = (region: RegionUnderTest) => {
-        const { partition, key } = region.locate(request.item);
-        return (region.partition(partition)?.lookup(key)?.state.siblings.length ?? 0) > 0;
-      };
-      while (!driver.open().every(({ region }) => isKnown(region))) await runtime.sleep(100, 'counters');
+      const making = [this.#perform(first, maker, [request])];
+      if (rival !== undefined) making.push(this.#perform(rival, rival.region, [this.#draws.again(request)]));
+      await Promise.all(making);
+      const { partition, key } = maker.locate(request.item);
+      const isKnown = ({ region }: OpenLife) =>
+        (region.partition(partition)?.lookup(key)?.state.siblings.length ?? 0) > 0 &&
+        driver.open().every((other) => {
+          const theirs = other.region.partition(partition)?.vector;
+          return theirs !== undefined && region.partition(partition)?.vector.coversAll(theirs);
+        });
+      while (!driver.open().every(isKnown)) await runtime.sleep(20, 'counters');
     }
   }
 
