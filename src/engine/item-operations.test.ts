@@ -293,6 +293,54 @@ describe('session tokens', () => {
   });
 });
 
+describe('an item that is named by its _self', () => {
+  async function made(): Promise<{ self: ItemTarget; sessionToken: string }> {
+    const answer = await a.items.create(writing({ id: 'i', pk: 'p' }));
+    const [, database = '', , container = '', , id = ''] = String(json(answer)._self).split('/');
+    return { self: target(id, { path: { database, container } }), sessionToken: answer.sessionToken };
+  }
+  const body = Buffer.from('{"id":"i","pk":"p","v":2}');
+  const patch = Buffer.from('[{"op":"set","path":"/v","value":2}]');
+  const operations = [
+    { name: 'read', status: 200, ask: async (self: ItemTarget) => b.items.read(self) },
+    { name: 'replace', status: 200, ask: (self: ItemTarget) => b.items.replace(self, body) },
+    { name: 'patch', status: 200, ask: (self: ItemTarget) => b.items.patch(self, patch) },
+    { name: 'delete', status: 204, ask: (self: ItemTarget) => b.items.delete(self) },
+  ];
+
+  test.each(operations)('is there for a $name that waited for its token', async ({ ask, status }) => {
+    const { self, sessionToken } = await made();
+    await a.deafen();
+    const asking = ask({ ...self, sessionToken });
+    await b.pull(a);
+    expect((await asking).status).toBe(status);
+  });
+
+  test.each(operations)('is not there for a $name once it is deleted', async ({ ask }) => {
+    const { self } = await made();
+    await a.items.delete(target('i'));
+    await b.pull(a);
+    expect(await refusal(ask(self))).toBe('NotFound*');
+  });
+
+  test.each(operations)('is not there for a $name under another partition key', async ({ ask }) => {
+    const { self } = await made();
+    await b.pull(a);
+    expect(await refusal(ask({ ...self, partitionKey: ['q'] }))).toBe('NotFound*');
+  });
+
+  test('is not said to be gone before its delete is durable', async () => {
+    await planet.close();
+    await open({ syncMs: 20 });
+    const { self } = await made();
+    const deleting = a.items.delete(target('i'));
+    // By now the delete is decided.
+    await new Promise<void>((resolve) => planet.runtime.soon(resolve));
+    const error = await (async () => a.items.read(self))().catch((reason: unknown) => reason);
+    expect(error).toMatchObject({ code: 'NotFound', head: { basedOn: (await deleting).lsn } });
+  });
+});
+
 describe('one write region', () => {
   beforeEach(async () => {
     await planet.close();

@@ -14,7 +14,6 @@ import {
   type PartitionKey,
   type Patch,
   parsePatch,
-  parseRid,
   type ReadItem,
   readItem,
 } from '../resource/index.ts';
@@ -46,6 +45,7 @@ import {
   readReplacement,
   writeCharge,
 } from './item-decision.ts';
+import { isByRid, keyByRid } from './item-rid.ts';
 import type { LevelGate } from './level-gate.ts';
 import { PatchCondition, PatientWrites } from './patch-condition.ts';
 import { isGone, throughSplits } from './region-partitions.ts';
@@ -87,6 +87,8 @@ interface Place {
 /** Why another region cannot tell; `OwnerNotFound`: it has not heard of the container yet. */
 const NO_ANSWER: readonly ErrorCode[] = ['ServiceUnavailable', 'ReadSessionNotAvailable', 'OwnerNotFound'];
 
+const NOT_THERE = 'Entity with the specified id does not exist in the system.';
+
 export class ItemOperations {
   readonly #options: ItemOperationsOptions;
   readonly patience: PatientWrites;
@@ -116,6 +118,11 @@ export class ItemOperations {
         return this.read(target);
       });
     }
+    if (!isByRid(place.handle, target)) return this.#readHere(place, target);
+    return this.findByRid(place).then((found) => this.#readHere(found, target));
+  }
+
+  #readHere(place: Place, target: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
     const item = place.partition.lookup(place.key);
     const settled = place.partition.settled(item?.lsn ?? 0);
     if (settled === undefined) return this.#readAnswer(place, target, item);
@@ -166,7 +173,7 @@ export class ItemOperations {
     if (visible === undefined) {
       throw new AnswerError(
         'NotFound',
-        'Entity with the specified id does not exist in the system.',
+        NOT_THERE,
         headOf(state, place.handle, place.record, place.partition, LOOKUP_CHARGE, restsOn(place, item)),
       );
     }
@@ -192,15 +199,15 @@ export class ItemOperations {
 
   async replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
     const { handle, record, key } = this.#locate(target);
-    const place = await this.openForWrite(handle, record, key, target);
-    const item = readReplacement(handle, body, { id: idIn(key), partitionKey: target.partitionKey });
+    const place = await this.#openTarget(handle, record, key, target);
+    const item = readReplacement(handle, body, { id: idIn(place.key), partitionKey: target.partitionKey });
     return this.#commit(place, decideReplace(handle, item, target));
   }
 
   async patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
     const { handle, record, key } = this.#locate(target);
     const patch = parsePatch(parseJson(body), handle.keyPaths);
-    const place = await this.openForWrite(handle, record, key, target);
+    const place = await this.#openTarget(handle, record, key, target);
     const decide = this.decidePatch(handle, patch, target);
     return this.patience.decide(() => this.#commit(place, decide));
   }
@@ -215,7 +222,7 @@ export class ItemOperations {
 
   async delete(target: ItemTarget): Promise<ItemAnswer> {
     const { handle, record, key } = this.#locate(target);
-    const place = await this.openForWrite(handle, record, key, target);
+    const place = await this.#openTarget(handle, record, key, target);
     return this.#commit(place, decideDelete(target));
   }
 
@@ -298,18 +305,40 @@ export class ItemOperations {
   #locate(target: ItemTarget): { handle: ContainerHandle; record: PartitionRecord; key: string } {
     const handle = this.owner(target.path, target);
     const epk = this.#epkOf(handle, target.partitionKey);
-    const record = partitionFor(handle, epk);
-    const isByRid = target.path.container === handle.record.rid;
-    const key = isByRid ? this.#keyByRid(handle, record, target.id) : undefined;
-    return { handle, record, key: key ?? itemKey(epk, target.id) };
+    return { handle, record: partitionFor(handle, epk), key: itemKey(epk, target.id) };
   }
 
-  /** The key of the item with a rid; undefined when it is none, or there is none such. */
-  #keyByRid(handle: ContainerHandle, record: PartitionRecord, text: string): string | undefined {
-    const rid = parseRid(text);
-    if (rid?.kind !== 'document' || rid.container !== handle.record.rid) return undefined;
-    const partition = this.#options.containers.partition(handle, record);
-    return partition instanceof Partition ? partition.keyOf(rid.number) : undefined;
+  #openTarget(
+    handle: ContainerHandle,
+    record: PartitionRecord,
+    key: string,
+    target: ItemTarget,
+  ): Place | Promise<Place> {
+    const opened = this.openForWrite(handle, record, key, target);
+    if (!isByRid(handle, target)) return opened;
+    return Promise.resolve(opened).then((place) => this.findByRid(place));
+  }
+
+  /**
+   * The place of the item whose rid stands in `place` for an id. To be asked after the wait for the session
+   * token: before, the partition may not know the rid.
+   * @throws DatabaseError `NotFound`
+   */
+  async findByRid(place: Place): Promise<Place> {
+    const { containers, directory } = this.#options;
+    const { handle, record, partition } = place;
+    try {
+      containers.requireOpen(handle, record, partition);
+    } catch (error) {
+      if (!isGone(error)) throw error;
+      return this.findByRid(await this.#follow(place));
+    }
+    const key = keyByRid({ handle, partition, epk: epkOf(place.key) }, idIn(place.key));
+    if (key !== undefined) return { ...place, key };
+    // Any write may have been the item's end, and one that is in flight could still vanish.
+    await partition.settled(partition.applied.lsn);
+    const head = headOf(directory.state, handle, record, partition, LOOKUP_CHARGE);
+    throw new AnswerError('NotFound', NOT_THERE, head);
   }
 
   #epkOf(handle: ContainerHandle, named: PartitionKey | undefined): string {

@@ -353,6 +353,21 @@ describe('triggers', () => {
     expect(await read('gone')).toMatchObject({ id: 'gone' });
   });
 
+  test('replaces and deletes find an item by its _self', async () => {
+    await pre('nothing', 'function () {}');
+    await create({ id: 'a', k: 'k' });
+    const [, database = '', , container = '', , id = ''] = String((await read('a'))?._self).split('/');
+    const self = { ...target(id), path: { database, container }, triggers: { pre: ['nothing'], post: [] } };
+    const body = Buffer.from('{"id":"a","k":"k","v":2}');
+    expect((await engine().items.replace(self, body)).status).toBe(200);
+    expect(await read('a')).toMatchObject({ v: 2 });
+    await expect(engine().items.delete({ ...self, partitionKey: ['x'] })).rejects.toEqual(
+      refused('NotFound'),
+    );
+    expect((await engine().items.delete(self)).status).toBe(204);
+    await expect(engine().items.replace(self, body)).rejects.toEqual(refused('NotFound'));
+  });
+
   test('one that does not fit is refused', async () => {
     await pre('onDelete', 'function () {}', 'Delete');
     for (const triggers of [

@@ -9,6 +9,7 @@ import { DatabaseError } from '../errors/index.ts';
 import {
   etagOf,
   type ItemKey,
+  idIn,
   itemKey,
   type StoredPut,
   type TransactionOutcome,
@@ -42,6 +43,7 @@ import type {
   TriggerNames,
 } from './engine.ts';
 import type { ItemOperations } from './item-operations.ts';
+import { isByRid } from './item-rid.ts';
 import { throughSplits } from './region-partitions.ts';
 import { headOf } from './request-gate.ts';
 import { scriptFailure } from './script-failure.ts';
@@ -118,6 +120,7 @@ export class ScriptOperations {
     const triggers = this.#triggersOf(handle, triggered.op, names);
     const { key, body } = contentOf(handle, triggered);
     const scope = await this.#scope(handle, key, request);
+    const resolved = 'write' in triggered ? triggered : await this.#byId(scope, triggered);
     return this.#transact(scope, async (transaction, timeMs) => {
       let requestBody: Json | undefined = body;
       const event = { kind: 'trigger', operationType: operationName(triggered.op), arguments: [] } as const;
@@ -125,13 +128,21 @@ export class ScriptOperations {
         const given: ScriptCall = { ...event, requestBody, timeMs };
         requestBody = (await this.#run(scope, script, transaction, given)).requestBody;
       }
-      const done = perform(transaction, scope, triggered, requestBody);
+      const done = perform(transaction, scope, resolved, requestBody);
       for (const script of triggers.post) {
         const given = { ...event, requestBody, responseBody: done.resource, timeMs };
         await this.#run(scope, script, transaction, given);
       }
       return (outcome) => this.#itemAnswer(scope, done, outcome.puts.get(done.key), transaction);
     });
+  }
+
+  /** The same write, for the id of the item that it names. */
+  async #byId<W extends { readonly target: ItemTarget }>(scope: ScriptScope, write: W): Promise<W> {
+    const { target } = write;
+    if (!isByRid(scope.handle, target)) return write;
+    const { key } = await this.items.findByRid({ ...scope, key: itemKey(scope.epk, target.id) });
+    return { ...write, target: { ...target, id: idIn(key) } };
   }
 
   #itemAnswer(

@@ -7,7 +7,6 @@ import { asBuffer, isJsonObject, type Json, type JsonObject } from '../base/inde
 import type { Dot } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {
-  epkOf,
   type ItemKey,
   itemKey,
   type Partition,
@@ -18,12 +17,10 @@ import {
 } from '../partition/index.ts';
 import { beginEnvironment, compileQuery, executePage, type QuerySource } from '../query/index.ts';
 import {
-  documentRid,
   type EffectivePartitionKey,
   type EpkRange,
   matchPartitionKey,
   type PartitionKey,
-  parseRid,
   type ReadItem,
   readItem,
 } from '../resource/index.ts';
@@ -43,6 +40,7 @@ import {
   requireVisible,
   writeCharge,
 } from './item-decision.ts';
+import { keyByRid } from './item-rid.ts';
 import type { TokenSeal } from './token-seal.ts';
 
 /** The logical partition that a script works on. */
@@ -267,17 +265,7 @@ export class ScriptTransaction {
     const below = typeof link === 'string' ? this.#below(link) : undefined;
     const name = below?.startsWith('docs/') ? below.slice(5) : '';
     if (name === '') throw foreign(link);
-    const { handle, partition, epk } = this.#scope;
-    const created = this.#created.get(name);
-    if (created !== undefined) return created;
-    const rid = parseRid(name);
-    const isOurs = rid?.kind === 'document' && rid.container === handle.record.rid;
-    if (isOurs && documentRid(rid.container, rid.number, partition.family) === name) {
-      const known = partition.keyOf(rid.number);
-      // In another logical partition it is out of reach, and so not there.
-      if (known !== undefined && epkOf(known) === epk) return known;
-    }
-    return itemKey(epk, name);
+    return this.#created.get(name) ?? keyByRid(this.#scope, name) ?? itemKey(this.#scope.epk, name);
   }
 
   /** What the link names below this container, without slashes at its ends; undefined if elsewhere. */
