@@ -282,6 +282,16 @@ describe('session tokens', () => {
     expect(await refusal(read(b, 'i', { sessionToken: '7:1#9#1=9,0:5' }))).toBe('NotFound*');
   });
 
+  test('the deletion of a partition key ends what its session wrote elsewhere', async () => {
+    const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p' }));
+    const scope = { path: PATH, partitionKey: ['p'], sessionToken };
+    expect(await refusal(b.items.deletePartitionKey(scope))).toBe('ReadSessionNotAvailable*');
+    const deleting = b.items.deletePartitionKey(scope);
+    await b.pull(a);
+    expect((await deleting).sessionToken).toBe('0:1#2#1=1#2=1');
+    expect(await refusal(read(b, 'i'))).toBe('NotFound*');
+  });
+
   test('a write in a multi-write account waits for its token too', async () => {
     const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p' }));
     expect(await refusal(b.items.create(writing({ id: 'j', pk: 'p' }, { sessionToken })))).toBe(

@@ -170,6 +170,34 @@ describe('taking expired items away', () => {
   });
 });
 
+describe('deleting a partition key', () => {
+  test.each([{}, { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/mail'] }] } }])(
+    'ends expired items too, so that no longer default brings them back: %j',
+    async (policy) => {
+      await planet.close();
+      planet = await EnginePlanet.open();
+      [a, b] = [planet.region(0), planet.region(1)];
+      await planet.makeContainer({ defaultTtl: 10, ...policy });
+      await create('stored', { mail: 1 });
+      await a.items.create({ path: PATH, partitionKey: ['q'], body: text('other', { pk: 'q' }) });
+      await a.host.drain();
+      await create('dirty', { mail: 2 });
+      pass(20);
+      await create('alive', { mail: 3 });
+      await a.items.deletePartitionKey({ path: PATH, partitionKey: ['p'] });
+      await a.engine.resources.replaceContainer(PATH, {
+        id: 'c',
+        partitionKey: KEY,
+        defaultTtl: 99,
+        ...policy,
+      });
+      await follow();
+      await settle();
+      expect([await ids(a), await ids(b)]).toEqual([['other'], ['other']]);
+    },
+  );
+});
+
 describe('a container', () => {
   test('that gets the rule applies it to what it has, and gives it up again', async () => {
     await planet.close();

@@ -64,6 +64,8 @@ export interface SourceView {
   readonly overlay?: TransactionOverlay;
   /** Also the items that stay out of the index: for lists of all items. Only scans of numbers give them. */
   readonly withUnindexed?: boolean;
+  /** Also the items that have expired and are not taken away yet: for whoever ends them. */
+  readonly withExpired?: boolean;
 }
 
 /** What sources share. */
@@ -78,19 +80,19 @@ export async function openSource(
   partition: Partition,
   store: Store,
   means: SourceMeans,
-  { overlay, withUnindexed = false }: SourceView,
+  view: SourceView,
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
   if (partition.expiry.defaultTtl !== undefined) await partition.due.reach();
   // All of one moment, though there is more in it than others should have to wait for.
-  const source = new PartitionSource(partition, store, means, withUnindexed);
+  const source = new PartitionSource(partition, store, means, view);
   const unstored = partition.dirty.list();
-  const shown = partition.expiry.asOfNow();
+  const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
   const { indexer } = partition;
   const { lsn } = partition.applied;
   try {
     await source.correct(unstored, shown, indexer);
-    if (overlay !== undefined) source.lay(overlay, indexer);
+    if (view.overlay !== undefined) source.lay(view.overlay, indexer);
     await partition.settled(lsn);
     return source;
   } catch (error) {
@@ -127,8 +129,8 @@ class PartitionSource implements QuerySource {
   #loaded = 0;
   readonly #withUnindexed: boolean;
 
-  constructor(partition: Partition, store: Store, { blocks, turn }: SourceMeans, withUnindexed: boolean) {
-    this.#withUnindexed = withUnindexed;
+  constructor(partition: Partition, store: Store, { blocks, turn }: SourceMeans, view: SourceView) {
+    this.#withUnindexed = view.withUnindexed === true;
     this.#number = partition.number;
     this.#blocks = blocks;
     this.#postings = new MemoryPostings(this.#dirty, turn);
@@ -138,9 +140,8 @@ class PartitionSource implements QuerySource {
     this.#cache = partition.cache;
     this.#batches = partition.cache.documents.batches;
     this.lsn = partition.applied.lsn;
-    this.#hidden = new HiddenNumbers(
-      partition.expiry.defaultTtl === undefined ? undefined : partition.due.copy(),
-    );
+    const hidesExpired = partition.expiry.defaultTtl !== undefined && view.withExpired !== true;
+    this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
     this.#passing = { hidden: this.#hidden, turn };
     this.#vectors = partition.vectors;
     const { indexer } = partition;
