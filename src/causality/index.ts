@@ -2,6 +2,11 @@
 export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
 export { type ClockReading, type ClockStanding, PeerClocks } from './peer-clocks.ts';
-export { formatSessionToken, parseSessionTokens, type SessionToken } from './session-token.ts';
+export {
+  formatSessionToken,
+  joinSessionTokens,
+  parseSessionTokens,
+  type SessionToken,
+} from './session-token.ts';
 export { type Membership, type StabilityReport, StabilityTracker } from './stability-tracker.ts';
 export { compareDots, type Dot, ORIGIN_MAX, type Origin, sameDot, VersionVector } from './version-vector.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { DatabaseError } from '../errors/index.ts';
-import { formatSessionToken, parseSessionTokens } from './session-token.ts';
+import { formatSessionToken, joinSessionTokens, parseSessionTokens } from './session-token.ts';
 import { VersionVector } from './version-vector.ts';
 
 function demand(header: string, rangeIds: readonly string[] = ['0']): string | undefined {
@@ -70,4 +70,17 @@ describe('what clients send', () => {
       expect(String(error).length).toBeLessThan(400);
     }
   });
+});
+
+test.each([
+  ['of different ranges', ['0:1#1#1=1', '1:1#2#1=2,2:1#3#1=3'], '0:1#1#1=1,1:1#2#1=2,2:1#3#1=3'],
+  ['of one range', ['0:1#10#1=9#2=1', '0:1#12#1=2#2=10'], '0:1#19#1=9#2=10'],
+  ['of two versions', ['0:1#9#1=9', '0:2#3#1=2#2=1'], '0:2#10#1=9#2=1'],
+  [
+    'with lanes',
+    ['1:3001#6#1=5#20001=5#30001=1', '1:3001#6#1=2#20001=2#30001=4'],
+    '1:3001#9#1=5#20001=5#30001=4',
+  ],
+])('tokens %s are joined', (_, headers, joined) => {
+  expect(joinSessionTokens(headers)).toBe(joined);
 });

@@ -38,6 +38,42 @@ export function parseSessionTokens(header: string, rangeIds: readonly string[]):
   return demand;
 }
 
+/**
+ * One header that names all that these do, with one token for each range. For headers that regions made, and
+ * as clients merge them: the highest version says which positions there are.
+ */
+export function joinSessionTokens(headers: Iterable<string>): string {
+  const byRange = new Map<string, string>();
+  for (const header of headers) {
+    for (const token of header.split(',')) {
+      const rangeId = token.slice(0, token.indexOf(':'));
+      const before = byRange.get(rangeId);
+      byRange.set(rangeId, before === undefined ? token : joinTokens(before, token));
+    }
+  }
+  return [...byRange.values()].join(',');
+}
+
+function joinTokens(one: string, other: string): string {
+  const [a, b] = [partsOf(one), partsOf(other)];
+  const [newer, older] = a.version >= b.version ? [a, b] : [b, a];
+  let [own, inLanes, text] = [0, 0, ''];
+  for (const [region, position] of newer.positions) {
+    const n = Math.max(position, older.positions.get(region) ?? 0);
+    // Where there are lanes (see merged-token.ts) they have all writes, the range's own once more.
+    if (region > ORIGIN_MAX) inLanes += n;
+    else own += n;
+    text += `#${region}=${n}`;
+  }
+  return `${newer.rangeId}:${newer.version}#${Math.max(own, inLanes)}${text}`;
+}
+
+function partsOf(token: string): { rangeId: string; version: number; positions: Map<number, number> } {
+  const [rangeId = '', version, , ...locals] = token.split(/[:#]/);
+  const pairs = locals.map((local) => local.split('=').map(Number) as [number, number]);
+  return { rangeId, version: Number(version), positions: new Map(pairs) };
+}
+
 function parseVector(text: string, header: string): VersionVector {
   const [version, global, ...locals] = text.trim().split('#');
   if (!/^-?\d{1,15}$/.test(version ?? '')) throw malformed(header);

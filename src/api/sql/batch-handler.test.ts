@@ -38,6 +38,20 @@ test('all operations of a bulk request have the time of that request', async () 
   expect(asked.map(({ requestedAtMs }) => requestedAtMs)).toEqual([7_000, 7_000, 7_000]);
 });
 
+test('the token of a bulk request covers all its operations, whichever region answered them', async () => {
+  const head = { containerRid: 'r', containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 1, status: 200 };
+  const items = {
+    upsert: async () => ({ ...head, lsn: 4, sessionToken: '0:1#4#1=1#2=3' }),
+    // Passed on to a region that has more in all, but not that write.
+    read: async () => ({ ...head, lsn: 12, sessionToken: '0:1#12#1=11#2=1' }),
+  };
+  const operation = { partitionKey: '["p"]', id: 'x', resourceBody: { id: 'x' } };
+  const operations = ['Upsert', 'Read'].map((operationType) => ({ ...operation, operationType }));
+  const runtime = { monotonicMs: () => 0 };
+  const { headers } = await handleBatch(bulkOf(operations, { items, runtime, startedMs: 0 }));
+  expect(headers[headers.indexOf('x-ms-session-token') + 1]).toBe('0:1#14#1=11#2=3');
+});
+
 test('others have their turn while large items of a bulk request are taken in', async () => {
   const moments: number[] = [];
   let nowMs = 0;

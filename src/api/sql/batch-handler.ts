@@ -1,4 +1,5 @@
 import { rangeIdOf as listedIdOf } from '../../account/index.ts';
+import { joinSessionTokens } from '../../causality/index.ts';
 import type { AnswerHead, BatchResult, ItemAnswer, ItemTarget, ItemWrite } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../resource/index.ts';
@@ -157,20 +158,22 @@ function bulkResponse(
   const isShort = isMinimal(exchange.request);
   const pieces: (Buffer | string)[] = ['['];
   const heads = new Map<string, AnswerHead>();
+  const tokens = new Set<string>();
   let charge = 0;
   outcomes.forEach((outcome, index) => {
     if (index > 0) pieces.push(',');
     charge += chargeOf(outcome);
     const head = positionOf(outcome);
-    // Operations finish in any order: the furthest position of a range is the one that covers them all.
+    // A read may have been answered by another region: then no one token need cover all the others.
+    if (head !== undefined) tokens.add(head.sessionToken);
     if (head !== undefined && head.lsn >= (heads.get(head.rangeId)?.lsn ?? 0)) heads.set(head.rangeId, head);
     addResult(pieces, resultOf(outcome), isShort && operations[index]?.type !== 'Read');
   });
   pieces.push(']');
-  const [first, ...others] = heads.values();
+  const [first] = heads.values();
   if (first === undefined)
     return { status: 200, headers: commonHeaders(exchange, charge), body: joinText(pieces) };
-  const sessionToken = [first, ...others].map((head) => head.sessionToken).join(',');
+  const sessionToken = joinSessionTokens(tokens);
   const headers = dataHeaders(exchange, { ...first, charge, sessionToken });
   return { status: 200, headers, body: joinText(pieces) };
 }
