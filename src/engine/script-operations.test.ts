@@ -238,6 +238,28 @@ describe('stored procedures', () => {
     expect(answers).toBe(4);
   });
 
+  test.each([
+    ['a read', `__.readDocument(__.getAltLink() + '/docs/a', (e, d) => renew(d))`],
+    ['a query', `__.queryDocuments(__.getSelfLink(), 'SELECT * FROM c', (e, feed) => renew(feed[0]))`],
+  ])('do not bring back what %s found and has expired since', async (_, find) => {
+    const container = { id: 'c', partitionKey: { paths: ['/k'], kind: 'Hash' }, defaultTtl: -1 };
+    await engine().resources.replaceContainer(PATH, container);
+    for (const record of Object.values(planet.directory.state.containers))
+      await planet.region(0).parts.open(record);
+    await create({ id: 'a', k: 'k', ttl: 100 });
+    let answers = 0;
+    beforeAnswer = async () => {
+      if (++answers !== 2) return;
+      planet.skewMs += 100_000;
+      expect(await read('a')).toBeUndefined();
+    };
+    await run(`function () {
+      function renew(d) { if (d) __.upsertDocument(__.getSelfLink(), { id: d.id, k: d.k, ttl: 3600 }); }
+      ${find};
+    }`);
+    expect(await read('a')).toBeUndefined();
+  });
+
   test('what they say of items they made is what readers find, whatever came before them in the log', async () => {
     const id = 'make';
     await script(

@@ -128,7 +128,7 @@ export class ScriptTransaction {
   }
 
   commit(): Promise<TransactionOutcome> {
-    return this.#transaction.commit();
+    return this.#transaction.commit({ hasWaited: true });
   }
 
   rollBack(): Promise<void> {

@@ -3,8 +3,8 @@
  * log entry, visible together wherever it comes, or nothing happens.
  *
  * Whoever has a transaction reads its own writes in it. Nothing is locked: other writes go on meanwhile, and
- * a transaction that read what has changed since is refused when it commits, and can be run again. One that
- * is begun, filled and committed in one synchronous step is never refused.
+ * a transaction that read what has changed or expired since is refused when it commits, and can be run again.
+ * One that is begun, filled and committed in one synchronous step is never refused.
  */
 import { assert, type JsonObject } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
@@ -12,6 +12,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../merge/index.ts';
 import { appendEdit, type EffectivePartitionKey, type PathEdit } from '../resource/index.ts';
+import type { ExpiryRule } from './expiry.ts';
 import type { Intent, PutIntent, Stamp } from './intent.ts';
 import type { HeldItem } from './item-cache.ts';
 import { epkOf, type ItemKey } from './item-key.ts';
@@ -54,6 +55,7 @@ export interface TransactionHost {
   lookup(key: ItemKey): HeldItem | undefined;
   /** What readers see of an item now. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
+  readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
   standpoint(): Standpoint;
   settled(lsn: Lsn): Promise<void> | undefined;
   readonly watches: Pick<KeyWatches, 'begin'>;
@@ -112,6 +114,8 @@ export class Transaction {
   /** Of the items that it has written, as they are in it. */
   #writtenBytes = 0;
   #watch: KeyWatch | undefined;
+  /** What readers saw of items when it made its first query. */
+  #shownToQueries: ReturnType<ExpiryRule['asOfNow']> | undefined;
   #isOver = false;
 
   constructor(host: TransactionHost, epk: EffectivePartitionKey) {
@@ -168,6 +172,7 @@ export class Transaction {
    */
   overlay(): TransactionOverlay {
     this.#watch ??= this.#host.watches.begin(this.epk);
+    this.#shownToQueries ??= this.#host.expiry.asOfNow();
     const hidden: Incarnation[] = [];
     const shown: { key: ItemKey; put: StoredPut; parsed: JsonObject | undefined }[] = [];
     for (const [key, touched] of this.#touched) {
@@ -255,14 +260,15 @@ export class Transaction {
   }
 
   /**
-   * Resolves when everything is durable.
+   * Resolves when everything is durable. `hasWaited`: whether others had their turn since it began; they may
+   * have been told that an item has expired, though nothing was written.
    * @throws DatabaseError `RetryWith` when an item that was read or written has changed since, or after a
    * query any item of the logical partition.
    */
-  commit(): Promise<TransactionOutcome> {
+  commit({ hasWaited = false } = {}): Promise<TransactionOutcome> {
     this.#end();
     const now = this.#host.standpoint();
-    const changedAt = this.#changedAt(now);
+    const changedAt = hasWaited || !this.#isAt(now) ? this.#changedAt(now) : undefined;
     if (changedAt !== undefined) return this.#refuse(changedAt);
     if (!this.#isAt(now)) {
       this.#standpoint = now;
@@ -290,10 +296,11 @@ export class Transaction {
   /** Where something that was read has changed since; undefined when nothing has. */
   #changedAt(now: Standpoint): Lsn | undefined {
     if (this.#watch?.isChanged === true) return now.lsn;
-    if (this.#isAt(now)) return undefined;
     for (const [key, { initial }] of this.#touched) {
       const present = this.#host.lookup(key);
-      if (!isSame(this.#host.shown(present), initial)) return present?.lsn ?? 0;
+      // A query may have found it before it expired, and so before the transaction looked at it by its key.
+      const found = this.#shownToQueries?.(present?.visible) ?? initial;
+      if (!isSame(this.#host.shown(present), initial) || !isSame(found, initial)) return present?.lsn ?? 0;
     }
     return undefined;
   }
