@@ -286,6 +286,21 @@ describe('stored procedures', () => {
     expect(await read('made')).toMatchObject({ _etag, _rid, _self });
   });
 
+  test('links between items that they make hold, while others make items too', async () => {
+    let others = 0;
+    beforeAnswer = async () => void (await create({ id: `other${others++}`, k: 'k' }));
+    await run(`function () {
+      __.createDocument(__.getSelfLink(), { id: 'parent', k: 'k' }, function (e, parent) {
+        __.createDocument(__.getSelfLink(), { id: 'child', k: 'k', link: parent._self, rid: parent._rid });
+      });
+    }`);
+    const { _self, _rid } = (await read('parent')) ?? {};
+    expect(await read('child')).toMatchObject({ link: _self, rid: _rid });
+    const { rows } = await engine().items.list({ path: PATH });
+    const rids = rows.map((row) => (JSON.parse(String(row)) as JsonObject)._rid);
+    expect(new Set(rids).size, 'each has its own, and the script ran once').toBe(4);
+  });
+
   test('see nothing older than the session token', async () => {
     await script('storedProcedure', 'p', 'function () { getContext().getResponse().setBody(1); }');
     const execute = (sessionToken: string) =>

@@ -17,7 +17,6 @@ import {
 import { isTooDeep } from '../query/index.ts';
 import {
   completeKey,
-  documentRid,
   effectivePartitionKey,
   extractPartitionKey,
   type PartitionKey,
@@ -103,7 +102,7 @@ export class ScriptOperations {
       const { body, log } = await this.#run(scope, script, transaction, { ...given, timeMs });
       return (outcome) => ({
         ...headOf(directory.state, scope.handle, scope.record, scope.partition, chargeOf(transaction)),
-        body: bodyText(scope, body, transaction.renamed(outcome)),
+        body: bodyText(body, transaction.renamed(outcome)),
         log,
       });
     });
@@ -319,15 +318,10 @@ function chargeOf(transaction: ScriptTransaction): number {
 
 /**
  * The answer of a procedure. When other writes took their place in the log before it, the items it wrote have
- * other etags, rids and times now than it saw. Etags and rids are unlike anything else, so they can be
- * exchanged in the text, and with an etag the time that stands beside it.
+ * other etags and times now than it saw. Etags are unlike anything else, so they can be exchanged in the
+ * text, and with an etag the time that stands beside it.
  */
-function bodyText(
-  { handle, partition }: ScriptScope,
-  body: Json | undefined,
-  renamed: readonly [StoredPut, StoredPut][],
-): Buffer {
-  const ridOf = (one: StoredPut) => documentRid(handle.record.rid, one.incarnation, partition.family);
+function bodyText(body: Json | undefined, renamed: readonly [StoredPut, StoredPut][]): Buffer {
   const etagIn = (one: StoredPut) => JSON.stringify(etagOf(one)).slice(1, -1);
   const tailOf = (one: StoredPut) => {
     const ts = Math.floor(unixMs(one.time) / 1000);
@@ -337,7 +331,6 @@ function bodyText(
   for (const [seen, put] of renamed) {
     text = text.replaceAll(tailOf(seen), tailOf(put));
     text = text.replaceAll(etagIn(seen), etagIn(put));
-    text = text.replaceAll(ridOf(seen), ridOf(put));
   }
   return Buffer.from(text);
 }

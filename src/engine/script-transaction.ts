@@ -135,13 +135,13 @@ export class ScriptTransaction {
     return this.#transaction.rollBack();
   }
 
-  /** What the script was shown as its own writes, where the log has it under other names now. */
+  /** What the script was shown as its own writes, where the log has it under other etags now. */
   renamed({ puts }: TransactionOutcome): [StoredPut, StoredPut][] {
     const pairs: [StoredPut, StoredPut][] = [];
     for (const [key, seen] of this.#seen) {
       const put = puts.get(key);
       if (put === undefined) continue;
-      if (put.dot.n !== seen.dot.n || put.incarnation !== seen.incarnation) pairs.push([seen, put]);
+      if (put.dot.n !== seen.dot.n) pairs.push([seen, put]);
     }
     return pairs;
   }

@@ -23,6 +23,8 @@ export class AppliedPosition implements Position {
   /** New items take every so many-th number of the sequence, and which of those. */
   readonly #stride: number;
   readonly #share: number;
+  /** The last of the sequence that was given out. Not stored: transactions end with the process. */
+  #taken = 0;
 
   constructor(start: Position, origin: Origin, descent: Pick<Descent, 'ancestors' | 'share'> | undefined) {
     this.lsn = start.lsn;
@@ -50,13 +52,11 @@ export class AppliedPosition implements Position {
     this.sequence = Math.max(this.sequence, Math.floor(operation.incarnation / ORIGINS));
   }
 
-  /** Numbers for items that are made from this position on: of the k-th one, k from 0. */
-  freshNumbers(): (k: number) => Incarnation {
-    const next = this.sequence + 1;
-    return (k) => {
-      const ahead = (this.#share - (next % this.#stride) + this.#stride) % this.#stride;
-      return (next + ahead + k * this.#stride) * ORIGINS + this.#origin;
-    };
+  /** The number of a new item. No other one gets it, though this one may be written later, or never. */
+  takeNumber(): Incarnation {
+    const next = Math.max(this.sequence, this.#taken) + 1;
+    this.#taken = next + ((this.#share - (next % this.#stride) + this.#stride) % this.#stride);
+    return this.#taken * ORIGINS + this.#origin;
   }
 
   /** As it is now. */

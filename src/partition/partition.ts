@@ -252,7 +252,11 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     const { lsn, vector } = this.#applied;
     const stamp = { origin, n: vector.get(origin) + 1, time: clock.now(), partition: this.family };
     const { defaultTtl } = this.expiry;
-    return { lsn, defaultTtl, stamp, incarnation: this.#applied.freshNumbers() };
+    return { lsn, defaultTtl, stamp };
+  }
+
+  takeNumber(): Incarnation {
+    return this.#applied.takeNumber();
   }
 
   commitDrafts(drafts: readonly ItemDraft[], { stamp }: Standpoint): Promise<Lsn> {
@@ -278,14 +282,10 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   }
 
   #stamp(before: HeldItem | undefined, intent: Intent): DraftedOperation {
-    const { stamp, incarnation: freshNumber } = this.standpoint();
-    const incarnation = this.shown(before)?.incarnation ?? freshNumber(0);
-    const { origin, n, time, partition } = stamp;
-    return intendedOperation(
-      this.#head(stamp),
-      { before, intent },
-      { origin, n, time, partition, incarnation },
-    );
+    const { origin, n, time, partition } = this.standpoint().stamp;
+    const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
+    const stamp = { origin, n, time, partition, incarnation };
+    return intendedOperation(this.#head(stamp), { before, intent }, stamp);
   }
 
   #head({ origin, n, time }: Standpoint['stamp']): EntryStamp {

@@ -26,8 +26,6 @@ export interface Standpoint {
   /** The rule by which items are shown, as of then: see ExpiryRule. */
   readonly defaultTtl: number | undefined;
   readonly stamp: Omit<Stamp, 'incarnation'>;
-  /** Number of the k-th item that it creates, k from 0. */
-  readonly incarnation: (k: number) => Incarnation;
 }
 
 /** Conflicts of one item that end, or that are for people to decide from now on. */
@@ -57,6 +55,8 @@ export interface TransactionHost {
   shown(item: HeldItem | undefined): StoredPut | undefined;
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
   standpoint(): Standpoint;
+  /** The number of a new item, which is its own from now on: a script may write its rid into others. */
+  takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
   readonly watches: Pick<KeyWatches, 'begin'>;
   /** Undefined when the container has no unique keys. */
@@ -83,8 +83,8 @@ interface Touched {
   /** What the transaction sees now. */
   shown: StoredPut | undefined;
   endsOld: boolean;
-  /** Place among the items that this transaction creates; undefined when it is the old one. */
-  created: number | undefined;
+  /** Number of the item that this transaction creates; undefined when it is the old one. */
+  created: Incarnation | undefined;
   intent: PutIntent | undefined;
   edits: readonly PathEdit[] | undefined;
   parsed: JsonObject | undefined;
@@ -110,7 +110,6 @@ export class Transaction {
   /** Unique values of what it has written. */
   readonly #ownValues = new Map<UniqueValue, ItemKey>();
   #standpoint: Standpoint;
-  #creations = 0;
   /** Of the items that it has written, as they are in it. */
   #writtenBytes = 0;
   #watch: KeyWatch | undefined;
@@ -149,7 +148,8 @@ export class Transaction {
       return undefined;
     }
     const isCreation = touched.shown === undefined;
-    const rendered = this.#render(touched, isCreation ? this.#creations : touched.created, intent);
+    const created = isCreation ? this.#host.takeNumber() : touched.created;
+    const rendered = this.#render(touched, created, intent);
     const bytes = this.#writtenBytes + rendered.put.body.length - writtenBytes(touched);
     if (bytes > ENTRY_BYTES_MAX) throw tooLarge();
     this.#takeValues(key, rendered, touched);
@@ -158,7 +158,7 @@ export class Transaction {
     const isPatch = intent.edits !== undefined && touched.created === undefined && !isCreation;
     const isFirst = touched.intent === undefined;
     const joins = isPatch && (isFirst || touched.edits !== undefined);
-    if (isCreation) touched.created = this.#creations++;
+    touched.created = created;
     touched.edits = joins ? joinedEdits(touched.edits, intent.edits) : undefined;
     touched.intent = intent;
     touched.shown = rendered.put;
@@ -216,9 +216,9 @@ export class Transaction {
     return touched;
   }
 
-  #render({ initial }: Touched, created: number | undefined, intent: PutIntent): Rendered {
-    const { stamp, incarnation: numberOf } = this.#standpoint;
-    const incarnation = created === undefined ? initial?.incarnation : numberOf(created);
+  #render({ initial }: Touched, created: Incarnation | undefined, intent: PutIntent): Rendered {
+    const { stamp } = this.#standpoint;
+    const incarnation = created ?? initial?.incarnation;
     assert(incarnation !== undefined, 'an item that is not created was there');
     const { body, parsed } = intent.render({ ...stamp, incarnation });
     const { priority, ttl } = intent;
