@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { Directory } from '../account/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { Deadlines } from './deadlines.ts';
 import type { FeedScope, ItemAnswer, Items, ItemTarget } from './engine.ts';
@@ -106,7 +107,8 @@ describe('timed items', () => {
     const news = { awaited: () => undefined };
     const same = <T>(value: T) => value;
     const ranges = { inward: same, outward: same, outwardFailure: same };
-    const items = new TimedItems({ read } as unknown as Items, { runtime, deadlines, meter, news, ranges });
+    const options = { runtime, directory: {} as Directory, deadlines, meter, news, ranges };
+    const items = new TimedItems({ read } as unknown as Items, options);
     return { run, meter, items, read: () => items.read({} as ItemTarget) };
   }
 

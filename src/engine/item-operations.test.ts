@@ -274,6 +274,29 @@ describe('session tokens', () => {
     expect(await refusal(read(b, 'i', { sessionToken }))).toBe('ReadSessionNotAvailable*');
   });
 
+  test.each([
+    { level: 'Session', consistency: 'Eventual' },
+    { level: 'Session', consistency: 'ConsistentPrefix' },
+    { level: 'Eventual' },
+    { level: 'ConsistentPrefix' },
+  ] as const)('reads below Session show what the region has, at once: %j', async ({ level, ...asked }) => {
+    const consistency = { ...planet.directory.state.consistency, level };
+    await planet.directory.execute({ kind: 'changeConsistency', consistency });
+    const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p' }));
+    // With a range that this region has not heard of.
+    const context = { ...asked, sessionToken: `${sessionToken},7:1#1#1=1#2=0` };
+    expect(() => b.items.read(target('i', context))).toThrow('does not exist');
+    const scope = { path: PATH, ...context };
+    expect((await b.items.list(scope)).rows).toEqual([]);
+    const spec = { query: 'SELECT * FROM c', parameters: [] };
+    expect((await b.items.query({ ...scope, spec })).rows).toEqual([]);
+    expect((await b.items.changes({ ...scope, mode: 'latest', start: { kind: 'beginning' } })).rows).toEqual(
+      [],
+    );
+    const write = b.items.create(writing({ id: 'j', pk: 'p' }, context));
+    expect(await refusal(write), 'writes follow their token at any level').toBe('ReadSessionNotAvailable*');
+  });
+
   test('a position that no region has is not available', async () => {
     expect(await refusal(read(b, 'i', { sessionToken: '0:1#9#1=9#2=0' }))).toBe('ReadSessionNotAvailable*');
   });

@@ -46,6 +46,13 @@ export function checkIntendedContainer(handle: ContainerHandle, context: Request
   }
 }
 
+/** A read as it is to be served: below Session its token demands nothing, and so is left out. */
+export function atItsLevel<R extends RequestContext>(state: AccountState, read: R): R {
+  if (read.sessionToken === undefined) return read;
+  const level = read.consistency ?? state.consistency.level;
+  return level === 'Eventual' || level === 'ConsistentPrefix' ? { ...read, sessionToken: undefined } : read;
+}
+
 /** What the session token of a request demands of a partition. */
 export function sessionDemand(record: PartitionRecord, context: RequestContext): VersionVector | undefined {
   if (context.sessionToken === undefined || context.sessionToken === '') return undefined;

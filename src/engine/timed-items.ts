@@ -1,3 +1,4 @@
+import type { Directory } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { Conflicts } from './conflict-feed.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
@@ -19,9 +20,11 @@ import type {
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 import type { RangeNews } from './range-news.ts';
+import { atItsLevel } from './request-gate.ts';
 
 export interface TimedItemsOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly directory: Pick<Directory, 'state'>;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
   readonly news: Pick<RangeNews, 'awaited'>;
@@ -49,14 +52,15 @@ export class TimedItems implements Items {
 
   /** As synchronous as what it reads from: what is at hand needs no deadline. */
   read(asked: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
-    const { runtime, ranges } = this.#options;
+    const { runtime, directory, ranges } = this.#options;
     const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
     let answer: ItemAnswer | Promise<ItemAnswer>;
     try {
       if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
-      const news = this.#options.news.awaited(target);
-      answer = news === undefined ? this.#inner.read(target) : news.then(() => this.#inner.read(target));
+      const served = atItsLevel(directory.state, target);
+      const news = this.#options.news.awaited(served);
+      answer = news === undefined ? this.#inner.read(served) : news.then(() => this.#inner.read(served));
     } catch (error) {
       this.#reads.failed(runtime.monotonicMs() - startMs, error);
       throw ranges.outwardFailure(error, target);
@@ -67,15 +71,15 @@ export class TimedItems implements Items {
   }
 
   list(scope: FeedScope): Promise<FeedAnswer> {
-    return this.run('list', scope, (inward) => this.#inner.list(inward));
+    return this.run('list', scope, (inward) => this.#inner.list(inward), true);
   }
 
   query(request: QueryRequest): Promise<FeedAnswer> {
-    return this.run('query', request, (inward) => this.#inner.query(inward));
+    return this.run('query', request, (inward) => this.#inner.query(inward), true);
   }
 
   changes(request: ChangeRequest): Promise<ChangeAnswer> {
-    return this.run('changes', request, (inward) => this.#inner.changes(inward));
+    return this.run('changes', request, (inward) => this.#inner.changes(inward), true);
   }
 
   create(write: ItemWrite): Promise<ItemAnswer> {
@@ -111,13 +115,16 @@ export class TimedItems implements Items {
     operation: string,
     asked: R,
     begin: (request: R) => Promise<A>,
+    isRead = false,
   ): Promise<A> {
-    const { runtime, deadlines, meter, news, ranges } = this.#options;
+    const { runtime, directory, deadlines, meter, news, ranges } = this.#options;
     const request = ranges.inward(asked);
+    // The answer's token is made with the request's in any case: see MergedRanges.
+    const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
     const answering = this.#isOver(request)
       ? Promise.reject(tooLateToBegin(deadlines.lengthMs))
-      : (news.awaited(request)?.then(() => begin(request)) ?? begin(request));
+      : (news.awaited(served)?.then(() => begin(served)) ?? begin(served));
     return this.#inTime(meter.of(operation), startMs, answering, request);
   }
 
