@@ -78,6 +78,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
     expect(resources).toEqual([one]);
     const read = await first.conflict(String(two?.id), 'p').read();
     expect(read.resource).toEqual(two);
+    expect(await refusal(first.conflict(String(one?.id), 'other').delete())).toMatchObject({ code: 404 });
     expect((await first.conflict(String(one?.id), 'p').delete()).statusCode).toBe(204);
     expect(await refusal(first.conflict(String(one?.id), 'p').delete())).toMatchObject({ code: 404 });
     await server.faults.quiesce();

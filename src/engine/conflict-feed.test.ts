@@ -84,6 +84,21 @@ describe('three concurrent writes', () => {
     for (const feed of await feeds()) expect(feed).toEqual([two]);
   });
 
+  test('are not found under another partition key', async () => {
+    const [entries = []] = await feeds();
+    const [one, two] = entries;
+    const { conflicts } = planet.region(0).engine;
+    for (const name of [String(one?.id), String(one?._rid)]) {
+      await expect(conflicts.delete(PATH, name, ['other'])).rejects.toEqual(refused('NotFound'));
+      await expect(conflicts.read(PATH, name, ['other'])).rejects.toEqual(refused('NotFound'));
+      expect(await conflicts.read(PATH, name, ['k'])).toEqual(one);
+    }
+    await conflicts.delete(PATH, String(one?.id), ['k']);
+    // What the JavaScript client sends when it is given no key.
+    await conflicts.delete(PATH, String(two?.id), [undefined]);
+    expect(await conflicts.list(PATH)).toEqual([]);
+  });
+
   test('stay conflicts when the item is written again, until they are deleted', async () => {
     const [before] = await feeds();
     await write(planet.region(1), { by: 'somebody who saw them' });

@@ -10,9 +10,12 @@ import { epkOf, type OpenConflict, openConflicts, type Partition } from '../part
 import {
   childRid,
   childSelfLink,
+  completeKey,
   documentRid,
   type EffectivePartitionKey,
+  effectivePartitionKey,
   formatEtag,
+  type PartitionKey,
 } from '../resource/index.ts';
 import { type ContainerHandle, partitionFor } from './container-handle.ts';
 import type { Containers } from './containers.ts';
@@ -20,14 +23,17 @@ import type { ContainerPath } from './engine.ts';
 import type { ItemOperations } from './item-operations.ts';
 import { throughSplits } from './region-partitions.ts';
 
-/** Conflicts as complete resources; `id` may be an entry's id or its rid. */
+/**
+ * Conflicts as complete resources; `id` may be an entry's id or its rid. Under another partition key than its
+ * item's an entry is not found.
+ */
 export interface Conflicts {
   /** In the order in which the losing writes were made. */
   list(path: ContainerPath): Promise<JsonObject[]>;
   /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
-  read(path: ContainerPath, id: string): Promise<JsonObject>;
+  read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
   /** Ends the conflict in every region. @throws DatabaseError as `read`. */
-  delete(path: ContainerPath, id: string): Promise<void>;
+  delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
 }
 
 interface Entry extends OpenConflict {
@@ -64,10 +70,10 @@ export function createConflictFeed(options: {
     return entries.sort((a, b) => a.loser.time - b.loser.time || (idOf(a) < idOf(b) ? -1 : 1));
   };
 
-  const find = async (handle: ContainerHandle, id: string): Promise<Entry> => {
+  const find = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<Entry> => {
     // Whoever resolves thousands of conflicts names each of them: an id tells where to look.
     const epk = /^([0-9A-F]+)-\d+-\d+-\d+$/.exec(id)?.[1];
-    const entries = await entriesOf(handle, epk);
+    const entries = await entriesOf(handle, namedEpk(handle, named) ?? epk);
     const found = entries.filter((entry) =>
       epk === undefined ? ridOf(handle, entry) === id : idOf(entry) === id,
     );
@@ -81,13 +87,13 @@ export function createConflictFeed(options: {
     throw new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
   };
 
-  const settle = async (handle: ContainerHandle, id: string): Promise<void> => {
-    const { key } = await find(handle, id);
+  const settle = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<void> => {
+    const { key } = await find(handle, id, named);
     const epk = epkOf(key);
     const record = partitionFor(handle, epk);
     const { partition } = await items.openForWrite(handle, record, key, {});
     // Whoever deletes at the same time may have come first.
-    const { loser } = await find(handle, id);
+    const { loser } = await find(handle, id, named);
     const transaction = partition.begin(epk);
     transaction.settle(key, [loser.dot]);
     await transaction.commit();
@@ -100,9 +106,19 @@ export function createConflictFeed(options: {
   return {
     list: (path) =>
       run(path, async (handle) => (await entriesOf(handle)).map((entry) => resourceOf(handle, entry))),
-    read: (path, id) => run(path, async (handle) => resourceOf(handle, await find(handle, id))),
-    delete: (path, id) => run(path, (handle) => settle(handle, id)),
+    read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
+    delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
   };
+}
+
+/** Undefined when the request names no key. The JavaScript client sends `[{}]` when it was given none. */
+function namedEpk(
+  handle: ContainerHandle,
+  named: PartitionKey | undefined,
+): EffectivePartitionKey | undefined {
+  if (named === undefined || named.every((component) => component === undefined)) return undefined;
+  const definition = handle.record.definition.partitionKey;
+  return effectivePartitionKey(definition, completeKey(definition, named));
 }
 
 /**

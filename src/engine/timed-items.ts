@@ -178,7 +178,7 @@ function hasHead<A extends object>(answer: A): answer is A & AnswerHead {
 export function timedConflicts(timed: TimedItems, inner: Conflicts): Conflicts {
   return {
     list: (path) => timed.runUncharged('listConflicts', () => inner.list(path)),
-    read: (path, id) => timed.runUncharged('readConflict', () => inner.read(path, id)),
-    delete: (path, id) => timed.runUncharged('deleteConflict', () => inner.delete(path, id)),
+    read: (path, id, key) => timed.runUncharged('readConflict', () => inner.read(path, id, key)),
+    delete: (path, id, key) => timed.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
   };
 }

@@ -3,7 +3,7 @@ import type { Answer, Exchange } from './exchange.ts';
 import { metadataFeed } from './metadata-feed.ts';
 import { methodNotAllowed } from './method.ts';
 import { isQuery } from './query-request.ts';
-import { containerPath } from './request-headers.ts';
+import { containerPath, partitionKeyOf } from './request-headers.ts';
 import { emptyResponse, METADATA_CHARGE } from './response.ts';
 
 /** `…/conflicts`: a feed that nobody can add to. */
@@ -24,12 +24,15 @@ export function handleConflict(exchange: Exchange): Answer {
   const { request, route, service } = exchange;
   const { conflicts } = service.engine;
   const path = containerPath(route);
+  const key = partitionKeyOf(request);
   switch (request.method) {
     case 'GET':
     case 'HEAD':
-      return conflicts.read(path, route.id).then((conflict) => readResponse(exchange, conflict));
+      return conflicts.read(path, route.id, key).then((conflict) => readResponse(exchange, conflict));
     case 'DELETE':
-      return conflicts.delete(path, route.id).then(() => emptyResponse(exchange, 204, METADATA_CHARGE.write));
+      return conflicts
+        .delete(path, route.id, key)
+        .then(() => emptyResponse(exchange, 204, METADATA_CHARGE.write));
     default:
       throw methodNotAllowed(request);
   }
