@@ -80,7 +80,9 @@ export function decidePatch(
     condition?.require(item, etagOf(current));
     const { item: changed, edits } = applyPatch(item, patch.operations);
     const read = readItem(Buffer.from(JSON.stringify(changed)));
-    return { status: 200, intent: { ...putIntent(handle, read, conditions), edits } };
+    // Increments of several regions may have added up to what is no time to live: not this patch's fault.
+    const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
+    return { status: 200, intent: { ...putIntent(handle, read, conditions, ttlOf), edits } };
   };
 }
 
@@ -120,7 +122,12 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
   return visible;
 }
 
-function putIntent(handle: ContainerHandle, { object, text }: ReadItem, choice: IndexingChoice): Intent {
+function putIntent(
+  handle: ContainerHandle,
+  { object, text }: ReadItem,
+  choice: IndexingChoice,
+  ttlOf = itemTtl,
+): Intent {
   const { rid } = handle.record;
   return {
     kind: 'put',
@@ -128,7 +135,7 @@ function putIntent(handle: ContainerHandle, { object, text }: ReadItem, choice: 
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
     // Without the rule it is a property like any other; but the container may get the rule later.
-    ttl: handle.record.definition.defaultTtl === undefined ? ownTtl(object) : itemTtl(object),
+    ttl: handle.record.definition.defaultTtl === undefined ? ownTtl(object) : ttlOf(object),
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
     render: (stamp: Stamp) => {
       const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);

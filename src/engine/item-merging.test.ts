@@ -62,6 +62,19 @@ describe('patches of one item in two regions', () => {
     ]);
   });
 
+  test.each([400, 600])('that make a ttl which is none leave the item to be patched: %i', async (by) => {
+    await planet.close();
+    await open({ defaultTtl: 50 });
+    await create({ n: 0, ttl: 1000 });
+    await Promise.all([patch(a, incr('/ttl', -600)), patch(b, incr('/ttl', -by))]);
+    expect(await meet()).toMatchObject({ ttl: 400 - by });
+    await patch(a, incr('/n', 1));
+    await expect(patch(a, incr('/ttl', -5))).rejects.toMatchObject({ code: 'BadRequest' });
+    expect(await meet()).toMatchObject({ n: 1, ttl: 400 - by });
+    planet.skewMs += 51_000;
+    expect(() => b.items.read(TARGET), 'the default of the container holds').toThrow('does not exist');
+  });
+
   test('that increment are all counted', async () => {
     await create({ n: 10 });
     for (let round = 0; round < 20; round++) {
