@@ -54,7 +54,7 @@ export class Collector {
       // It may have been dropped, or split, since the round began.
       if (partition.isEnded) continue;
       const { expiry } = partition;
-      const hasTtl = expiry.defaultTtl !== undefined && expiry.building === undefined;
+      const hasTtl = expiry.hides && expiry.building === undefined;
       const isCollectible = partition.applied.unsettled > 0 || hasTtl;
       if (!isCollectible && partition.dirty.size === 0) continue;
       const stable = stableIn(partition);
@@ -68,6 +68,21 @@ export class Collector {
       }
       if (partition.isEnded || !partition.horizon.isWithin(stable)) continue;
       if (partition.unsettled.beginRound(stable)) await this.#forget(partition, horizon);
+    }
+  }
+
+  /**
+   * Takes away the items whose time is up, for as long as `mayEnd` says so. Where nothing else hides them
+   * that cannot wait for a region that is away, nor for the store.
+   */
+  async endDue(partitions: readonly Partition[], mayEnd: () => boolean): Promise<void> {
+    for (const partition of partitions) {
+      const { expiry, dirty } = partition;
+      if (partition.isEnded || expiry.defaultTtl === undefined) continue;
+      const isDueNow = (key: ItemKey) => mayEnd() && expiry.isOver(partition.lookup(key)?.visible);
+      if (expiry.building === undefined) await this.#expireStored(partition, 'the time alone', isDueNow);
+      const unstored = dirty.keysWhere((item) => expiry.isOver(item.view().visible));
+      await this.#endItems(partition, unstored, isDueNow);
     }
   }
 
@@ -108,9 +123,18 @@ export class Collector {
   ): Promise<void> {
     const isDueNow = (key: ItemKey) => isDue(partition, key, stable, isOurs);
     const ours = [...stable.entries()].map(([origin]) => origin).filter(isOurs);
+    await this.#expireStored(partition, `${stable}, ours: ${ours}`, isDueNow);
+  }
+
+  /** `footing`: see DueItems. */
+  async #expireStored(
+    partition: Partition,
+    footing: string,
+    isDueNow: (key: ItemKey) => boolean,
+  ): Promise<void> {
     await partition.due.reach();
     for (let piece = 0; piece < PIECES_MAX; piece++) {
-      const numbers = partition.due.take(`${stable}, ours: ${ours}`, EXPIRIES_MAX);
+      const numbers = partition.due.take(footing, EXPIRIES_MAX);
       const isOver = await this.#expireThese(partition, numbers, isDueNow);
       if (isOver || numbers.length < EXPIRIES_MAX) return;
     }

@@ -1,7 +1,8 @@
 /**
  * Time to live as a rule: an item is gone for readers from its deadline on, in every region by the earliest
  * of their clocks (see PeerClocks), without anything being written. Taking it away for good is another
- * matter: see `PartitionHost.collect`.
+ * matter: see `PartitionHost.collect`. No two regions read that clock alike, so at Strong the rule hides
+ * nothing: it tells the write region when to take an item away (`PartitionHost.endDue`).
  *
  * The store keeps, of partitions whose container has a time to live, where each item stands in time. Items
  * with a time to live of their own stand at their deadline, the others at the time of their last write, so
@@ -17,7 +18,7 @@ import { expiryBound, expiryKey, trailingNumber } from './store-key.ts';
 const NEVER = -1;
 
 /**
- * Whether readers see the item no more. `defaultTtl`: the container's, in seconds; -1 for a rule that holds
+ * Whether the item's time is up. `defaultTtl`: the container's, in seconds; -1 for a rule that holds
  * only for items with a time to live of their own.
  */
 function isExpired({ time, ttl }: StoredPut, defaultTtl: number, nowMs: number): boolean {
@@ -25,10 +26,19 @@ function isExpired({ time, ttl }: StoredPut, defaultTtl: number, nowMs: number):
   return seconds !== NEVER && nowMs >= unixMs(time) + seconds * 1000;
 }
 
+/** What the rule goes by. */
+export interface ExpiryOptions {
+  /** By which items expire, in Unix milliseconds. */
+  readonly expiryMs: () => number;
+  /** Whether items are shown until an entry takes them away, whatever the time. Default: they are not. */
+  readonly endsByEntry?: (() => boolean) | undefined;
+}
+
 /** A partition's rule, and how far the store is ordered by it. */
 export class ExpiryRule {
   /** By which items expire, in Unix milliseconds; may go back by what clocks are read wrong. */
   readonly nowMs: () => number;
+  readonly #endsByEntry: (() => boolean) | undefined;
   /** The container's, in seconds; -1 for items with one of their own only, undefined for no such rule. */
   defaultTtl: number | undefined;
   /** Whether what is fed to the store is put in the order of deadlines too. */
@@ -36,11 +46,23 @@ export class ExpiryRule {
   /** Undefined once all items in the store are in that order. */
   building: Promise<void> | undefined;
 
-  constructor(nowMs: () => number) {
-    this.nowMs = nowMs;
+  constructor({ expiryMs, endsByEntry }: ExpiryOptions) {
+    this.nowMs = expiryMs;
+    this.#endsByEntry = endsByEntry;
   }
 
-  /** The item, unless it has expired. */
+  /** Whether items are gone for readers from their deadlines on. */
+  get hides(): boolean {
+    return this.defaultTtl !== undefined && this.#endsByEntry?.() !== true;
+  }
+
+  /** Whether there is an item and its time is up, shown or not. */
+  isOver(visible: StoredPut | undefined): boolean {
+    const { defaultTtl } = this;
+    return visible !== undefined && defaultTtl !== undefined && isExpired(visible, defaultTtl, this.nowMs());
+  }
+
+  /** The item, unless the rule hides it. */
   shown(visible: StoredPut | undefined): StoredPut | undefined {
     return this.defaultTtl === undefined ? visible : this.asOfNow()(visible);
   }
@@ -48,7 +70,7 @@ export class ExpiryRule {
   /** What `shown` says now, for whoever asks it about many items while time goes on. */
   asOfNow(): (visible: StoredPut | undefined) => StoredPut | undefined {
     const { defaultTtl } = this;
-    if (defaultTtl === undefined) return (visible) => visible;
+    if (defaultTtl === undefined || !this.hides) return (visible) => visible;
     const nowMs = this.nowMs();
     return (visible) =>
       visible !== undefined && isExpired(visible, defaultTtl, nowMs) ? undefined : visible;

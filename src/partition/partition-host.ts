@@ -11,6 +11,7 @@ import { type ItemVersions, readVersions } from './all-versions.ts';
 import type { ChangesRequest } from './change-scan.ts';
 import { Collector, type CollectorOptions } from './collector.ts';
 import type { Descent } from './descent.ts';
+import type { ExpiryOptions } from './expiry.ts';
 import { buildExpiryIndex, hasExpiryIndex } from './expiry-index.ts';
 import { IndexCompactor } from './index-compactor.ts';
 import { needsConversion } from './index-conversion.ts';
@@ -26,13 +27,11 @@ import { storedPartitions } from './stored-partitions.ts';
 import { VectorMemory } from './vector-views.ts';
 import { ViewFeeder } from './view-feeder.ts';
 
-export interface PartitionHostOptions extends Pick<CollectorOptions, 'mayExpire'> {
+export interface PartitionHostOptions extends Pick<CollectorOptions, 'mayExpire'>, Partial<ExpiryOptions> {
   readonly runtime: Runtime;
   readonly log: Log;
   readonly store: Store;
   readonly clock: HybridClock;
-  /** By which items expire, in Unix milliseconds; default: the wall clock. */
-  readonly expiryMs?: () => number;
   /** Bytes of recently used items kept in memory, over all partitions. */
   readonly cacheBytesMax: number;
   /** Writes wait while the store lags by more than this many bytes. */
@@ -187,6 +186,7 @@ export class PartitionHost implements PartitionTable {
       turn: this.#means.turn,
       admitWrite: this.#options.admitWrite,
       expiryMs: this.#options.expiryMs ?? (() => runtime.nowMs()),
+      endsByEntry: this.#options.endsByEntry,
       onBroken: this.#options.onFailed,
     });
     partition.keepsHistory = keepsHistory;
@@ -436,6 +436,10 @@ export class PartitionHost implements PartitionTable {
     members: () => readonly Origin[],
   ): Promise<void> {
     return this.#collector.collect([...this.#partitions.values()], { stableIn, isOurs, members });
+  }
+
+  endDue(mayEnd: () => boolean): Promise<void> {
+    return this.#collector.endDue([...this.#partitions.values()], mayEnd);
   }
 
   /** Resolves when the store has everything that was acknowledged before the call. */

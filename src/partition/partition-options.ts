@@ -4,13 +4,14 @@ import type { PartitionNumber } from '../log/index.ts';
 import type { UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { Descent } from './descent.ts';
+import type { ExpiryOptions } from './expiry.ts';
 import type { PartitionCache } from './item-cache.ts';
 import type { Partition } from './partition.ts';
 import type { PartitionLog } from './partition-log.ts';
 import type { VectorViewsOptions } from './vector-views.ts';
 
 /** What a partition is opened with. */
-export interface PartitionOptions {
+export interface PartitionOptions extends ExpiryOptions {
   readonly number: PartitionNumber;
   readonly origin: Origin;
   /** Undefined for a partition that its container was made with. */
@@ -22,8 +23,6 @@ export interface PartitionOptions {
   readonly indexer: Indexer;
   /** Of the container; undefined when it has none. */
   readonly uniqueKeys: UniqueKeys | undefined;
-  /** By which items expire, in Unix milliseconds. */
-  readonly expiryMs: () => number;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
   /** Called for each change of an item: the bytes of its body, and whether it was not waiting already. */
   readonly onDirty: (partition: Partition, bytes: number, isNew: boolean) => void;

@@ -83,7 +83,7 @@ export async function openSource(
   view: SourceView,
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
-  if (partition.expiry.defaultTtl !== undefined) await partition.due.reach();
+  if (partition.expiry.hides) await partition.due.reach();
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, means, view);
   const unstored = partition.dirty.list();
@@ -140,7 +140,7 @@ class PartitionSource implements QuerySource {
     this.#cache = partition.cache;
     this.#batches = partition.cache.documents.batches;
     this.lsn = partition.applied.lsn;
-    const hidesExpired = partition.expiry.defaultTtl !== undefined && view.withExpired !== true;
+    const hidesExpired = partition.expiry.hides && view.withExpired !== true;
     this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
     this.#passing = { hidden: this.#hidden, turn };
     this.#vectors = partition.vectors;

@@ -88,7 +88,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.number = options.number;
     this.#options = options;
     this.#indexer = options.indexer;
-    this.expiry = new ExpiryRule(options.expiryMs);
+    this.expiry = new ExpiryRule(options);
     this.due = new DueItems({ store: options.store, partition: options.number, expiry: this.expiry });
     const stored = options.store.get(positionKey(options.number));
     this.#fed = stored === undefined ? START : decodePosition(stored);

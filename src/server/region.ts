@@ -28,6 +28,7 @@ import { type Partition, PartitionHost, type PartitionTable } from '../partition
 import { Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener, Runtime } from '../runtime/index.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { ExpiryRounds } from './expiry-rounds.ts';
 import { Merges } from './merges.ts';
 import { RegionClock } from './region-clock.ts';
 import type {
@@ -66,6 +67,7 @@ class RegionNode implements Region {
   readonly #forwarder: Forwarder;
   readonly #splits: Splits;
   readonly #merges: Merges;
+  readonly #expiryRounds: ExpiryRounds;
   readonly #book: StabilityBook;
   readonly #levels: Levels;
   readonly #clock: RegionClock;
@@ -98,6 +100,7 @@ class RegionNode implements Region {
       store,
       clock: this.#hybridClock,
       expiryMs: () => this.#clock.peers.earliestMs(),
+      endsByEntry: () => directory.state.consistency.level === 'Strong',
       mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
       ...memory,
       admitWrite: (partition, head) => this.#admitWrite(partition, head),
@@ -141,8 +144,23 @@ class RegionNode implements Region {
       clockCheck: () => this.#clock.checking,
       roomPatienceMs: ROOM_PATIENCE_MS,
     });
-    this.#splits = new Splits({
-      runtime,
+    this.#expiryRounds = new ExpiryRounds({
+      ...options,
+      host: this.#host,
+      isAdmitted: () => this.#isAdmitted && this.#replication !== undefined,
+      isClockConfirmed: () => this.#clock.peers.isConfirmed,
+    });
+    this.#splits = this.#createSplits();
+    const vectorOf = (number: number) => this.#host.get(number)?.vector;
+    this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
+    this.#book = new StabilityBook(this.origin, directory.state);
+    this.#neighbours = neighboursOf(directory.state, region);
+  }
+
+  #createSplits(): Splits {
+    const { directory, region, rangeBytesMax, onFailed } = this.#options;
+    return new Splits({
+      runtime: this.runtime,
       directory,
       region,
       origin: this.origin,
@@ -150,13 +168,9 @@ class RegionNode implements Region {
       bytesOf: (number) => this.#host.get(number)?.applied.itemBytes,
       hasItems: (number, range) => this.#host.hasItems(number, range),
       silenceMs: (name) => this.#silenceMs(name),
-      rangeBytesMax: options.rangeBytesMax ?? RANGE_BYTES_MAX,
+      rangeBytesMax: rangeBytesMax ?? RANGE_BYTES_MAX,
       onFailed,
     });
-    const vectorOf = (number: number) => this.#host.get(number)?.vector;
-    this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
-    this.#book = new StabilityBook(this.origin, directory.state);
-    this.#neighbours = neighboursOf(directory.state, region);
   }
 
   get engine(): Engine {
@@ -194,6 +208,7 @@ class RegionNode implements Region {
       throw error;
     }
     this.#scheduleCollection();
+    this.#expiryRounds.look();
   }
 
   /** Containers may have been deleted while this region was down. */
@@ -244,6 +259,7 @@ class RegionNode implements Region {
     const areRegionsChanged = state.regions !== previous.regions || state.epoch !== previous.epoch;
     if (state.consistency !== previous.consistency || state.quorum !== previous.quorum || areRegionsChanged) {
       if (this.#levels.configure()) this.#replication?.restart('the consistency level changed');
+      this.#expiryRounds.look();
     }
     if (
       state.topology !== previous.topology ||
@@ -456,6 +472,7 @@ class RegionNode implements Region {
     this.#clock.endCheck();
     this.#splits.stop();
     this.#merges.stop();
+    this.#expiryRounds.stop();
     this.#parts.stop();
     this.#forwarder.close();
     await this.#forwardListener?.close();
