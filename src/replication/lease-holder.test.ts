@@ -3,24 +3,26 @@ import { expect, test } from 'vitest';
 import { LeaseHolder } from './lease-holder.ts';
 import { assumedMs, boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
 
+const lease = (askedAtMs: number, leaseMs: number, revision = 0) => ({ askedAtMs, leaseMs, revision });
+
 test('a region that needs nobody is always sure of itself; one that needs some needs them all', () => {
   const holder = new LeaseHolder();
   holder.need([], 0);
   expect(holder.untilMs).toBe(Number.POSITIVE_INFINITY);
   holder.need([2, 3], 0);
-  holder.take(2, 100, 2_000);
+  holder.take(2, lease(100, 2_000));
   expect(holder.untilMs).toBe(Number.NEGATIVE_INFINITY);
-  holder.take(3, 50, 2_000);
+  holder.take(3, lease(50, 2_000));
   expect(holder.untilMs).toBe(2_050);
-  holder.take(9, 0, 1e9);
+  holder.take(9, lease(0, 1e9));
   expect(holder.untilMs).toBe(2_050);
 });
 
 test('a late answer does not shorten a lease; another giver starts anew', () => {
   const holder = new LeaseHolder();
   holder.need([2], 0);
-  holder.take(2, 500, 2_000);
-  holder.take(2, 100, 2_000);
+  holder.take(2, lease(500, 2_000));
+  holder.take(2, lease(100, 2_000));
   expect(holder.untilMs).toBe(2_500);
   holder.need([3], 0);
   holder.need([2], 0);
@@ -30,13 +32,13 @@ test('a late answer does not shorten a lease; another giver starts anew', () => 
 test('what others gave while a giver answered for its own writes lasts no longer than what that one gave', () => {
   const holder = new LeaseHolder();
   holder.need([2, 3], 0);
-  holder.take(3, 0, 2_000);
-  holder.take(2, 1_000, 2_000);
-  holder.need([2], 1_500);
+  holder.take(3, lease(0, 2_000));
+  holder.take(2, lease(1_000, 2_000));
+  holder.need([2], 1);
   expect(holder.untilMs).toBe(2_000);
-  holder.take(2, 1_400, 2_000);
+  holder.take(2, lease(1_600, 2_000));
   expect(holder.untilMs).toBe(2_000);
-  holder.take(2, 1_500, 2_000);
+  holder.take(2, lease(1_500, 2_000, 1));
   expect(holder.untilMs).toBe(3_500);
 });
 

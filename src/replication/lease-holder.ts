@@ -1,29 +1,38 @@
 import type { Origin } from '../causality/index.ts';
 
+/** A lease as it comes. */
+export interface Lease {
+  /** By the holder's monotonic clock. */
+  readonly askedAtMs: number;
+  readonly leaseMs: number;
+  /** Of the account, as its giver knew it: the terms on which it was given. */
+  readonly revision: number;
+}
+
 /**
- * The read leases that a region holds, one from each region that takes writes. Pure: the caller brings the
- * time, by its own monotonic clock.
+ * The read leases that a region holds, one from each region that takes writes. Regions hear of a change of
+ * the account one after the other, so it is the giver's revision that tells old terms from new ones. Pure.
  */
 export class LeaseHolder {
   /** Until when, by whoever gave it. */
   readonly #until = new Map<Origin, number>();
   #givers: readonly Origin[] = [];
-  #sinceMs = Number.NEGATIVE_INFINITY;
+  #revisionMin = 0;
   #untilMs = Number.NEGATIVE_INFINITY;
 
-  /** The terms have changed: nothing counts that was asked for before, however late it comes. */
-  renounce(nowMs: number): void {
-    this.#sinceMs = nowMs;
+  /** The terms have changed: nothing counts that is given without knowing `revision`. */
+  renounce(revision: number): void {
+    this.#revisionMin = revision;
     this.#until.clear();
     this.#refresh();
   }
 
   /** From whom leases are needed: every other region that takes writes. None: always held. */
-  need(givers: readonly Origin[], nowMs: number): void {
+  need(givers: readonly Origin[], revision: number): void {
     const staying = this.#givers.filter((giver) => givers.includes(giver));
-    if (staying.length > 0 && staying.length < this.#givers.length) {
+    if (staying.length < this.#givers.length) {
       // They answer for the writes of who has gone from now on; what they gave so far says nothing of those.
-      this.#sinceMs = nowMs;
+      this.#revisionMin = revision;
       for (const giver of staying) this.#until.set(giver, this.#untilMs);
     }
     this.#givers = givers;
@@ -31,9 +40,8 @@ export class LeaseHolder {
     this.#refresh();
   }
 
-  /** A lease of `leaseMs` came, asked for at `askedAtMs`. */
-  take(giver: Origin, askedAtMs: number, leaseMs: number): void {
-    if (!this.#givers.includes(giver) || askedAtMs < this.#sinceMs) return;
+  take(giver: Origin, { askedAtMs, leaseMs, revision }: Lease): void {
+    if (!this.#givers.includes(giver) || revision < this.#revisionMin) return;
     // An answer that was late must not shorten what a later one gave.
     this.#until.set(giver, Math.max(this.#until.get(giver) ?? Number.NEGATIVE_INFINITY, askedAtMs + leaseMs));
     this.#refresh();

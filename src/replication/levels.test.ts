@@ -24,6 +24,7 @@ class Writer {
       self: 1,
       table: this.#table(),
       demand: () => this.demand,
+      revision: () => 0,
       heardBefore: (_, origin) => (origin === 3 ? this.heardBefore : 0),
       changeQuorum: () => Promise.reject(new RangeError('no set is kept')),
     });
@@ -134,7 +135,7 @@ test.each([
     region.levels.configure();
   };
   configure();
-  region.levels.take(2, 0, 1_000);
+  region.levels.take(2, { askedAtMs: 0, leaseMs: 1_000, revision: 0 });
   expect(region.levels.holdsLease()).toBe(true);
   configure(change);
   configure();

@@ -18,7 +18,7 @@ import type { PartitionTable } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { type AgeListener, Arrears, type ArrearsOptions, type Backlog } from './arrears.ts';
 import { CommitPositions, type CommitWait } from './commit-positions.ts';
-import { LeaseHolder } from './lease-holder.ts';
+import { type Lease, LeaseHolder } from './lease-holder.ts';
 import { boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
 import { leftOf } from './lost-writes.ts';
 import { Quorum, type QuorumView } from './quorum.ts';
@@ -47,6 +47,8 @@ export interface LevelsOptions extends Pick<ArrearsOptions, 'heardBefore'> {
   readonly self: Origin;
   readonly table: PartitionTable;
   readonly demand: () => LevelDemand;
+  /** Of the account as it is known here, whatever changed last. */
+  readonly revision: () => number;
   /**
    * This region does not know yet what it may have answered before: it gives no leases, and says nothing of
    * what is committed, until `begin`.
@@ -87,6 +89,8 @@ export class Levels {
     });
     this.#hasBegun = options.awaitsBeginning !== true;
     this.#demand = options.demand();
+    // The terms may have changed a moment ago.
+    this.#holder.renounce(this.revision);
     this.#configure();
   }
 
@@ -100,7 +104,7 @@ export class Levels {
     const { kind, operationsMax, lagMsMax } = this.#demand;
     const isTighter = operationsMax < before.operationsMax || lagMsMax < before.lagMsMax;
     // Nobody holds writes back for a region that is no member.
-    if (kind !== before.kind || isTighter || !this.#isMember) this.#holder.renounce(this.#nowMs());
+    if (kind !== before.kind || isTighter || !this.#isMember) this.#holder.renounce(this.revision);
     const isNewWriter = this.#isWriter && !before.isWriter;
     if (isNewWriter) this.#quorum.takeOver(this.#demand.everybody, this.#nowMs());
     this.#configure();
@@ -132,7 +136,7 @@ export class Levels {
   #configure(): void {
     const { members, writers, quorum, kind } = this.#demand;
     const givers = kind === 'none' ? [] : writers.filter((origin) => origin !== this.#options.self);
-    this.#holder.need(givers, this.#nowMs());
+    this.#holder.need(givers, this.revision);
     this.#quorum.configure({ members, set: quorum.origins, epoch: quorum.epoch }, this.#nowMs());
     this.#recomputePending();
   }
@@ -308,6 +312,11 @@ export class Levels {
     return this.#demand.kind !== 'none';
   }
 
+  /** Names the terms of the leases that are given now. */
+  get revision(): number {
+    return this.#options.revision();
+  }
+
   /** Another region asks for a lease: its length in milliseconds, 0 for none. */
   ask(origin: Origin): number {
     if (!this.#isWriter || !this.#demand.members.includes(origin)) return 0;
@@ -339,11 +348,11 @@ export class Levels {
   };
 
   /** A lease came. */
-  take(giver: Origin, askedAtMs: number, leaseMs: number): void {
-    // The giver may hear of new terms later than this region.
+  take(giver: Origin, lease: Lease): void {
+    // The giver may have heard of looser terms sooner than this region.
     const { kind, lagMsMax } = this.#demand;
     const longestMs = kind === 'strong' ? STRONG_LEASE_MS : boundedLeaseMs(0, lagMsMax);
-    this.#holder.take(giver, askedAtMs, Math.min(leaseMs, longestMs));
+    this.#holder.take(giver, { ...lease, leaseMs: Math.min(lease.leaseMs, longestMs) });
   }
 
   /** Not held at levels that need none; held for ever where nobody has to give it. */

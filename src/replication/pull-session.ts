@@ -47,7 +47,7 @@ export type PullEvent =
   | { readonly kind: 'unavailable'; readonly partition: PartitionNumber };
 
 /** What a region says of itself when it is asked. */
-export type Told = Pick<Extract<Message, { kind: 'answer' }>, 'wallMs' | 'clocks' | 'leaseMs'>;
+export type Told = Pick<Extract<Message, { kind: 'answer' }>, 'wallMs' | 'clocks' | 'leaseMs' | 'revision'>;
 
 /** This region's clock when it asks, and what it knows of the way. */
 export interface Question {

@@ -350,16 +350,16 @@ export class Replication {
     const { runtime, levels, clocks } = this.#options;
     if (this.#repair.help(puller, this.#nowMs(), question.helpHops)) this.#relink();
     if (question.roundTripMs >= 0) this.#visibility.measured(puller, question.roundTripMs);
-    const leaseMs = levels.ask(puller);
-    return { wallMs: runtime.nowMs(), clocks: clocks?.heardBeside(puller) ?? [], leaseMs };
+    const lease = { leaseMs: levels.ask(puller), revision: levels.revision };
+    return { wallMs: runtime.nowMs(), clocks: clocks?.heardBeside(puller) ?? [], ...lease };
   }
 
-  #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs }: Answer): void {
+  #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs, revision }: Answer): void {
     const roundTripMs = this.#nowMs() - askedAtMs;
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);
     else this.#options.clocks?.noteLate(wallMs);
     this.#visibility.measured(source, roundTripMs);
-    if (leaseMs > 0) this.#options.levels.take(source, askedAtMs, leaseMs);
+    if (leaseMs > 0) this.#options.levels.take(source, { askedAtMs, leaseMs, revision });
   }
 
   #updateWants(): void {

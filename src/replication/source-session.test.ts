@@ -73,7 +73,7 @@ function open(wants: readonly Origin[] = [2], { knownOf = new VersionVector() }:
     epoch: () => 1,
     self: { region: 'B', origin: 2 },
     table,
-    answer: () => ({ wallMs: 1, clocks: [], leaseMs: 0 }),
+    answer: () => ({ wallMs: 1, clocks: [], leaseMs: 0, revision: 0 }),
     committedOf: () => undefined,
     onTold: () => undefined,
     knownOf: () => knownOf,

@@ -12,7 +12,7 @@ import { type ClockReading, type Origin, VersionVector } from '../causality/inde
 import type { PartitionNumber } from '../log/index.ts';
 import { ProtocolError } from './frame-sequence.ts';
 
-export const PROTOCOL_VERSION = 6;
+export const PROTOCOL_VERSION = 7;
 
 const LANE_CONTROL = 0;
 const LANE_ENTRIES = 1;
@@ -79,7 +79,7 @@ export type Message =
     }
   /**
    * Source: its wall clock and those that it hears itself, the lease's length, counted from `askedAtMs` (0
-   * for none), and how many frames of entries it has sent.
+   * for none), the revision of the account by which it is given, and how many frames of entries it has sent.
    */
   | {
       readonly kind: 'answer';
@@ -87,6 +87,7 @@ export type Message =
       readonly wallMs: number;
       readonly clocks: readonly ClockReading[];
       readonly leaseMs: number;
+      readonly revision: number;
       readonly entryFrames: number;
     }
   /** Source, the write region: what every region that is waited for holds durably. */
@@ -189,7 +190,7 @@ function writeFields(writer: ByteWriter, message: Message): void {
     case 'answer':
       writer.f64(message.askedAtMs).f64(message.wallMs).uint(message.clocks.length);
       for (const { origin, wallMs } of message.clocks) writer.uint(origin).f64(wallMs);
-      writer.f64(message.leaseMs).uint(message.entryFrames);
+      writer.f64(message.leaseMs).uint(message.revision).uint(message.entryFrames);
       return;
     case 'committed':
     case 'known':
@@ -261,6 +262,7 @@ function readFields(reader: ByteReader, kind: Message['kind']): Message {
         wallMs: reader.f64(),
         clocks: readClocks(reader),
         leaseMs: reader.f64(),
+        revision: reader.uint(),
         entryFrames: reader.uint(),
       };
     case 'committed':

@@ -111,6 +111,7 @@ class RegionNode implements Region {
       self: this.origin,
       table: this.#host,
       demand: () => levelDemand(directory.state),
+      revision: () => directory.state.revision,
       awaitsBeginning: options.awaitsAdmission ?? false,
       heardBefore: (partition, origin, writer) =>
         this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,

@@ -20,6 +20,7 @@ export function undemanding(runtime: Runtime, table: PartitionTable, self: Origi
       writers: [],
       quorum: { epoch: 1, origins: [] },
     }),
+    revision: () => 0,
     heardBefore: () => 0,
     changeQuorum: () => Promise.reject(new RangeError('no set is kept')),
   });
