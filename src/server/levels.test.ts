@@ -290,6 +290,8 @@ describe('BoundedStaleness', () => {
         await planet.until(planet.write(name, `${name}${value}`, value));
       expect(await planet.refusal(planet.write(name, 'more', 4))).toBe('StalenessBoundReached');
     }
+    // K counts for each write region: C reads on without three writes of A and three of B.
+    for (const id of ['A1', 'B1']) expect(await planet.until(planet.read('C', id))).toBeUndefined();
     planet.heal();
     await planet.run(5_000);
     for (const name of planet.names) await planet.until(planet.write(name, 'more', 4));
