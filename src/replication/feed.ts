@@ -91,7 +91,7 @@ export class Feed {
   }
 
   tick(): void {
-    this.#guard(() => this.#session.tick());
+    this.#guard(() => this.#session.tick(this.#options.runtime.monotonicMs()));
   }
 
   /** Does `work`, sends what comes of it; a broken protocol ends this feed. */

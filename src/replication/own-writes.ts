@@ -1,5 +1,8 @@
-/** Marks kept at most: a month of writes at every moment takes some eighty. */
-const MARKS_MAX = 128;
+/**
+ * Marks kept at most. None is merged for ten seconds, in which word comes from the end of any chain; once
+ * they are, a month of writes at every moment takes some eighty.
+ */
+const MARKS_MAX = 1_024;
 /** Marks are merged, which makes ages seem greater, by this share of them at the most. */
 const BLUR = 0.25;
 /** Writes that become durable within so many milliseconds share a mark. */

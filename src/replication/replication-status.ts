@@ -1,11 +1,15 @@
 import type { HistogramSnapshot } from '../base/index.ts';
-import type { Origin } from '../causality/index.ts';
+import type { Origin, VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
+import type { PartitionTable } from '../partition/index.ts';
 import type { Feed } from './feed.ts';
 import type { Levels } from './levels.ts';
 import type { PullLink } from './pull-link.ts';
 import type { Lag } from './reports.ts';
 import type { Visibility } from './visibility.ts';
+
+/** A region passes on positions once a second, and then they have their way to go. */
+const RELAY_MS_MAX = 1_250;
 
 export interface PeerStatus {
   readonly region: string;
@@ -53,12 +57,15 @@ export function peerStatus(of: {
   readonly origin: Origin;
   readonly link: PullLink | undefined;
   readonly feeds: readonly Feed[];
-  readonly lag: Lag;
+  /** How many regions may stand between the two when they have no link. */
+  readonly relaysMax: number;
+  readonly table: PartitionTable;
   readonly visibility: Visibility;
-  readonly levels: Pick<Levels, 'lacking'>;
+  readonly levels: Pick<Levels, 'lacking' | 'reports'>;
   readonly nowMs: number;
 }): PeerStatus {
-  const { region, origin, link, feeds, lag, visibility, levels, nowMs } = of;
+  const { region, origin, link, feeds, table, visibility, levels, nowMs } = of;
+  const relayMs = link === undefined ? of.relaysMax * RELAY_MS_MAX : 0;
   const heardAtMs = Math.max(link?.heardAtMs ?? 0, ...feeds.map((feed) => feed.heardAtMs));
   return {
     region,
@@ -72,9 +79,25 @@ export function peerStatus(of: {
     unacknowledgedBytes: feeds.reduce((sum, feed) => sum + feed.session.unreleasedBytes, 0),
     entriesSent: feeds.reduce((sum, feed) => sum + feed.session.entriesSent, 0),
     unavailable: [...(link?.unavailable ?? [])],
-    lag,
+    lag: totalLag(table, (number, applied) => levels.reports.lag(number, origin, applied, nowMs)),
     roundTripMs: visibility.roundTripMs(origin),
     visibility: visibility.snapshot(origin),
-    missing: visibility.missing(origin, (tell) => levels.lacking(origin, tell)),
+    missing: visibility.missing(origin, relayMs, (tell) => levels.lacking(origin, tell)),
   };
+}
+
+function totalLag(
+  table: PartitionTable,
+  lagIn: (number: PartitionNumber, applied: VersionVector) => Lag,
+): Lag {
+  let operations = 0;
+  let ms = 0;
+  for (const number of table.numbers()) {
+    const applied = table.get(number)?.vector;
+    if (applied === undefined) continue;
+    const lag = lagIn(number, applied);
+    operations += lag.operations;
+    ms = Math.max(ms, lag.ms);
+  }
+  return { operations, ms };
 }

@@ -30,6 +30,7 @@ import { type PeerStatus, peerStatus, type ReplicationStatus } from './replicati
 import type { Lag, Reports } from './reports.ts';
 import { type DiskOutdatedError, lossOf, ToldWrites } from './told-writes.ts';
 import { Visibility } from './visibility.ts';
+import type { PositionRow } from './wire.ts';
 
 const TICK_MS = 250;
 /** How long something may wait for a missing entry before everybody is asked for it. */
@@ -243,7 +244,8 @@ export class Replication {
       wants: () => this.#reach.wantsFrom(member.origin, this.#nowMs()),
       allOrigins: () => this.#reach.allOrigins(),
       onRows: (rows) => {
-        for (const { partition, origin, vector } of rows) this.#learn(partition, origin, vector);
+        const wayMs = this.#visibility.wayMs(member.origin);
+        for (const row of rows) this.#learn(row, row.origin, row.ageMs + wayMs);
       },
       knownOf: (partition) => this.#knownOf(partition, member.origin),
       onKnown: (rows) => {
@@ -283,7 +285,7 @@ export class Replication {
       committedOf: (partition) => levels.committedVector(partition),
       onMet: (met) => this.#endOlderFeeds(met),
       onRows: (origin, rows) => {
-        for (const { partition, vector } of rows) this.#learn(partition, origin, vector);
+        for (const row of rows) this.#learn(row, origin, this.#visibility.wayMs(origin));
       },
       onEnd: (ended) => this.#feeds.delete(ended),
       onFailure,
@@ -298,7 +300,8 @@ export class Replication {
     }
   }
 
-  #learn(partition: PartitionNumber, origin: Origin, vector: VersionVector): void {
+  /** `origin` was at this position `ageMs` ago. */
+  #learn({ partition, vector }: PositionRow, origin: Origin, ageMs: number): void {
     const { table, onReport, self, levels } = this.#options;
     if (origin === self.origin || table.get(partition) === undefined) return;
     if (!this.#members.some((member) => member.origin === origin)) return;
@@ -307,9 +310,10 @@ export class Replication {
       this.#giveUpDisk(problem);
       return;
     }
-    if (!levels.reported(partition, origin, vector, (ms, count) => this.#visibility.note(origin, ms, count)))
-      return;
-    for (const feed of this.#feeds) feed.session.noteRow(partition, origin);
+    const onSeen = (ms: number, count: number) => this.#visibility.note(origin, ms - ageMs, count);
+    if (!levels.reported(partition, origin, vector, onSeen)) return;
+    const step = { vector, atMs: this.#nowMs() - ageMs };
+    for (const feed of this.#feeds) feed.session.noteRow(partition, origin, step);
     const row = this.#reports.rows(partition).get(origin);
     if (row !== undefined) onReport?.(partition, origin, row);
   }
@@ -432,31 +436,18 @@ export class Replication {
 
   #peerStatus({ region, origin }: Member): PeerStatus {
     const feeds = [...this.#feeds].filter((feed) => feed.session.peer?.region === region);
-    const lag = this.#totalLag(origin);
     const link = this.#links.get(region);
     return peerStatus({
       region,
       origin,
       link,
       feeds,
-      lag,
+      relaysMax: this.#members.length - 1,
+      table: this.#options.table,
       visibility: this.#visibility,
       levels: this.#options.levels,
       nowMs: this.#nowMs(),
     });
-  }
-
-  #totalLag(origin: Origin): Lag {
-    let operations = 0;
-    let ms = 0;
-    for (const number of this.#options.table.numbers()) {
-      const applied = this.#options.table.get(number)?.vector;
-      if (applied === undefined) continue;
-      const lag = this.#reports.lag(number, origin, applied, this.#nowMs());
-      operations += lag.operations;
-      ms = Math.max(ms, lag.ms);
-    }
-    return { operations, ms };
   }
 
   // --- stopping ----------------------------------------------------------------------------------------

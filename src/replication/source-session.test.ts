@@ -306,7 +306,7 @@ test('positions are told of what is wanted from here, once after each change', (
   subscribe(1);
   const told = (): unknown[] => {
     session.takeFrames();
-    for (let tick = 0; tick < 4; tick++) session.tick();
+    for (let tick = 0; tick < 4; tick++) session.tick(0);
     hear({ kind: 'ask', askedAtMs: 0, roundTripMs: -1, helpHops: 3 });
     return session
       .takeFrames()
@@ -314,14 +314,16 @@ test('positions are told of what is wanted from here, once after each change', (
       .flatMap((message) => (message.kind === 'rows' ? message.rows : []));
   };
   const rows = [
-    { partition: 1, origin: 2, vector: new VersionVector([[2, 1]]) },
-    { partition: 1, origin: 3, vector: new VersionVector([[3, 9]]) },
+    { partition: 1, origin: 2, vector: new VersionVector([[2, 1]]), ageMs: 0 },
+    { partition: 1, origin: 3, vector: new VersionVector([[3, 9]]), ageMs: 0 },
   ];
   expect(told()).toEqual(rows);
   expect(told()).toEqual([]);
-  session.noteRow(1, 3);
-  expect(told()).toEqual(rows);
-  session.noteRow(1, 5);
+  const step = (n: number, atMs: number) => ({ vector: new VersionVector([[3, n]]), atMs });
+  for (const one of [step(6, -700), step(7, -695), step(8, -300)]) session.noteRow(1, 3, one);
+  const aged = (n: number, ageMs: number) => ({ ...rows[1], vector: step(n, 0).vector, ageMs });
+  expect(told()).toEqual([rows[0], aged(7, 695), aged(8, 300), rows[1]]);
+  session.noteRow(1, 5, step(9, 0));
   expect(told()).toEqual([]);
 });
 
@@ -329,8 +331,8 @@ test('a silent puller is given up, heard or not yet met', () => {
   for (const isMet of [true, false]) {
     const { session, hear, hello } = open();
     if (isMet) hear(hello);
-    for (let tick = 0; tick < (isMet ? 8 : 40); tick++) session.tick();
-    expect(() => session.tick()).toThrow(/fell silent/);
+    for (let tick = 0; tick < (isMet ? 8 : 40); tick++) session.tick(0);
+    expect(() => session.tick(0)).toThrow(/fell silent/);
   }
 });
 

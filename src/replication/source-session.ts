@@ -3,6 +3,7 @@ import type { Lsn, PartitionNumber } from '../log/index.ts';
 import { type PartitionTable, peekDot, type ReplicatedPartition } from '../partition/index.ts';
 import { FrameSequence, ProtocolError } from './frame-sequence.ts';
 import { chunks, type Question, SILENCE_TICKS, type Told, WELCOME_TICKS } from './pull-session.ts';
+import { RelayedSteps, type Step } from './relayed-steps.ts';
 import { SendWindow } from './send-window.ts';
 import {
   decodeMessage,
@@ -76,6 +77,7 @@ export class SourceSession {
   /** Partitions with something to read, in the order of their turns. */
   readonly #dirty = new Set<PartitionNumber>();
   readonly #staleRows = new Set<PartitionNumber>();
+  readonly #steps = new RelayedSteps();
   readonly #staleCommits = new Set<PartitionNumber>();
   #wants: ReadonlySet<Origin> = new Set();
   #peer: { readonly region: string; readonly origin: Origin } | undefined;
@@ -250,8 +252,10 @@ export class SourceSession {
   }
 
   /** The position of `origin` in this partition has moved on. */
-  noteRow(number: PartitionNumber, origin: Origin): void {
-    if (this.#wants.has(origin) && this.#subscriptions.has(number)) this.#staleRows.add(number);
+  noteRow(number: PartitionNumber, origin: Origin, step: Step): void {
+    if (!this.#wants.has(origin) || !this.#subscriptions.has(number)) return;
+    this.#staleRows.add(number);
+    this.#steps.note(number, origin, step);
   }
 
   /** More of this partition is globally committed; `sendCommitted` tells the puller. */
@@ -351,25 +355,30 @@ export class SourceSession {
   }
 
   /** Call it at a steady pace. @throws ProtocolError when the puller is silent or frames stay away. */
-  tick(): void {
+  tick(nowMs: number): void {
     this.#ticks++;
     // The first word may come a whole round trip after the channel was accepted.
     const patience = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
     if (++this.#silentTicks > patience) throw new ProtocolError('the puller fell silent');
     this.#control.tick();
     if (this.#peer === undefined) return;
-    if (this.#ticks % ROWS_TICKS === 0) this.#sendRows();
+    if (this.#ticks % ROWS_TICKS === 0) this.#sendRows(nowMs);
   }
 
-  #sendRows(): void {
+  #sendRows(nowMs: number): void {
     const { table, self, rowOf } = this.#options;
     const rows: RelayedRow[] = [];
     for (const partition of this.#staleRows) {
       for (const origin of this.#wants) {
         const vector = origin === self.origin ? table.get(partition)?.vector : rowOf(partition, origin);
-        if (vector !== undefined) rows.push({ partition, origin, vector });
+        if (vector === undefined) continue;
+        const steps = this.#steps.rows(partition, origin, nowMs);
+        rows.push(...steps);
+        if (steps.at(-1)?.vector.coversAll(vector) !== true)
+          rows.push({ partition, origin, vector, ageMs: 0 });
       }
     }
+    this.#steps.clear();
     this.#staleRows.clear();
     for (const chunk of chunks(rows)) this.#send({ kind: 'rows', rows: chunk });
   }

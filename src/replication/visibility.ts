@@ -7,7 +7,8 @@ const BOUNDS_MS = [0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 1
 /**
  * How long after its acknowledgement here a write can be read in another region (t-visibility, Bailis et al.,
  * VLDB 2012), measured on this region's clock alone: from its being durable here to the other's word that it
- * is durable there, less half the round trip that the word took.
+ * is durable there, less the time that the word took: half the round trip of each link on its way, and
+ * however long the regions in between say that they kept it.
  */
 export class Visibility {
   readonly #histograms = new Map<Origin, Histogram>();
@@ -18,27 +19,33 @@ export class Visibility {
     this.#roundTripMs.set(origin, roundTripMs);
   }
 
-  /** `count` writes were durable here `ms` before this region heard that `origin` has them. */
+  /** How long a word of `origin` takes to come here directly. */
+  wayMs(origin: Origin): number {
+    return (this.#roundTripMs.get(origin) ?? 0) / 2;
+  }
+
+  /** `count` writes were durable in `origin` `ms` after they were here. */
   note(origin: Origin, ms: number, count: number): void {
     let histogram = this.#histograms.get(origin);
     if (histogram === undefined) {
       histogram = new Histogram(BOUNDS_MS);
       this.#histograms.set(origin, histogram);
     }
-    histogram.add(this.#sinceThere(origin, ms), count);
-  }
-
-  #sinceThere(origin: Origin, ms: number): number {
-    return Math.max(0, ms - (this.#roundTripMs.get(origin) ?? 0) / 2);
+    histogram.add(Math.max(0, ms), count);
   }
 
   /**
    * Those that `origin` lacks, as `each` tells of them, by how long it surely has: how soon they will be
-   * visible nobody knows, but not sooner than that.
+   * visible nobody knows, but not sooner than that. `relayMs`: for how long others may keep its word.
    */
-  missing(origin: Origin, each: (tell: (ms: number, count: number) => void) => void): HistogramSnapshot {
+  missing(
+    origin: Origin,
+    relayMs: number,
+    each: (tell: (ms: number, count: number) => void) => void,
+  ): HistogramSnapshot {
     const histogram = new Histogram(BOUNDS_MS);
-    each((ms, count) => histogram.add(this.#sinceThere(origin, ms), count));
+    const wordMs = this.wayMs(origin) + relayMs;
+    each((ms, count) => histogram.add(Math.max(0, ms - wordMs), count));
     return histogram.snapshot();
   }
 

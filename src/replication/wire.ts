@@ -12,7 +12,7 @@ import { type ClockReading, type Origin, VersionVector } from '../causality/inde
 import type { PartitionNumber } from '../log/index.ts';
 import { ProtocolError } from './frame-sequence.ts';
 
-export const PROTOCOL_VERSION = 7;
+export const PROTOCOL_VERSION = 8;
 
 const LANE_CONTROL = 0;
 const LANE_ENTRIES = 1;
@@ -31,6 +31,8 @@ export interface SubscribedRow extends PositionRow {
 /** Another region's position, passed on. */
 export interface RelayedRow extends PositionRow {
   readonly origin: Origin;
+  /** It had been there for at least so many whole milliseconds when this was sent. */
+  readonly ageMs: number;
 }
 
 export type Message =
@@ -180,8 +182,8 @@ function writeFields(writer: ByteWriter, message: Message): void {
       return;
     case 'rows':
       writer.uint(message.rows.length);
-      for (const { partition, origin, vector } of message.rows)
-        vector.encode(writer.uint(partition).uint(origin));
+      for (const { partition, origin, vector, ageMs } of message.rows)
+        vector.encode(writer.uint(partition).uint(origin).uint(ageMs));
       return;
     case 'ask':
       writer.f64(message.askedAtMs).f64(message.roundTripMs);
@@ -306,7 +308,8 @@ function readSubscribedRows(reader: ByteReader): SubscribedRow[] {
 function readRelayedRows(reader: ByteReader): RelayedRow[] {
   const rows: RelayedRow[] = [];
   for (let left = reader.uint(); left > 0; left--) {
-    rows.push({ partition: reader.uint(), origin: reader.uint(), vector: VersionVector.decode(reader) });
+    const [partition, origin, ageMs] = [reader.uint(), reader.uint(), reader.uint()];
+    rows.push({ partition, origin, ageMs, vector: VersionVector.decode(reader) });
   }
   return rows;
 }

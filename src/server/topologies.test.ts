@@ -85,3 +85,36 @@ test('the topology can be changed in mid-stream', async () => {
   await planet.run(10_000);
   for (let write = 1; write <= writes; write++) await expectEverywhere(`w${write}`, write);
 });
+
+describe('how soon writes are visible', () => {
+  /** What the first region of a chain has measured of each other one. */
+  const figures = () => planet.region('A').metrics().peers;
+
+  async function writeSteadily(pauseMs: number): Promise<void> {
+    await open({ regions: ['A', 'B', 'C', 'D', 'E'], topology: { kind: 'chain' }, link: { delayMs: 20 } });
+    for (let left = 4_000; left > 0; left -= pauseMs) {
+      await planet.until(planet.write('A', 'x', left));
+      await planet.run(pauseMs);
+    }
+  }
+
+  test.each([130, 8])('is measured over relays too, with a write each %i ms', async (pauseMs) => {
+    await writeSteadily(pauseMs);
+    await planet.run(5_000);
+    for (const [place, { region, visibility }] of figures().entries()) {
+      const { sum = 0, counts = [] } = visibility ?? {};
+      const meanMs = sum / counts.reduce((all, count) => all + count, 0);
+      expect(meanMs, region).toBeGreaterThanOrEqual(20 * (place + 1));
+      expect(meanMs, region).toBeLessThan(20 * (place + 1) + 20);
+    }
+  });
+
+  test('a write is not taken to be missing while the word of it is being relayed', async () => {
+    await writeSteadily(130);
+    for (const { region, missing } of figures()) expect(missing.sum, region).toBe(0);
+    planet.isolate('E');
+    await planet.until(planet.write('A', 'x', 0));
+    await planet.run(10_000);
+    expect(figures().at(-1)?.missing.sum).toBeGreaterThan(5_000);
+  });
+});
