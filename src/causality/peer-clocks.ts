@@ -47,7 +47,7 @@ export type ClockStanding = 'right' | 'wrong' | 'doubted';
  *
  * Regions tell each other their wall clocks now and then. Each reading is kept as its distance from our own
  * monotonic clock, which does not jump; half of all clocks, ours included, must agree that ours is wrong
- * before it is held back (ahead of the upper median) or drawn on (behind the lower one). Two regions that
+ * before it is held back (to the upper median) or drawn on (to the lower one). Two regions that
  * disagree leave each other alone. Readings are late by the way they took, which the limit dwarfs. Who has
  * few neighbours hears of the other clocks from them: in a star the ends know only the middle themselves.
  *
@@ -161,7 +161,11 @@ export class PeerClocks {
   #corrected(wallMs: number): number {
     if (this.#offsets.size === 0) return wallMs;
     const monotonicMs = this.#runtime.monotonicMs();
-    return Math.floor(Math.max(this.#floor + monotonicMs, Math.min(this.#ceiling + monotonicMs, wallMs)));
+    const floorMs = this.#floor + monotonicMs;
+    const ceilingMs = this.#ceiling + monotonicMs;
+    // To the median, not to the limit: the others' hybrid clocks follow whatever this one dates.
+    if (wallMs > ceilingMs) return Math.floor(ceilingMs - DEVIATION_MS_MAX);
+    return Math.floor(wallMs < floorMs ? floorMs + DEVIATION_MS_MAX : wallMs);
   }
 
   /** How far the wall clock is ahead of what it is taken for, in milliseconds; 0 while it is believed. */

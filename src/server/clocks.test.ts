@@ -33,6 +33,25 @@ test('a region whose clock jumps an hour ahead neither dates its writes so nor w
   for (const name of planet.names) expect(await planet.until(planet.read(name, 'x'))).toBe('from B, later');
 });
 
+test.each([HOUR, -HOUR])('a clock that is %i ms wrong moves the dates of no region', async (skewMs) => {
+  planet = await RegionPlanet.open({ multipleWriteRegions: true });
+  planet.machine('A').setSkew(skewMs);
+  await planet.run(60_000);
+  for (const name of planet.names) {
+    await planet.until(planet.write(name, name, 1));
+    expect(Math.abs(await ageMs(name, name)), name).toBeLessThan(1_500);
+    await planet.run(500);
+  }
+});
+
+test('when all clocks are set an hour ahead, all regions follow', async () => {
+  planet = await RegionPlanet.open({ multipleWriteRegions: true });
+  for (const name of planet.names) planet.machine(name).setSkew(HOUR);
+  await planet.run(2_000);
+  await planet.until(planet.write('A', 'x', 1));
+  expect(Math.abs(await ageMs('A', 'x'))).toBeLessThan(1_500);
+});
+
 test('a region that had a wrong clock before it met anybody drags nobody along', async () => {
   planet = await RegionPlanet.open({ multipleWriteRegions: true });
   planet.crash('A');
