@@ -90,6 +90,9 @@ export function referenceOf(
   maximal: readonly Put[],
   known: readonly ItemOperation[],
 ): ReferenceItem | undefined {
+  const [only] = maximal;
+  if (only !== undefined && maximal.length === 1 && hasSeenItsKind(only, known))
+    return { put: only, merged: undefined };
   const lineages = new Map(maximal.map((put) => [put, lineageOf(put, known)]));
   const merging = maximal.filter((put) => lineages.get(put) !== undefined);
   let best: Put | undefined;
@@ -106,6 +109,15 @@ export function referenceOf(
   const root = known.find((one) => one.kind === 'put' && puts.length > 1 && isBaseOf(one, best));
   if (root?.kind !== 'put') return { put: best, merged: undefined };
   return { put: best, merged: { puts, item: replay(withoutSystem(root), editsOf(lineage)) } };
+}
+
+/** Whether no other patch of its base can be merged with it: so it is nearly always, and soon told. */
+function hasSeenItsKind(put: Put, known: readonly ItemOperation[]): boolean {
+  if (put.patch === undefined) return true;
+  const { base } = put.patch;
+  const isOfBase = (one: ItemOperation) =>
+    one.kind === 'put' && one.patch !== undefined && isSame(one.patch.base, base);
+  return known.every((one) => one === put || !isOfBase(one) || put.context.covers(one.dot));
 }
 
 /** Of two patches that had each seen the other's base, that of the higher base goes on. */
