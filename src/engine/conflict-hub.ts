@@ -6,14 +6,23 @@
  * the settling of that one loser are one entry of the log, and the hub looks whether the loser is still open
  * in the step in which it makes the entry: so a run that a crash cut short has left nothing, and one that did
  * not is not repeated. What the procedure cannot decide is referred to the feed, by an entry too.
+ * Neither happens before those who wrote the loser and its rivals were heard: see hearing.ts.
  */
 import type { ContainerRecord } from '../account/index.ts';
-import { type Dot, sameDot } from '../causality/index.ts';
+import { type Dot, type Origin, sameDot } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
-import { conflictsIn, epkOf, openConflicts, type Partition } from '../partition/index.ts';
+import {
+  conflictsIn,
+  contendersOf,
+  epkOf,
+  type ItemKey,
+  openConflicts,
+  type Partition,
+} from '../partition/index.ts';
 import type { Cancel } from '../runtime/index.ts';
 import type { Containers } from './containers.ts';
+import { Hearing, type Peer } from './hearing.ts';
 import {
   findMergeProcedure,
   type MergeOptions,
@@ -31,14 +40,29 @@ export interface ConflictHubOptions extends MergeOptions {
   };
   /** Whether this region is the one that decides conflicts of the partition, as of now. */
   readonly decidesConflicts: (partition: Partition) => boolean;
+  /** The other regions of the account, and how far they are in the partition. */
+  readonly peersOf: (partition: Partition) => ReadonlyMap<Origin, Peer>;
   /** The region can go on no longer. */
   readonly onFailed: (reason: unknown) => void;
+}
+
+/** What is kept of an open conflict from one look to the next. */
+interface Case {
+  readonly hearing: Hearing;
+}
+
+interface OpenCase extends PlacedConflict {
+  readonly kept: Case;
+  /** As of the look that found it. */
+  readonly peers: ReadonlyMap<Origin, Peer>;
 }
 
 /** Long enough to find together what arrives together. */
 const LOOK_MS = 10;
 /** How long what could not be decided now is left alone. */
 const RETRY_MS = 500;
+/** Between looks at conflicts that wait: longer with each of them, since a look goes through all. */
+const WAIT = { ms: 25, msEach: 0.2, msMax: 1_000 };
 /** Runs of a procedure over one conflict while other writes get in between, before it is left for later. */
 const ATTEMPTS_MAX = 10;
 /** Runs whose sandbox broke, or whose time was up, before the procedure is held to be at fault. */
@@ -58,6 +82,10 @@ export class ConflictHub {
   /** Partitions that are to be looked at. */
   readonly #changed = new Set<PartitionNumber>();
   readonly #busy = new Set<PartitionNumber>();
+  /** Partitions that are left alone for a while, and looked at then. */
+  readonly #resting = new Map<PartitionNumber, Cancel>();
+  /** By partition, loser and item. */
+  readonly #cases = new Map<PartitionNumber, ReadonlyMap<string, Case>>();
   /** By name of a procedure's write: how many of its kind lost before it. */
   readonly #depths = new Map<string, number>();
   readonly #removeListener: () => void;
@@ -72,13 +100,19 @@ export class ConflictHub {
   /** Conflicts of the container are decided from here on, if it has a merge procedure. */
   watch(record: ContainerRecord): void {
     if (record.definition.conflictResolutionPolicy.conflictResolutionProcedure === '') return;
-    this.forget(record);
-    for (const { number } of record.partitions) this.#watched.set(number, record.rid);
+    const numbers = record.partitions.map(({ number }) => number);
+    this.forget(record, numbers);
+    for (const number of numbers) this.#watched.set(number, record.rid);
     this.lookAgain();
   }
 
-  forget(record: ContainerRecord): void {
-    for (const [number, rid] of this.#watched) if (rid === record.rid) this.#watched.delete(number);
+  /** `but`: partitions that stay. */
+  forget(record: ContainerRecord, but: readonly PartitionNumber[] = []): void {
+    for (const [number, rid] of this.#watched) {
+      if (rid !== record.rid || but.includes(number)) continue;
+      this.#watched.delete(number);
+      this.#cases.delete(number);
+    }
   }
 
   /** That this region decides conflicts may be new. */
@@ -88,24 +122,25 @@ export class ConflictHub {
 
   /** Whether nothing is being decided, or about to be looked at. */
   get isIdle(): boolean {
-    return this.#cancel === undefined && this.#busy.size === 0;
+    return this.#cancel === undefined && this.#busy.size === 0 && this.#resting.size === 0;
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#removeListener();
     this.#cancel?.();
+    for (const cancel of this.#resting.values()) cancel();
   }
 
-  #note(numbers: readonly PartitionNumber[], delayMs = LOOK_MS): void {
+  #note(numbers: readonly PartitionNumber[]): void {
     if (this.#watched.size === 0 || this.#isStopped) return;
     for (const number of numbers) if (this.#watched.has(number)) this.#changed.add(number);
     if (this.#changed.size === 0 || this.#cancel !== undefined) return;
-    this.#cancel = this.#options.runtime.after(delayMs, () => {
+    this.#cancel = this.#options.runtime.after(LOOK_MS, () => {
       this.#cancel = undefined;
       for (const number of this.#changed) {
         // Whoever is busy looks again by itself.
-        if (this.#busy.has(number)) continue;
+        if (this.#busy.has(number) || this.#resting.has(number)) continue;
         this.#changed.delete(number);
         void this.#decideAll(number);
       }
@@ -115,22 +150,57 @@ export class ConflictHub {
   /** One partition after the other, and in each one conflict after the other. */
   async #decideAll(number: PartitionNumber): Promise<void> {
     this.#busy.add(number);
-    let isLeft = false;
+    let restMs = 0;
     try {
-      for (const conflict of this.#undecided(number)) {
+      const cases = this.#casesOf(number);
+      // The later losers of an item wait with an earlier one: what is written for them would cover it.
+      const waiting = new Set<ItemKey>();
+      const ready = cases.filter((conflict) => {
+        if (!this.#isHeard(conflict)) waiting.add(conflict.key);
+        return !waiting.has(conflict.key);
+      });
+      if (waiting.size > 0)
+        restMs = Math.min(WAIT.ms + WAIT.msEach * (cases.length - ready.length), WAIT.msMax);
+      for (const conflict of ready) {
         if (this.#isStopped) return;
         await this.#options.host.room();
-        if (!(await this.#decide(conflict))) isLeft = true;
+        if (!(await this.#decide(conflict))) restMs ||= RETRY_MS;
       }
     } catch (error) {
       // Mostly the region cannot write now, or the container is gone.
       if (!(error instanceof DatabaseError) && !this.#isStopped) this.#options.onFailed(error);
-      isLeft = true;
+      restMs = RETRY_MS;
     } finally {
       this.#busy.delete(number);
-      if (isLeft) this.#note([number], RETRY_MS);
+      if (restMs > 0) this.#rest(number, restMs);
       else this.#note([]);
     }
+  }
+
+  #rest(number: PartitionNumber, ms: number): void {
+    if (this.#isStopped) return;
+    const cancel = this.#options.runtime.after(ms, () => {
+      this.#resting.delete(number);
+      this.#note([number]);
+    });
+    this.#resting.set(number, cancel);
+  }
+
+  /** What is to be decided, oldest first; what was kept of other conflicts is forgotten. */
+  #casesOf(number: PartitionNumber): OpenCase[] {
+    const before = this.#cases.get(number);
+    this.#cases.delete(number);
+    const conflicts = this.#undecided(number);
+    if (conflicts[0] === undefined) return [];
+    const peers = this.#options.peersOf(conflicts[0].partition);
+    const cases = new Map<string, Case>();
+    this.#cases.set(number, cases);
+    return conflicts.map((conflict) => {
+      const name = `${nameOf(conflict.partition, conflict.loser.dot)} ${conflict.key}`;
+      const kept = before?.get(name) ?? { hearing: new Hearing() };
+      cases.set(name, kept);
+      return { ...conflict, kept, peers };
+    });
   }
 
   #undecided(number: PartitionNumber): PlacedConflict[] {
@@ -151,7 +221,7 @@ export class ConflictHub {
   }
 
   /** Whether the conflict needs no more of this region. */
-  async #decide(conflict: PlacedConflict): Promise<boolean> {
+  async #decide(conflict: OpenCase): Promise<boolean> {
     const { handle, partition, loser } = conflict;
     const procedure = findMergeProcedure(this.#options.directory, handle);
     const depth = (this.#depths.get(nameOf(partition, loser.dot)) ?? 0) + 1;
@@ -159,6 +229,7 @@ export class ConflictHub {
     let cutShort = 0;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       if (!this.#isOpen(conflict)) return true;
+      if (!this.#isHeard(conflict)) return false;
       const outcome = await runMergeProcedure(this.#options, conflict, procedure, () =>
         this.#isOpen(conflict),
       );
@@ -176,9 +247,10 @@ export class ConflictHub {
     return false;
   }
 
-  async #refer(conflict: PlacedConflict): Promise<boolean> {
+  async #refer(conflict: OpenCase): Promise<boolean> {
     const { partition, key, loser } = conflict;
     if (!this.#isOpen(conflict)) return true;
+    if (!this.#isHeard(conflict)) return false;
     const transaction = partition.begin(epkOf(key));
     transaction.refer(key, [loser.dot]);
     await transaction.commit();
@@ -189,6 +261,16 @@ export class ConflictHub {
   #isOpen({ partition, key, loser: { dot } }: PlacedConflict): boolean {
     if (this.#isStopped || partition.isEnded || !this.#options.decidesConflicts(partition)) return false;
     return conflictsIn(partition, key).some((loser) => sameDot(loser.dot, dot) && loser.isReferred !== true);
+  }
+
+  #isHeard(conflict: OpenCase): boolean {
+    const { partition, kept, peers } = conflict;
+    const knowledge = {
+      applied: partition.applied.vector,
+      peers,
+      nowMs: this.#options.runtime.monotonicMs(),
+    };
+    return kept.hearing.isOver(contendersOf(partition, conflict), knowledge);
   }
 
   #keepDepth(

@@ -11,6 +11,7 @@ import { Deadlines } from './deadlines.ts';
 import type { Engine, Items } from './engine.ts';
 import { Feeds } from './feeds.ts';
 import type { Forwarder } from './forwarding.ts';
+import type { Peer } from './hearing.ts';
 import { runBatch } from './item-batch.ts';
 import { ItemOperations } from './item-operations.ts';
 import type { LevelGate } from './level-gate.ts';
@@ -40,6 +41,8 @@ export interface EngineOptions {
   readonly runner: ScriptRunner;
   /** Whether this region decides conflicts of the partition that a merge procedure is for, as of now. */
   readonly decidesConflicts: (partition: Partition) => boolean;
+  /** The other regions of the account, and how far they are in the partition. */
+  readonly peersOf: (partition: Partition) => ReadonlyMap<Origin, Peer>;
   /** The region can go on no longer. */
   readonly onFailed: (reason: unknown) => void;
   /** How long a request waits for its session token before another region is asked, in milliseconds. */

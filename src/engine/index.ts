@@ -30,6 +30,7 @@ export type {
   TriggerNames,
 } from './engine.ts';
 export { createForwarder, type Forwarder, type ForwarderOptions, serveForwarding } from './forwarding.ts';
+export type { Peer } from './hearing.ts';
 export type { CommitWait, LevelGate } from './level-gate.ts';
 export type { OperationCounts } from './meter.ts';
 export { numbersOf, servingPartition } from './region-partitions.ts';

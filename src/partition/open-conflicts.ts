@@ -1,3 +1,4 @@
+import type { Dot } from '../causality/index.ts';
 import type { Lsn } from '../log/index.ts';
 import { conflictsOf, type Loser } from '../merge/index.ts';
 import type { EffectivePartitionKey } from '../resource/index.ts';
@@ -22,6 +23,25 @@ export function holdersOf(partition: Partition, { key, loser }: OpenConflict): r
     }
   }
   return [...holders];
+}
+
+/** The loser's item, and those that claim one of its unique values, shown or not. */
+function contestedItems({ unique }: Partition, { key, loser }: OpenConflict): readonly ItemKey[] {
+  const others = unique?.valuesOf(key, loser.body).flatMap((value) => unique.claimants(value)) ?? [];
+  return [...new Set([key, ...others])];
+}
+
+/** The loser, and the puts and deletes that it competes with now. */
+export function contendersOf(partition: Partition, conflict: OpenConflict): readonly Dot[] {
+  const dots = [conflict.loser.dot];
+  for (const key of contestedItems(partition, conflict)) {
+    const { siblings = [], buried = [], dead = [] } = partition.lookup(key)?.state ?? {};
+    for (const { dot } of [...siblings, ...buried]) dots.push(dot);
+    for (const { incarnation, deletes } of dead) {
+      if (incarnation === conflict.loser.incarnation) dots.push(...deletes);
+    }
+  }
+  return dots;
 }
 
 /** The conflicts of one item. */

@@ -87,6 +87,25 @@ async function expectDecided(value: readonly string[], runs: number): Promise<vo
   expect(new Set(entries.map(({ etag }) => etag)).size).toBe(runs);
 }
 
+/** So many milliseconds after the hub has found a conflict, or has decided it in memory. */
+const MOMENTS = [
+  ...[0, 5, 12].map((ms) => ({ isDecided: false, ms })),
+  ...[0, 1, 2, 10, 30, 70].map((ms) => ({ isDecided: true, ms })),
+];
+
+async function healAndCrashHub({ isDecided, ms }: (typeof MOMENTS)[number]): Promise<void> {
+  const hasConflict = () => planet.region('A').status().partitions[0]?.conflicts !== 0;
+  planet.heal();
+  while (!hasConflict()) await planet.run(1);
+  while (isDecided && hasConflict()) await planet.run(0.5);
+  await planet.run(ms);
+  planet.crash('A');
+  await planet.run(200);
+  await planet.start('A');
+  // Those who wrote have to hear of each other, and a last frame that a cut swallowed is missed late.
+  await planet.run(15_000);
+}
+
 test('the hub runs the procedure once for each loser, and every region shows what came of it', async () => {
   await teach(JOINING);
   await collide();
@@ -127,14 +146,9 @@ test('without the hub the others go on writing, show the later write, and their 
 
 test('a conflict is decided once, whenever the hub crashes', async () => {
   await teach(JOINING);
-  for (const [round, afterMs] of [24, 30, 32, 34, 36, 38, 40, 44, 52, 70, 110].entries()) {
+  for (const [round, moment] of MOMENTS.entries()) {
     await collide(['B', 'C'], `i${round}`);
-    planet.heal();
-    await planet.run(afterMs);
-    planet.crash('A');
-    await planet.run(200);
-    await planet.start('A');
-    await planet.run(5_000);
+    await healAndCrashHub(moment);
     expect(await valuesOf(`i${round}`)).toEqual(NAMES.map(() => ['B', 'C']));
     expect(await journal()).toHaveLength(round + 1);
   }
@@ -290,14 +304,9 @@ describe('a delete that meets a replace', () => {
 
   test('until the procedure makes the item anew, which is done once, whenever the hub crashes', async () => {
     await teach(SAVING);
-    for (const afterMs of [24, 32, 36, 40, 52, 110]) {
+    for (const moment of MOMENTS) {
       await clash();
-      planet.heal();
-      await planet.run(afterMs);
-      planet.crash('A');
-      await planet.run(200);
-      await planet.start('A');
-      await planet.run(5_000);
+      await healAndCrashHub(moment);
       expect(await valuesOf('i')).toEqual(NAMES.map(() => ['C', 'saved']));
       await remove('A');
       await planet.run(1_000);

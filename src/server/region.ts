@@ -20,6 +20,7 @@ import {
   type EngineParts,
   type Forwarder,
   numbersOf,
+  type Peer,
   serveForwarding,
   servingPartition,
 } from '../engine/index.ts';
@@ -138,6 +139,7 @@ class RegionNode implements Region {
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       runner: options.runner,
       decidesConflicts: (partition) => this.#decidesConflicts(partition),
+      peersOf: (partition) => this.#peersOf(partition),
       onFailed: (reason) => {
         if (!this.#isStopped) onFailed(reason);
       },
@@ -327,6 +329,17 @@ class RegionNode implements Region {
     // Since the account was made there has been no other hub, and no other life of this one.
     if (state.epoch === 1) return true;
     return this.#book.hasHeardAll(partition.number, partition.vector);
+  }
+
+  #peersOf({ number }: Partition): ReadonlyMap<Origin, Peer> {
+    const reports = this.#replication?.reports(number);
+    const known = this.#replication?.status().peers ?? [];
+    const peers = new Map<Origin, Peer>();
+    for (const { origin } of this.#options.directory.state.regions) {
+      const isConnected = known.some((peer) => peer.origin === origin && peer.isConnected);
+      if (origin !== this.origin) peers.set(origin, { reported: reports?.get(origin), isConnected });
+    }
+    return peers;
   }
 
   /**

@@ -166,6 +166,8 @@ export class EngineRegion {
           }),
       },
       decidesConflicts: () => directory.state.regions[0]?.name === name,
+      // Who pulls here gets everything at once: there is nobody to wait for.
+      peersOf: () => new Map(),
       onFailed: (reason) => this.failures.push(reason),
       sessionPatienceMs,
       roomPatienceMs: 100,

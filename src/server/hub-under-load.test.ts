@@ -1,0 +1,146 @@
+import { afterEach, describe, expect, test } from 'vitest';
+import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../test/kit/region-planet.ts';
+
+/** Notes each loser in an item of its own, and then does what `more` says. */
+const noting = (more = '') => `function (incoming, existing, isTombstone, conflicting) {
+  __.createDocument(__.getSelfLink(), { pk: 'p', lost: incoming.value, value: incoming._etag });
+  ${more}
+}`;
+
+let planet: RegionPlanet;
+
+afterEach(async () => {
+  expect(planet.failures).toEqual([]);
+  await planet.close();
+});
+
+async function begin(body: string, options: RegionPlanetOptions = {}): Promise<void> {
+  const conflictResolutionPolicy = { mode: 'Custom', conflictResolutionProcedure: 'resolver' };
+  const container = { conflictResolutionPolicy, ...options.container };
+  planet = await RegionPlanet.open({ multipleWriteRegions: true, ...options, container });
+  const { scripts } = planet.region('A').engine;
+  await planet.until(scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'resolver', body }));
+}
+
+async function write(name: string, id: string, value: unknown): Promise<void> {
+  await planet.until(planet.write(name, id, value));
+  await planet.run(5);
+}
+
+const remove = (name: string, id: string) =>
+  planet.until(planet.items(name).delete({ path: PATH, id, partitionKey: ['p'] }));
+
+const valuesOf = (id: string) => planet.until(Promise.all(planet.names.map((name) => planet.read(name, id))));
+
+/** The values of the losers that the procedure has decided. */
+async function decided(): Promise<unknown[]> {
+  const spec = { query: 'SELECT VALUE c.lost FROM c', parameters: [] };
+  const { rows } = await planet.until(planet.items('A').query({ path: PATH, spec, itemCountMax: 1_000 }));
+  return rows.map((row) => JSON.parse(String(row)));
+}
+
+const openAtHub = () => planet.region('A').status().partitions[0]?.conflicts;
+
+describe('a backlog that takes many round trips', () => {
+  let fillers = 0;
+
+  /** Writes that have nothing to do with the conflict. */
+  async function fill(name: string, count: number): Promise<void> {
+    const one = () => planet.write(name, `filler ${++fillers}`, `${fillers}`.padEnd(10_000));
+    await planet.until(Promise.all(Array.from({ length: count }, one)));
+  }
+
+  /** `name` makes an item that beats the hub's, and deletes it much later. */
+  async function regret(name: string): Promise<void> {
+    planet.isolate(name);
+    await write('A', 'i', 'stays');
+    await write(name, 'i', 'regretted');
+    await fill(name, 200);
+    await remove(name, 'i');
+  }
+
+  async function expectNoConflict(): Promise<void> {
+    await planet.run(20_000);
+    expect(await valuesOf('i')).toEqual(planet.names.map(() => 'stays'));
+    expect(await decided()).toEqual([]);
+    expect(openAtHub()).toBe(0);
+  }
+
+  test.each<[string, RegionPlanetOptions]>([
+    ['from a neighbour', {}],
+    ['over a slow link', { link: { delayMs: 700 } }],
+    ['through another region', { topology: { kind: 'chain' } }],
+  ])('%s: what its end deletes has beaten nothing', async (_, options) => {
+    await begin(noting(), options);
+    await regret('C');
+    planet.heal();
+    await expectNoConflict();
+  });
+
+  test('nor has it taken a unique value', async () => {
+    await begin(noting(), { container: { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/value'] }] } } });
+    planet.isolate('B');
+    await write('A', 'i', 'stays');
+    await write('B', 'other', 'stays');
+    await fill('B', 200);
+    await remove('B', 'other');
+    planet.heal();
+    await expectNoConflict();
+  });
+
+  test('the same where the hub starts in the middle of it', async () => {
+    await begin(noting());
+    await regret('B');
+    planet.heal();
+    while (openAtHub() === 0) await planet.run(1);
+    await planet.run(5);
+    planet.crash('A');
+    await planet.start('A');
+    await expectNoConflict();
+  });
+
+  test('and where it comes after the conflict with another region has gone', async () => {
+    await begin(noting());
+    planet.isolate('C');
+    await regret('B');
+    await write('C', 'i', 'regretted too');
+    await fill('C', 600);
+    await remove('C', 'i');
+    planet.heal();
+    await expectNoConflict();
+  });
+
+  test('of its versions of an item the last one alone is a conflict', async () => {
+    await begin(noting());
+    planet.isolate('B');
+    for (let version = 1; version <= 10; version++) {
+      await write('B', 'i', version);
+      await fill('B', 20);
+    }
+    await write('A', 'i', 'later');
+    planet.heal();
+    await planet.run(10_000);
+    expect(await decided()).toEqual([10]);
+  });
+
+  test('is not waited for when its region is gone again', async () => {
+    await begin(noting());
+    await regret('B');
+    planet.heal();
+    planet.cut('B', 'C');
+    while (openAtHub() === 0) await planet.run(1);
+    planet.isolate('B');
+    await planet.run(6_000);
+    expect(await decided()).toEqual(['stays']);
+  });
+
+  test('a region that never stops writing holds up no decision', async () => {
+    await begin(noting());
+    planet.isolate('B');
+    await write('B', 'i', 'earlier');
+    await write('A', 'i', 'later');
+    planet.heal();
+    for (let round = 0; round < 300; round++) await write('B', 'busy', round);
+    expect(await decided()).toEqual(['earlier']);
+  });
+});
