@@ -9,7 +9,7 @@
  * Neither happens before those who wrote the loser and its rivals were heard: see hearing.ts.
  */
 import type { ContainerRecord } from '../account/index.ts';
-import { type Dot, type Origin, sameDot } from '../causality/index.ts';
+import { type Origin, sameDot } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import {
@@ -23,10 +23,10 @@ import {
 import type { Cancel } from '../runtime/index.ts';
 import type { Containers } from './containers.ts';
 import { Hearing, type Peer } from './hearing.ts';
+import { MergeChains, nameOf } from './merge-chains.ts';
 import {
   findMergeProcedure,
   type MergeOptions,
-  type MergeOutcome,
   type PlacedConflict,
   runMergeProcedure,
 } from './merge-procedure.ts';
@@ -49,6 +49,8 @@ export interface ConflictHubOptions extends MergeOptions {
 /** What is kept of an open conflict from one look to the next. */
 interface Case {
   readonly hearing: Hearing;
+  /** See MergeChains. */
+  readonly depth: number;
 }
 
 interface OpenCase extends PlacedConflict {
@@ -67,13 +69,8 @@ const WAIT = { ms: 25, msEach: 0.2, msMax: 1_000 };
 const ATTEMPTS_MAX = 10;
 /** Runs whose sandbox broke, or whose time was up, before the procedure is held to be at fault. */
 const RUNS_CUT_SHORT_MAX = 3;
-/**
- * How often in a row what a procedure wrote may lose against others and be merged again: a procedure that
- * runs into itself is stopped by people.
- */
+/** Runs in a row of which each caused the next: a procedure that runs into itself is stopped by people. */
 const DEPTH_MAX = 8;
-/** Of so many writes of procedures is known how deep they are; older ones count as new. */
-const DEPTHS_KEPT = 10_000;
 
 export class ConflictHub {
   readonly #options: ConflictHubOptions;
@@ -86,8 +83,7 @@ export class ConflictHub {
   readonly #resting = new Map<PartitionNumber, Cancel>();
   /** By partition, loser and item. */
   readonly #cases = new Map<PartitionNumber, ReadonlyMap<string, Case>>();
-  /** By name of a procedure's write: how many of its kind lost before it. */
-  readonly #depths = new Map<string, number>();
+  readonly #chains = new MergeChains();
   readonly #removeListener: () => void;
   #cancel: Cancel | undefined;
   #isStopped = false;
@@ -193,11 +189,15 @@ export class ConflictHub {
     const conflicts = this.#undecided(number);
     if (conflicts[0] === undefined) return [];
     const peers = this.#options.peersOf(conflicts[0].partition);
+    const writers = this.#chains.writersOf(conflicts);
     const cases = new Map<string, Case>();
     this.#cases.set(number, cases);
     return conflicts.map((conflict) => {
       const name = `${nameOf(conflict.partition, conflict.loser.dot)} ${conflict.key}`;
-      const kept = before?.get(name) ?? { hearing: new Hearing() };
+      const kept = before?.get(name) ?? {
+        hearing: new Hearing(),
+        depth: this.#chains.depthOf(conflict, writers.get(conflict.key)),
+      };
       cases.set(name, kept);
       return { ...conflict, kept, peers };
     });
@@ -222,10 +222,9 @@ export class ConflictHub {
 
   /** Whether the conflict needs no more of this region. */
   async #decide(conflict: OpenCase): Promise<boolean> {
-    const { handle, partition, loser } = conflict;
+    const { handle, partition, kept } = conflict;
     const procedure = findMergeProcedure(this.#options.directory, handle);
-    const depth = (this.#depths.get(nameOf(partition, loser.dot)) ?? 0) + 1;
-    if (procedure === undefined || depth > DEPTH_MAX) return this.#refer(conflict);
+    if (procedure === undefined || kept.depth > DEPTH_MAX) return this.#refer(conflict);
     let cutShort = 0;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       if (!this.#isOpen(conflict)) return true;
@@ -235,7 +234,7 @@ export class ConflictHub {
       );
       if (outcome.kind === 'obsolete') return true;
       if (outcome.kind === 'merged') {
-        this.#keepDepth(partition, outcome, depth);
+        this.#chains.note(partition, outcome.entry, outcome.written, kept.depth);
         return true;
       }
       if (outcome.kind !== 'failed') continue;
@@ -272,22 +271,4 @@ export class ConflictHub {
     };
     return kept.hearing.isOver(contendersOf(partition, conflict), knowledge);
   }
-
-  #keepDepth(
-    partition: Partition,
-    { outcome }: Extract<MergeOutcome, { kind: 'merged' }>,
-    depth: number,
-  ): void {
-    for (const put of outcome.puts.values()) {
-      if (put !== undefined) this.#depths.set(nameOf(partition, put.dot), depth);
-    }
-    for (const name of this.#depths.keys()) {
-      if (this.#depths.size <= DEPTHS_KEPT) break;
-      this.#depths.delete(name);
-    }
-  }
-}
-
-function nameOf({ number }: Partition, { origin, n }: Dot): string {
-  return `${number}-${origin}-${n}`;
 }

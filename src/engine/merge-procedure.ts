@@ -1,14 +1,9 @@
 /** One conflict, decided by its container's merge procedure in one transaction of its logical partition. */
 import type { Directory, PartitionRecord, ScriptRecord } from '../account/index.ts';
 import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
+import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import {
-  epkOf,
-  holdersOf,
-  type OpenConflict,
-  type Partition,
-  type TransactionOutcome,
-} from '../partition/index.ts';
+import { epkOf, holdersOf, type ItemKey, type OpenConflict, type Partition } from '../partition/index.ts';
 import { extractPartitionKey, partitionKeyRange } from '../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../script/index.ts';
 import type { ContainerHandle } from './container-handle.ts';
@@ -32,9 +27,17 @@ export interface PlacedConflict extends OpenConflict {
   readonly partition: Partition;
 }
 
+/** The entry that a run made. */
+export interface MergeEntry {
+  readonly dot: Dot;
+  readonly context: VersionVector;
+  /** Its own, or a moment before. */
+  readonly time: HybridTime;
+}
+
 /** What came of one run. `merged`: in the log, together with the end of the conflict. */
 export type MergeOutcome =
-  | { readonly kind: 'merged'; readonly outcome: TransactionOutcome }
+  | { readonly kind: 'merged'; readonly entry: MergeEntry; readonly written: readonly ItemKey[] }
   /** Others wrote what the procedure had read, so nothing was written: it may be run again. */
   | { readonly kind: 'void' }
   /** The conflict is no longer to be decided here: nothing was written. */
@@ -63,7 +66,7 @@ export async function runMergeProcedure(
   procedure: ScriptRecord,
   mayDecide: () => boolean,
 ): Promise<MergeOutcome> {
-  const { handle, key, loser } = conflict;
+  const { handle, key, loser, partition } = conflict;
   const transaction = new ScriptTransaction(options, scopeOf(conflict));
   let outcome: ScriptOutcome;
   try {
@@ -93,8 +96,11 @@ export async function runMergeProcedure(
     return { kind: 'failed', reason: outcome.reason };
   }
   transaction.settle(key, [loser.dot]);
+  const { origin, n, time } = partition.standpoint().stamp;
+  const entry = { dot: { origin, n }, context: partition.applied.vector.clone(), time };
   try {
-    return { kind: 'merged', outcome: await transaction.commit() };
+    const { puts } = await transaction.commit();
+    return { kind: 'merged', entry, written: [...puts.keys()] };
   } catch (error) {
     if (error instanceof DatabaseError && error.code === 'RetryWith') return { kind: 'void' };
     // It would be too large the next time too.

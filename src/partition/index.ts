@@ -19,7 +19,14 @@ export { conversionPercent } from './index-conversion.ts';
 export type { Intent, PutIntent, Stamp, WriteOutcome } from './intent.ts';
 export type { HeldItem } from './item-cache.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './item-key.ts';
-export { conflictsIn, contendersOf, holdersOf, type OpenConflict, openConflicts } from './open-conflicts.ts';
+export {
+  conflictsIn,
+  contendersOf,
+  contestedItems,
+  holdersOf,
+  type OpenConflict,
+  openConflicts,
+} from './open-conflicts.ts';
 export { Partition } from './partition.ts';
 export {
   type Heir,

@@ -26,7 +26,7 @@ export function holdersOf(partition: Partition, { key, loser }: OpenConflict): r
 }
 
 /** The loser's item, and those that claim one of its unique values, shown or not. */
-function contestedItems({ unique }: Partition, { key, loser }: OpenConflict): readonly ItemKey[] {
+export function contestedItems({ unique }: Partition, { key, loser }: OpenConflict): readonly ItemKey[] {
   const others = unique?.valuesOf(key, loser.body).flatMap((value) => unique.claimants(value)) ?? [];
   return [...new Set([key, ...others])];
 }

@@ -144,3 +144,51 @@ describe('a backlog that takes many round trips', () => {
     expect(await decided()).toEqual(['earlier']);
   });
 });
+
+describe('a procedure that writes the item while others do', () => {
+  const REWRITING = noting(`var item = existing || conflicting[0];
+    __.replaceDocument(item._self, { id: 'i', pk: 'p', value: item.value });`);
+
+  async function keepWriting(name: string, gapMs: (round: number) => number, endMs: number): Promise<string> {
+    let value = '';
+    for (let round = 1; planet.runtime.elapsedMs < endMs; round++) {
+      await planet.runtime.sleep(gapMs(round), 'think');
+      value = `${name} ${round}`;
+      await planet.write(name, 'i', value);
+    }
+    return value;
+  }
+
+  const feed = () => planet.until(planet.region('A').engine.conflicts.list(PATH));
+
+  test.each([20, 90, 110, 150, 170])(
+    'comes to an end with a lone writer who writes every %i ms',
+    async (gapMs) => {
+      await begin(REWRITING, { link: { delayMs: 80 } });
+      await write('B', 'i', 'B 0');
+      await write('A', 'i', 'A 0');
+      const last = await planet.until(keepWriting('B', () => gapMs, planet.runtime.elapsedMs + 12_000));
+      await planet.run(2_000);
+      expect((await decided()).length).toBeLessThanOrEqual(9);
+      expect((await feed()).length).toBeLessThanOrEqual(1);
+      expect(await valuesOf('i')).toEqual([last, last, last]);
+    },
+  );
+
+  test.each([
+    ['B and C', 30],
+    ['B and C', 300],
+    ['A and B', 100],
+    ['A and B and C', 200],
+  ])('goes on deciding between %s, who write every %i ms or so', async (names, gapMs) => {
+    await begin(REWRITING, { link: { delayMs: 80 } });
+    const endMs = planet.runtime.elapsedMs + gapMs * 100;
+    const chance = planet.random.split('gaps');
+    const gap = () => chance.between(0, 2 * gapMs);
+    await planet.until(Promise.all(names.split(' and ').map((name) => keepWriting(name, gap, endMs))));
+    await planet.run(5_000);
+    expect((await decided()).length).toBeGreaterThan(40);
+    expect((await feed()).length).toBeLessThanOrEqual(2);
+    expect(openAtHub()).toBe((await feed()).length);
+  });
+});

@@ -18,6 +18,8 @@ export interface ConflictJudgement {
   readonly violations: Violations;
 }
 
+/** Runs of the procedure in a row of which each caused the next; then it is for people. */
+const DEPTH_MAX = 8;
 /** Of so many writes it is worked out anew what their origin saw lose. */
 const RECOMPUTED_MAX = 150;
 /** The same where it takes all items of a logical partition to tell. */
@@ -51,6 +53,7 @@ function judgeDecisions(entries: readonly LoggedEntry[], { violations, swarm }: 
   const settled = new Set<string>();
   /** For people: several of them may deal with one at the same time. */
   const referred = new Set<string>();
+  const tooDeep = tooDeepIn(entries);
   for (const { dot, changes } of entries) {
     const name = nameOf(dot);
     let doesEnd = false;
@@ -62,7 +65,7 @@ function judgeDecisions(entries: readonly LoggedEntry[], { violations, swarm }: 
         if (operation.kind === 'refer') {
           referred.add(conflict);
           const value = values.get(conflict) ?? '';
-          const isRight = value === '' || isForPeople(value) || TOO_DEEP.test(value);
+          const isRight = value === '' || isForPeople(value) || TOO_DEEP.test(value) || tooDeep.has(conflict);
           if (swarm.uniqueValues === 0 && !isRight)
             report(`${name} leaves ${conflict} to people, which makes ${value}`);
         }
@@ -81,6 +84,39 @@ function judgeDecisions(entries: readonly LoggedEntry[], { violations, swarm }: 
       if (!doesEnd) report(`${name} makes ${value} and ends no conflict`);
     }
   }
+}
+
+/**
+ * The conflicts that may have been caused by the last of eight runs, of which each may have caused the next:
+ * the loser is what a run wrote, or did not get past it. The hub may know better, but never counts more.
+ */
+function tooDeepIn(entries: readonly LoggedEntry[]): ReadonlySet<string> {
+  const byName = new Map(entries.map((entry) => [nameOf(entry.dot), entry]));
+  const runsOf = new Map<string, { readonly run: LoggedEntry; readonly depth: number }[]>();
+  const depthOf = (key: string, loser: LoggedEntry | undefined) => {
+    if (loser === undefined) return 1;
+    const isCause = (run: LoggedEntry) =>
+      run === loser ||
+      (!run.context.covers(loser.dot) && (loser.time <= run.time || !loser.context.covers(run.dot)));
+    const causes = (runsOf.get(key) ?? []).filter(({ run }) => isCause(run));
+    return 1 + Math.max(0, ...causes.map(({ depth }) => depth));
+  };
+  const tooDeep = new Set<string>();
+  for (const run of entries) {
+    let depth = 0;
+    for (const { key, operation } of run.changes) {
+      if (operation.kind !== 'refer' && operation.kind !== 'settle') continue;
+      for (const name of operation.conflicts.map(nameOf)) {
+        depth = depthOf(key, byName.get(name));
+        if (depth > DEPTH_MAX) tooDeep.add(`${key} ${name}`);
+      }
+    }
+    if (depth === 0) continue;
+    for (const { key, operation } of run.changes) {
+      if (operation.kind === 'put') runsOf.set(key, [...(runsOf.get(key) ?? []), { run, depth }]);
+    }
+  }
+  return tooDeep;
 }
 
 function operationsByKey(entries: readonly LoggedEntry[]): Map<string, ItemOperation[]> {
