@@ -51,6 +51,10 @@ interface Case {
   readonly hearing: Hearing;
   /** See MergeChains. */
   readonly depth: number;
+  runsVoid: number;
+  runsCutShort: number;
+  /** Monotonic: it is left alone until then. */
+  dueAtMs: number;
 }
 
 interface OpenCase extends PlacedConflict {
@@ -61,12 +65,14 @@ interface OpenCase extends PlacedConflict {
 
 /** Long enough to find together what arrives together. */
 const LOOK_MS = 10;
-/** How long what could not be decided now is left alone. */
+/** How long a partition that cannot be written now is left alone. */
 const RETRY_MS = 500;
 /** Between looks at conflicts that wait: longer with each of them, since a look goes through all. */
 const WAIT = { ms: 25, msEach: 0.2, msMax: 1_000 };
-/** Runs of a procedure over one conflict while other writes get in between, before it is left for later. */
-const ATTEMPTS_MAX = 10;
+/** Runs over one conflict while other writes get in between; then other conflicts have their turn. */
+const ATTEMPTS = { atOnce: 3, pauseMs: 1_000 };
+/** Such runs in all: enough to outlast a burst. Nothing keeps writers out, so steady load needs an end. */
+const RUNS_VOID_MAX = 30;
 /** Runs whose sandbox broke, or whose time was up, before the procedure is held to be at fault. */
 const RUNS_CUT_SHORT_MAX = 3;
 /** Runs in a row of which each caused the next: a procedure that runs into itself is stopped by people. */
@@ -151,16 +157,17 @@ export class ConflictHub {
       const cases = this.#casesOf(number);
       // The later losers of an item wait with an earlier one: what is written for them would cover it.
       const waiting = new Set<ItemKey>();
+      const nowMs = this.#options.runtime.monotonicMs();
       const ready = cases.filter((conflict) => {
         if (!this.#isHeard(conflict)) waiting.add(conflict.key);
-        return !waiting.has(conflict.key);
+        return !waiting.has(conflict.key) && conflict.kept.dueAtMs <= nowMs;
       });
-      if (waiting.size > 0)
+      if (ready.length < cases.length)
         restMs = Math.min(WAIT.ms + WAIT.msEach * (cases.length - ready.length), WAIT.msMax);
       for (const conflict of ready) {
         if (this.#isStopped) return;
         await this.#options.host.room();
-        if (!(await this.#decide(conflict))) restMs ||= RETRY_MS;
+        if (!(await this.#decide(conflict))) restMs ||= WAIT.ms;
       }
     } catch (error) {
       // Mostly the region cannot write now, or the container is gone.
@@ -197,6 +204,9 @@ export class ConflictHub {
       const kept = before?.get(name) ?? {
         hearing: new Hearing(),
         depth: this.#chains.depthOf(conflict, writers.get(conflict.key)),
+        runsVoid: 0,
+        runsCutShort: 0,
+        dueAtMs: Number.NEGATIVE_INFINITY,
       };
       cases.set(name, kept);
       return { ...conflict, kept, peers };
@@ -224,11 +234,11 @@ export class ConflictHub {
   async #decide(conflict: OpenCase): Promise<boolean> {
     const { handle, partition, kept } = conflict;
     const procedure = findMergeProcedure(this.#options.directory, handle);
-    if (procedure === undefined || kept.depth > DEPTH_MAX) return this.#refer(conflict);
-    let cutShort = 0;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; ; attempt++) {
       if (!this.#isOpen(conflict)) return true;
       if (!this.#isHeard(conflict)) return false;
+      if (procedure === undefined || isHopeless(kept)) return this.#refer(conflict);
+      if (attempt === ATTEMPTS.atOnce) break;
       const outcome = await runMergeProcedure(this.#options, conflict, procedure, () =>
         this.#isOpen(conflict),
       );
@@ -237,12 +247,13 @@ export class ConflictHub {
         this.#chains.note(partition, outcome.entry, outcome.written, kept.depth);
         return true;
       }
-      if (outcome.kind !== 'failed') continue;
+      if (outcome.kind === 'void') kept.runsVoid += 1;
       // A sandbox that is gone may just have been in the way of something else, and the time may have passed
       // while the whole machine stood still.
-      const mayBeChance = outcome.reason === 'crash' || outcome.reason === 'time';
-      if (!mayBeChance || ++cutShort >= RUNS_CUT_SHORT_MAX) return this.#refer(conflict);
+      else if (outcome.reason === 'crash' || outcome.reason === 'time') kept.runsCutShort += 1;
+      else return this.#refer(conflict);
     }
+    kept.dueAtMs = this.#options.runtime.monotonicMs() + ATTEMPTS.pauseMs;
     return false;
   }
 
@@ -271,4 +282,8 @@ export class ConflictHub {
     };
     return kept.hearing.isOver(contendersOf(partition, conflict), knowledge);
   }
+}
+
+function isHopeless({ depth, runsVoid, runsCutShort }: Case): boolean {
+  return depth > DEPTH_MAX || runsVoid >= RUNS_VOID_MAX || runsCutShort >= RUNS_CUT_SHORT_MAX;
 }

@@ -39,6 +39,8 @@ async function decided(): Promise<unknown[]> {
   return rows.map((row) => JSON.parse(String(row)));
 }
 
+const feed = () => planet.until(planet.region('A').engine.conflicts.list(PATH));
+
 const openAtHub = () => planet.region('A').status().partitions[0]?.conflicts;
 
 describe('a backlog that takes many round trips', () => {
@@ -159,8 +161,6 @@ describe('a procedure that writes the item while others do', () => {
     return value;
   }
 
-  const feed = () => planet.until(planet.region('A').engine.conflicts.list(PATH));
-
   test.each([20, 90, 110, 150, 170])(
     'comes to an end with a lone writer who writes every %i ms',
     async (gapMs) => {
@@ -190,5 +190,41 @@ describe('a procedure that writes the item while others do', () => {
     expect((await decided()).length).toBeGreaterThan(40);
     expect((await feed()).length).toBeLessThanOrEqual(2);
     expect(openAtHub()).toBe((await feed()).length);
+  });
+});
+
+describe('a procedure that queries while another item of the partition key is written', () => {
+  const QUERYING = noting(`if (incoming.value === 'asks')
+    __.queryDocuments(__.getSelfLink(), 'SELECT * FROM c WHERE c.id = "settings"', function () {});`);
+
+  async function collide(id: string, loser: string): Promise<void> {
+    await write('B', id, loser);
+    await write('A', id, 'later');
+  }
+
+  async function keepBusy(ms: number): Promise<void> {
+    const endMs = planet.runtime.elapsedMs + ms;
+    while (planet.runtime.elapsedMs < endMs) await write('A', 'busy', 0);
+  }
+
+  test('leaves its conflict to people in the end, and holds up no other meanwhile', async () => {
+    await begin(QUERYING, { scriptCallMs: 50 });
+    await collide('i', 'asks');
+    await keepBusy(500);
+    await collide('j', 'asks nothing');
+    await keepBusy(400);
+    expect(await decided()).toEqual(['asks nothing']);
+    await keepBusy(15_000);
+    expect(await feed()).toHaveLength(1);
+    expect(await decided()).toEqual(['asks nothing']);
+  });
+
+  test('outlasts a burst', async () => {
+    await begin(QUERYING, { scriptCallMs: 50 });
+    await collide('i', 'asks');
+    await keepBusy(5_000);
+    await planet.run(2_000);
+    expect(await decided()).toEqual(['asks']);
+    expect(await feed()).toEqual([]);
   });
 });

@@ -15,6 +15,7 @@ import {
   createInProcessRunner,
   loadInstance,
   SCRIPT_LIMITS,
+  type ScriptHost,
   type ScriptRunner,
 } from '../../src/script/index.ts';
 import {
@@ -39,10 +40,21 @@ const INSTANCE = await loadInstance(SCRIPT_LIMITS.memoryBytes);
 /** Some ten million instructions: a script that runs for ever costs a blink, not seconds, each time. */
 const INTERRUPTS_MAX = 1_000;
 
-function impatientRunner(machine: SimulatedMachine): ScriptRunner {
+function impatientRunner(machine: SimulatedMachine, callMs: number | undefined): ScriptRunner {
   const runner = createInProcessRunner(machine, { instance: INSTANCE });
+  const slowed =
+    (host: ScriptHost): ScriptHost =>
+    async (requests) => {
+      const answers = await host(requests);
+      await new Promise<void>((resolve) => machine.after(callMs ?? 0, resolve));
+      return answers;
+    };
   return {
-    run: (run, host) => runner.run({ ...run, limits: { ...run.limits, interrupts: INTERRUPTS_MAX } }, host),
+    run: (run, host) =>
+      runner.run(
+        { ...run, limits: { ...run.limits, interrupts: INTERRUPTS_MAX } },
+        callMs === undefined ? host : slowed(host),
+      ),
     close: () => runner.close(),
   };
 }
@@ -53,6 +65,8 @@ export interface RegionPlanetOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly operationTimeoutMs?: number;
   /** See RegionOptions. */
   readonly rangeBytesMax?: number;
+  /** How long a script takes over the answers to its calls; no time at all unless given. */
+  readonly scriptCallMs?: number;
   /** Policies of the container. */
   readonly container?: JsonObject;
   /** What each life of a region gets in the place of its log and of the directory. */
@@ -268,7 +282,7 @@ export class RegionPlanet {
       },
       store: createMemoryStore({ state: store, runtime: machine }),
       region: name,
-      runner: impatientRunner(machine),
+      runner: impatientRunner(machine, this.#options.scriptCallMs),
       listenAddresses: addressesOf(name),
       addressesOf,
       ...(operationTimeoutMs === undefined ? {} : { operationTimeoutMs }),

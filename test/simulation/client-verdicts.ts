@@ -13,11 +13,11 @@ import type { Observer } from './observer.ts';
 import { judgeFilters } from './patch-shapes.ts';
 import type { PlanetDriver } from './planet-driver.ts';
 import { judgeQueries } from './query-history.ts';
+import type { PlanetUnderTest } from './region-under-test.ts';
 import { BOUND, needsLeases } from './swarm.ts';
 import { judgeTokens } from './token-history.ts';
 import { countTraps } from './traps.ts';
 import type { Workload } from './workload.ts';
-
 import type { World } from './world.ts';
 
 /* Which checker is asked about which part of a world's history. */
@@ -30,6 +30,7 @@ interface Cast {
   readonly ledger: Ledger;
   readonly observer: Observer;
   readonly workload: Workload;
+  readonly planet: PlanetUnderTest;
 }
 
 /** All that clients were told, now that every region has everything. */
@@ -47,7 +48,10 @@ export function judgeClients(world: World, cast: Cast): void {
   judgeHistory(records, { ...judgement, levelDemand, forwardedAfterMs: FORWARDED_AFTER_MS });
   counts.set('elements of sets judged', judgeSet({ ...judgement, records, found: observer.found }));
   counts.set('filters of patches judged', judgeFilters(records, judgement));
-  counts.set('conflicts of items that gave way', judgeConflicts({ ...world, ledger, regions }));
+  counts.set(
+    'conflicts of items that gave way',
+    judgeConflicts({ ...world, ledger, regions, planet: cast.planet }),
+  );
   counts.set('counters judged', judgeCounters({ ...judgement, records, driver }));
   judgeOneOrder(world, { driver, ledger }, records);
   judgeTokens(records, violations);

@@ -6,6 +6,7 @@ import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import { nameOf, visibleOf } from './model-item.ts';
 import type { LoggedEntry, RegionLog } from './region-log.ts';
+import type { PlanetUnderTest } from './region-under-test.ts';
 import type { Swarm } from './swarm.ts';
 import { givingWay } from './unique-model.ts';
 import type { Violations } from './violations.ts';
@@ -16,10 +17,13 @@ export interface ConflictJudgement {
   /** Those that are left at the end. */
   readonly regions: readonly string[];
   readonly violations: Violations;
+  readonly planet: Pick<PlanetUnderTest, 'runsOver'>;
 }
 
 /** Runs of the procedure in a row of which each caused the next; then it is for people. */
 const DEPTH_MAX = 8;
+/** So are conflicts over which it ran so often in vain. */
+const RUNS_VOID_MAX = 30;
 /** Of so many writes it is worked out anew what their origin saw lose. */
 const RECOMPUTED_MAX = 150;
 /** The same where it takes all items of a logical partition to tell. */
@@ -46,7 +50,8 @@ export function judgeConflicts(judgement: ConflictJudgement): number {
 }
 
 /** I12: what the procedure writes is there once, together with the end of the conflict that it is about. */
-function judgeDecisions(entries: readonly LoggedEntry[], { violations, swarm }: ConflictJudgement): void {
+function judgeDecisions(entries: readonly LoggedEntry[], judgement: ConflictJudgement): void {
+  const { violations, swarm, planet } = judgement;
   const report = (message: string) => violations.report('I12 a merge procedure decides once', message);
   const made = new Set<string>();
   const values = new Map<string, string>();
@@ -66,7 +71,7 @@ function judgeDecisions(entries: readonly LoggedEntry[], { violations, swarm }: 
           referred.add(conflict);
           const value = values.get(conflict) ?? '';
           const isRight = value === '' || isForPeople(value) || TOO_DEEP.test(value) || tooDeep.has(conflict);
-          if (swarm.uniqueValues === 0 && !isRight)
+          if (swarm.uniqueValues === 0 && !isRight && (planet.runsOver?.(value) ?? 0) < RUNS_VOID_MAX)
             report(`${name} leaves ${conflict} to people, which makes ${value}`);
         }
         if (referred.has(conflict)) continue;

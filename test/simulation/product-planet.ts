@@ -146,6 +146,7 @@ export async function makeProductPlanet(
     split: (chance) => ranges.split(chance),
     merge: (chance) => ranges.merge(chance),
     relink: (kind) => directory.execute({ kind: 'changeTopology', topology: { kind } }),
+    runsOver: (value) => rarePaths.runsOver(value),
     tally: () => new Map([...ranges.tally(), ...tokens.tally(), ...rarePaths.tally(), ...media.counts]),
     async wipe(name) {
       media.lose(name);

@@ -34,7 +34,7 @@ interface Entered {
 export class RarePaths {
   readonly #options: RarePathsOptions;
   readonly #entered = new Map<string, Entered>();
-  readonly #runs = new Set<string>();
+  readonly #runs = new Map<string, number>();
   readonly #counts = new Map<string, number>();
 
   constructor(options: RarePathsOptions) {
@@ -72,7 +72,12 @@ export class RarePaths {
     this.#add('merge procedures run');
     if (this.#runs.has(value)) this.#add('merge procedures run again');
     else if (isMade(value)) this.#add('trap: what a merge procedure wrote loses');
-    this.#runs.add(value);
+    this.#runs.set(value, this.runsOver(value) + 1);
+  }
+
+  /** How often a merge procedure was run for a loser with this value. */
+  runsOver(value: string): number {
+    return this.#runs.get(value) ?? 0;
   }
 
   #watchAccount(): void {

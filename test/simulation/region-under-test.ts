@@ -157,6 +157,8 @@ export interface PlanetUnderTest {
   merge?(chance: number): Promise<boolean>;
   /** Changes which regions replicate with which. */
   relink?(topology: Topology['kind']): Promise<unknown>;
+  /** How often a merge procedure was run for a loser with this value. */
+  runsOver?(value: string): number;
   /** What else happened, and how often. */
   tally?(): ReadonlyMap<string, number>;
   /** The region, which has no power, loses what it can make anew from its logs. */

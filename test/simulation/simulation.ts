@@ -152,7 +152,7 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   if (isHealed) {
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
-    judgeClients(world, { driver, ledger, workload, observer });
+    judgeClients(world, { driver, ledger, workload, observer, planet });
   }
   for (const { region } of driver.open()) await region.close();
 
