@@ -228,3 +228,20 @@ describe('a procedure that queries while another item of the partition key is wr
     expect(await feed()).toEqual([]);
   });
 });
+
+test('a loser whose winner has expired by the time of the run comes as a tombstone', async () => {
+  const body = `function (incoming, existing, isTombstone, conflicting) {
+    var given = [incoming.value, existing, isTombstone, conflicting];
+    __.createDocument(__.getSelfLink(), { pk: 'p', lost: given });
+  }`;
+  await begin(body, { container: { defaultTtl: -1 } });
+  planet.isolate('B');
+  await write('A', 'i', 'for ever');
+  const brief = Buffer.from(JSON.stringify({ id: 'i', pk: 'p', value: 'brief', ttl: 1 }));
+  await planet.until(planet.items('B').upsert({ path: PATH, partitionKey: ['p'], body: brief }));
+  await planet.run(3_000);
+  planet.heal();
+  await planet.run(10_000);
+  expect(await decided()).toEqual([['for ever', null, true, []]]);
+  expect(await valuesOf('i')).toEqual([undefined, undefined, undefined]);
+});
