@@ -50,7 +50,7 @@ export interface ConflictHubOptions extends MergeOptions {
 interface Case {
   readonly hearing: Hearing;
   /** See MergeChains. */
-  readonly depth: number;
+  depth: number;
   runsVoid: number;
   runsCutShort: number;
   /** Monotonic: it is left alone until then. */
@@ -155,13 +155,7 @@ export class ConflictHub {
     let restMs = 0;
     try {
       const cases = this.#casesOf(number);
-      // The later losers of an item wait with an earlier one: what is written for them would cover it.
-      const waiting = new Set<ItemKey>();
-      const nowMs = this.#options.runtime.monotonicMs();
-      const ready = cases.filter((conflict) => {
-        if (!this.#isHeard(conflict)) waiting.add(conflict.key);
-        return !waiting.has(conflict.key) && conflict.kept.dueAtMs <= nowMs;
-      });
+      const ready = this.#readyOf(cases);
       if (ready.length < cases.length)
         restMs = Math.min(WAIT.ms + WAIT.msEach * (cases.length - ready.length), WAIT.msMax);
       for (const conflict of ready) {
@@ -178,6 +172,21 @@ export class ConflictHub {
       if (restMs > 0) this.#rest(number, restMs);
       else this.#note([]);
     }
+  }
+
+  /**
+   * What is written for one loser covers the others of its item, so the later ones wait with one that is not
+   * heard yet. Where a run caused that one, all do: more runs would cause more, and without them none come.
+   */
+  #readyOf(cases: readonly OpenCase[]): OpenCase[] {
+    const unheard = new Set(cases.filter((conflict) => !this.#isHeard(conflict)));
+    const waiting = new Set<ItemKey>();
+    for (const { key, kept } of unheard) if (kept.depth > 1) waiting.add(key);
+    const nowMs = this.#options.runtime.monotonicMs();
+    return cases.filter((conflict) => {
+      if (unheard.has(conflict)) waiting.add(conflict.key);
+      return !waiting.has(conflict.key) && conflict.kept.dueAtMs <= nowMs;
+    });
   }
 
   #rest(number: PartitionNumber, ms: number): void {
@@ -234,6 +243,7 @@ export class ConflictHub {
   async #decide(conflict: OpenCase): Promise<boolean> {
     const { handle, partition, kept } = conflict;
     const procedure = findMergeProcedure(this.#options.directory, handle);
+    kept.depth = this.#chains.depthNow(conflict, kept.depth);
     for (let attempt = 0; ; attempt++) {
       if (!this.#isOpen(conflict)) return true;
       if (!this.#isHeard(conflict)) return false;

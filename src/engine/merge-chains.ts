@@ -9,6 +9,8 @@ import type { MergeEntry, PlacedConflict } from './merge-procedure.ts';
 
 /** Of so many entries, and of so many items, is known what procedures wrote; older ones count as new. */
 const KEPT = 10_000;
+/** Less says little: a single run is later than all the losers of a backlog. */
+const CHAIN_MIN = 3;
 
 export class MergeChains {
   /** By name of a procedure's entry: the depth of the conflict that it decided. */
@@ -46,12 +48,22 @@ export class MergeChains {
     let depth = 0;
     for (const key of contestedItems(partition, conflict)) {
       const entry = this.#latest.get(`${partition.number} ${key}`);
-      if (entry === undefined || entry.context.covers(loser.dot)) continue;
+      if (entry === undefined) continue;
       // A put beats what is earlier, which cannot have known it; a delete beats later writes too.
       const hasBeaten = loser.time <= entry.time || contenders.some((dot) => sameDot(dot, entry.dot));
       if (hasBeaten) depth = Math.max(depth, depthAt(entry.dot) ?? 0);
     }
     return depth + 1;
+  }
+
+  /**
+   * The same when its turn has come. One run may cause two, by beating one write and losing against the next:
+   * so once there is a chain, every run that wrote the item counts, or there would be hundreds.
+   */
+  depthNow({ partition, key }: PlacedConflict, found: number): number {
+    const entry = found < CHAIN_MIN ? undefined : this.#latest.get(`${partition.number} ${key}`);
+    const latest = entry && this.#depths.get(nameOf(partition, entry.dot));
+    return Math.max(found, (latest ?? 0) + 1);
   }
 }
 

@@ -1,7 +1,7 @@
 /** One conflict, decided by its container's merge procedure in one transaction of its logical partition. */
 import type { Directory, PartitionRecord, ScriptRecord } from '../account/index.ts';
 import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
-import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
+import type { Dot, HybridTime } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { epkOf, holdersOf, type ItemKey, type OpenConflict, type Partition } from '../partition/index.ts';
 import { extractPartitionKey, partitionKeyRange } from '../resource/index.ts';
@@ -30,7 +30,6 @@ export interface PlacedConflict extends OpenConflict {
 /** The entry that a run made. */
 export interface MergeEntry {
   readonly dot: Dot;
-  readonly context: VersionVector;
   /** Its own, or a moment before. */
   readonly time: HybridTime;
 }
@@ -97,7 +96,7 @@ export async function runMergeProcedure(
   }
   transaction.settle(key, [loser.dot]);
   const { origin, n, time } = partition.standpoint().stamp;
-  const entry = { dot: { origin, n }, context: partition.applied.vector.clone(), time };
+  const entry = { dot: { origin, n }, time };
   try {
     const { puts } = await transaction.commit();
     return { kind: 'merged', entry, written: [...puts.keys()] };

@@ -175,13 +175,28 @@ describe('a procedure that writes the item while others do', () => {
     },
   );
 
+  test.each([4, 5, 6])('also after several conflicts, where runs take their time: seed %i', async (seed) => {
+    await begin(REWRITING, { seed, link: { delayMs: 80, jitterMs: 20 }, scriptCallMs: 4 });
+    const chance = planet.random.split('gaps');
+    const writing = keepWriting('B', () => chance.between(20, 70), planet.runtime.elapsedMs + 10_000);
+    for (const value of ['A 1', 'A 2', 'A 3']) {
+      await write('A', 'i', value);
+      await planet.run(130);
+    }
+    const last = await planet.until(writing);
+    await planet.run(2_000);
+    expect((await decided()).length).toBeLessThanOrEqual(17);
+    expect((await feed()).length).toBeLessThanOrEqual(5);
+    expect(await valuesOf('i')).toEqual([last, last, last]);
+  });
+
   test.each([
     ['B and C', 30],
     ['B and C', 300],
     ['A and B', 100],
     ['A and B and C', 200],
   ])('goes on deciding between %s, who write every %i ms or so', async (names, gapMs) => {
-    await begin(REWRITING, { link: { delayMs: 80 } });
+    await begin(REWRITING, { link: { delayMs: 80 }, scriptCallMs: 4 });
     const endMs = planet.runtime.elapsedMs + gapMs * 100;
     const chance = planet.random.split('gaps');
     const gap = () => chance.between(0, 2 * gapMs);

@@ -5,7 +5,7 @@ import { isForPeople, isMade, TOO_DEEP } from './container-under-test.ts';
 import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import { nameOf, visibleOf } from './model-item.ts';
-import type { LoggedEntry, RegionLog } from './region-log.ts';
+import type { LoggedChange, LoggedEntry, RegionLog } from './region-log.ts';
 import type { PlanetUnderTest } from './region-under-test.ts';
 import type { Swarm } from './swarm.ts';
 import { givingWay } from './unique-model.ts';
@@ -92,36 +92,34 @@ function judgeDecisions(entries: readonly LoggedEntry[], judgement: ConflictJudg
 }
 
 /**
- * The conflicts that may have been caused by the last of eight runs, of which each may have caused the next:
- * the loser is what a run wrote, or did not get past it. The hub may know better, but never counts more.
+ * The conflicts that may be the end of a chain of runs: eight have written in their logical partition, and
+ * the loser is what one of them wrote, or is not after all that wrote its item. How the hub counts depends on
+ * when it looked, which no log tells.
  */
 function tooDeepIn(entries: readonly LoggedEntry[]): ReadonlySet<string> {
   const byName = new Map(entries.map((entry) => [nameOf(entry.dot), entry]));
-  const runsOf = new Map<string, { readonly run: LoggedEntry; readonly depth: number }[]>();
-  const depthOf = (key: string, loser: LoggedEntry | undefined) => {
-    if (loser === undefined) return 1;
-    const isCause = (run: LoggedEntry) =>
-      run === loser ||
-      (!run.context.covers(loser.dot) && (loser.time <= run.time || !loser.context.covers(run.dot)));
-    const causes = (runsOf.get(key) ?? []).filter(({ run }) => isCause(run));
-    return 1 + Math.max(0, ...causes.map(({ depth }) => depth));
+  const runsIn = new Map<string, LoggedEntry[]>();
+  const mayBeTooDeep = (key: string, loser: LoggedEntry | undefined) => {
+    const runs = runsIn.get(epkOf(key)) ?? [];
+    if (loser === undefined || runs.length < DEPTH_MAX) return false;
+    const isCause = (run: LoggedEntry) => loser.time <= run.time || !loser.context.covers(run.dot);
+    return runs.some((run) => isCause(run) && run.changes.some((change) => isPutOf(key, change)));
   };
   const tooDeep = new Set<string>();
-  for (const run of entries) {
-    let depth = 0;
-    for (const { key, operation } of run.changes) {
-      if (operation.kind !== 'refer' && operation.kind !== 'settle') continue;
-      for (const name of operation.conflicts.map(nameOf)) {
-        depth = depthOf(key, byName.get(name));
-        if (depth > DEPTH_MAX) tooDeep.add(`${key} ${name}`);
-      }
-    }
-    if (depth === 0) continue;
-    for (const { key, operation } of run.changes) {
-      if (operation.kind === 'put') runsOf.set(key, [...(runsOf.get(key) ?? []), { run, depth }]);
+  for (const entry of entries) {
+    for (const { key, operation } of entry.changes) {
+      if (operation.kind === 'settle' && entry.changes.some((change) => change.operation.kind === 'put'))
+        runsIn.set(epkOf(key), [...(runsIn.get(epkOf(key)) ?? []), entry]);
+      if (operation.kind !== 'refer') continue;
+      for (const name of operation.conflicts.map(nameOf))
+        if (mayBeTooDeep(key, byName.get(name))) tooDeep.add(`${key} ${name}`);
     }
   }
   return tooDeep;
+}
+
+function isPutOf(key: string, change: LoggedChange): boolean {
+  return change.key === key && change.operation.kind === 'put';
 }
 
 function operationsByKey(entries: readonly LoggedEntry[]): Map<string, ItemOperation[]> {
