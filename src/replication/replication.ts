@@ -405,6 +405,11 @@ export class Replication {
     return this.#reports.rows(partition);
   }
 
+  /** Whether this region pulls from the other one just now. */
+  isConnected(region: string): boolean {
+    return this.#links.get(region)?.isLive === true;
+  }
+
   /** How far this region is behind each other member's own writes in one partition; by region. */
   lag(partition: PartitionNumber): Map<string, Lag> {
     const lags = new Map<string, Lag>();

@@ -333,10 +333,9 @@ class RegionNode implements Region {
 
   #peersOf({ number }: Partition): ReadonlyMap<Origin, Peer> {
     const reports = this.#replication?.reports(number);
-    const known = this.#replication?.status().peers ?? [];
     const peers = new Map<Origin, Peer>();
-    for (const { origin } of this.#options.directory.state.regions) {
-      const isConnected = known.some((peer) => peer.origin === origin && peer.isConnected);
+    for (const { name, origin } of this.#options.directory.state.regions) {
+      const isConnected = this.#replication?.isConnected(name) === true;
       if (origin !== this.origin) peers.set(origin, { reported: reports?.get(origin), isConnected });
     }
     return peers;

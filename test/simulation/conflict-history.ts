@@ -17,12 +17,14 @@ export interface ConflictJudgement {
   /** Those that are left at the end. */
   readonly regions: readonly string[];
   readonly violations: Violations;
+  readonly counts: Map<string, number>;
   readonly planet: Pick<PlanetUnderTest, 'runsOver'>;
 }
 
 /** Runs of the procedure in a row of which each caused the next; then it is for people. */
 const DEPTH_MAX = 8;
-/** So are conflicts over which it ran so often in vain. */
+const CHAIN_ENDED = 'trap: what is made of conflicts gets too deep';
+/** Conflicts over which it ran so often in vain are for people too. */
 const RUNS_VOID_MAX = 30;
 /** Of so many writes it is worked out anew what their origin saw lose. */
 const RECOMPUTED_MAX = 150;
@@ -51,7 +53,7 @@ export function judgeConflicts(judgement: ConflictJudgement): number {
 
 /** I12: what the procedure writes is there once, together with the end of the conflict that it is about. */
 function judgeDecisions(entries: readonly LoggedEntry[], judgement: ConflictJudgement): void {
-  const { violations, swarm, planet } = judgement;
+  const { violations, swarm, planet, counts } = judgement;
   const report = (message: string) => violations.report('I12 a merge procedure decides once', message);
   const made = new Set<string>();
   const values = new Map<string, string>();
@@ -70,9 +72,13 @@ function judgeDecisions(entries: readonly LoggedEntry[], judgement: ConflictJudg
         if (operation.kind === 'refer') {
           referred.add(conflict);
           const value = values.get(conflict) ?? '';
-          const isRight = value === '' || isForPeople(value) || TOO_DEEP.test(value) || tooDeep.has(conflict);
-          if (swarm.uniqueValues === 0 && !isRight && (planet.runsOver?.(value) ?? 0) < RUNS_VOID_MAX)
-            report(`${name} leaves ${conflict} to people, which makes ${value}`);
+          const isHopeless =
+            value === '' || isForPeople(value) || (planet.runsOver?.(value) ?? 0) >= RUNS_VOID_MAX;
+          // Where values are unique the procedure's own write may be refused.
+          if (isHopeless || swarm.uniqueValues > 0) continue;
+          if (TOO_DEEP.test(value) || tooDeep.has(conflict))
+            counts.set(CHAIN_ENDED, (counts.get(CHAIN_ENDED) ?? 0) + 1);
+          else report(`${name} leaves ${conflict} to people, which makes ${value}`);
         }
         if (referred.has(conflict)) continue;
         if (settled.has(conflict)) report(`${name} ends the conflict of ${conflict} again`);

@@ -1,7 +1,7 @@
 import { sameDot, unixMs, VersionVector } from '../../src/causality/index.ts';
 import type { Incarnation, ItemOperation, Patch, Put } from '../../src/merge/index.ts';
 import type { OperationRecord } from './client-history.ts';
-import { TOO_DEEP } from './container-under-test.ts';
+
 import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import { dotOfEtag, type ModelItem, nameOf } from './model-item.ts';
@@ -51,7 +51,6 @@ export function countTraps({ ledger, records, regions }: TrapsOptions): Map<stri
       if (operation.kind === 'refer') add('conflicts that a merge procedure left to people', 1);
     }
   }
-  add('trap: what is made of conflicts gets too deep', [...kept].filter((one) => TOO_DEEP.test(one)).length);
   add('longest chain of what is made of conflicts', Math.max(0, ...[...kept].map((one) => one.indexOf('v'))));
   add('trap: If-Match names a write that has lost', countLostMatches(records, ledger));
   add('trap: a write without an answer is repeated under If-Match', countRepeats(records));
