@@ -448,6 +448,22 @@ describe('patches of a write that somebody settled', () => {
   });
 });
 
+test('an item gathers no more and more while a region that lacks a whole write keeps winning', () => {
+  const [a, b] = [new Copy(1), new Copy(2)];
+  a.put('{"_rid":"r","_self":"s","v":0}');
+  deliver(a, b);
+  a.put('{"_rid":"r","_self":"s","v":1}');
+  let most = 0;
+  for (let round = 0; round < 400; round++) {
+    // Those of the other region are the later ones.
+    while (b.applied.get(2) <= a.applied.get(1)) a.apply(b.patch(0) as Put);
+    a.patch(1);
+    most = Math.max(most, a.state.withdrawn?.length ?? 0);
+  }
+  expect(most).toBeGreaterThan(10);
+  expect(most).toBeLessThan(150);
+});
+
 // --- any history -------------------------------------------------------------------------------------------
 
 type Step = {

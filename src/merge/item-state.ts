@@ -237,9 +237,19 @@ export function liveIncarnations(state: ItemState): Incarnation[] {
   return [...new Set(state.siblings.map((sibling) => sibling.incarnation))].sort((a, b) => a - b);
 }
 
-/** What a patch of the visible item has for its base; undefined when nothing is visible. */
-export function patchBase({ siblings: [best] }: ItemState): Dot | undefined {
-  return best?.patch?.base ?? best?.dot;
+/** So many withdrawn heads and marks of contested lineages, or so many bytes of the heads, are too much. */
+const GATHERED_MAX = { count: 128, bytes: 4 << 20 };
+
+/**
+ * What a patch of the visible item has for its base. Undefined when nothing is visible, and when the patch is
+ * to be a whole write: where it would begin one more lineage beside too many that wait to be stable. So it
+ * goes while a region that lacks a whole write keeps winning with its patches, each the base of a new one.
+ */
+export function patchBase({ siblings: [best], withdrawn = [], contested = [] }: ItemState): Dot | undefined {
+  if (best === undefined || isInLineage(best)) return best?.patch.base;
+  const bytes = withdrawn.reduce((sum, { put }) => sum + put.body.length, 0);
+  const isTooMuch = withdrawn.length + contested.length >= GATHERED_MAX.count || bytes >= GATHERED_MAX.bytes;
+  return isTooMuch ? undefined : best.dot;
 }
 
 /** Whether nothing but the visible put needs to be remembered: the state of nearly every item. */

@@ -57,7 +57,7 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'stable is what all members reported, whatever is still under way': 7,
   'operations have no deadline': 4,
   'one of several write regions reads without a lease': 1,
-  'deletes at Strong do not wait for other regions': 5,
+  'deletes at Strong do not wait for other regions': 6,
   'what comes to the store after its time is not noticed': 1,
   'a write forgets what its origin saw lose': 2,
 };

@@ -86,7 +86,7 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
     'trap: an old mark of a delete is needed': 2_000,
     'trap: If-Match names a write that has lost': 1_000,
     'trap: a write without an answer is repeated under If-Match': 50,
-    'trap: what is made of conflicts gets too deep': 2,
+    'trap: what is made of conflicts gets too deep': 5,
     'topology auto': 100,
     'topology mesh': 100,
     'topology star': 100,

@@ -71,6 +71,13 @@ export class RequestDraws {
     });
   }
 
+  /** Of the first item, by nobody in particular. */
+  plainUpsert(): ClientRequest {
+    const client = { client: -1, session: ++this.#sessions };
+    const item = { partitionKey: 'p1', id: 'i1' };
+    return { kind: 'upsert', item, value: this.#nextValue(), ...PLAIN, ...client };
+  }
+
   /** One of `shared`, by somebody else. */
   again(request: ClientRequest): ClientRequest {
     return { ...request, value: this.#nextValue(), session: ++this.#sessions };

@@ -138,6 +138,7 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
 
   await Promise.all(driver.names.map((name) => driver.start(name)));
   await workload.makeShared();
+  await workload.writeAlone();
   nemesis.start();
   const tailing = tailers.run();
   const observing = observer.run(OBSERVE_EVERY_MS);

@@ -120,6 +120,8 @@ export interface Swarm {
   readonly withInserts: number;
   /** Whether patches have all shapes, and some a filter. */
   readonly hasPatchShapes: boolean;
+  /** Whether a client goes on writing an item alone after a conflict, against the merge procedure. */
+  readonly hasLoneWriter: boolean;
   /** By how many millionths a clock may run fast or slow. */
   readonly driftPpmMax: number;
   readonly topology: Topology['kind'];
@@ -203,6 +205,8 @@ const LATER_FAULT_SHARE = 0.2;
 /** Of links, in some worlds: all are cut at once, or laid anew. */
 const REWIRINGS: readonly Fault[] = ['cutAll', 'relink'];
 const REWIRING_SHARE = 0.15;
+/** Of the long worlds with a merge procedure and no unique keys. */
+const LONE_WRITER_SHARE = 0.4;
 /** What quartz does, and what leases are said to bear. */
 const DRIFT_PPM = { usual: 500, most: 10_000 } as const;
 
@@ -215,17 +219,19 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
   return varied(drawWorld(random, scale), random.split('variety'));
 }
 
-type Variety = 'level' | 'withRelaxing' | 'withInserts' | 'hasPatchShapes' | 'driftPpmMax';
+type Variety = 'level' | 'withRelaxing' | 'withInserts' | 'hasPatchShapes' | 'hasLoneWriter' | 'driftPpmMax';
 
 /** What few worlds have each, drawn apart: all others stay what they were. */
 function varied(world: Omit<Swarm, Variety>, random: SeededRandom): Swarm {
   const weights = { Session: 15, BoundedStaleness: 3, ConsistentPrefix: 1, Eventual: 1 };
   const level = random.weighted<Swarm['level']>(weights);
+  const mayChain = world.conflicts === 'procedure' && world.uniqueValues === 0 && world.requests >= 1_000;
   const variety = {
     level,
     withRelaxing: random.chance(0.3) ? 0.2 : 0,
     withInserts: random.chance(0.15) ? 0.02 : 0,
     hasPatchShapes: random.chance(0.3),
+    hasLoneWriter: mayChain && random.split('lone writer').chance(LONE_WRITER_SHARE),
     // Times to live are judged by clocks that are nearly right.
     driftPpmMax: random.chance(0.5) && world.defaultTtl === undefined ? DRIFT_PPM.most : DRIFT_PPM.usual,
   };

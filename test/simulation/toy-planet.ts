@@ -63,6 +63,7 @@ export const TOY_WORLD = {
   withLists: 0,
   level: 'Session',
   hasPatchShapes: false,
+  hasLoneWriter: false,
 } as const;
 
 export type Mistake = (typeof MISTAKES)[number];

@@ -44,6 +44,9 @@ const NEWCOMER_SHARE = 0.2;
 /** Of writes that go where the client last knew a region to write, in worlds where that moves. */
 const OUTDATED_SHARE = 0.1;
 
+/** Of a lone writer: enough for the hub to end a chain of runs. */
+const LONE_WRITES = 100;
+
 /** Storms of writes and reads on a few hot items, by several clients in each region. */
 export class Workload {
   readonly records: OperationRecord[];
@@ -85,6 +88,22 @@ export class Workload {
           return theirs !== undefined && region.partition(partition)?.vector.coversAll(theirs);
         });
       while (!driver.open().every(isKnown)) await runtime.sleep(20, 'counters');
+    }
+  }
+
+  /**
+   * Before anything goes wrong, too: one conflict, and then one region writes the item several times in each
+   * round trip. Whatever the merge procedure writes meets one of these writes, and so causes another run.
+   */
+  async writeAlone(): Promise<void> {
+    const { driver, runtime, swarm } = this.#options;
+    const [hub, other] = driver.open();
+    if (!swarm.hasLoneWriter || hub === undefined || other === undefined) return;
+    const write = (life: OpenLife) => this.#perform(life, life.region, [this.#draws.plainUpsert()]);
+    await Promise.all([write(hub), write(other)]);
+    for (let count = 0; count < LONE_WRITES; count++) {
+      await write(other);
+      await runtime.sleep(swarm.link.delayMs, 'think');
     }
   }
 
