@@ -386,6 +386,14 @@ describe('in delivery and membership', () => {
     }));
     await expectFound();
   });
+
+  test('a patch is a whole write while a loser is kept', async () => {
+    plantInMerge(({ isMerged, patchBase }) => ({
+      patchBase: (state) => (state.siblings.length > 1 && !isMerged(state) ? undefined : patchBase(state)),
+    }));
+    const counting = { account: 'multi', conflicts: 'lastWriter', uniqueValues: 0, withCount: 0.5 } as const;
+    await expectFound({}, (swarm) => ({ ...swarm, ...counting, defaultTtl: undefined }));
+  });
 });
 
 describe('in unique keys', () => {
