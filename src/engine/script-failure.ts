@@ -1,5 +1,5 @@
 import { DatabaseError } from '../errors/index.ts';
-import type { ScriptOutcome } from '../script/index.ts';
+import { outOfTime, type ScriptOutcome } from '../script/index.ts';
 
 /** What a caller is told of a script that did not end well: nothing of it was written. */
 export function scriptFailure({
@@ -9,10 +9,7 @@ export function scriptFailure({
 }: Extract<ScriptOutcome, { kind: 'failed' }>): DatabaseError {
   switch (reason) {
     case 'time':
-      return new DatabaseError(
-        'ScriptTimeout',
-        'The script took too long and was ended; nothing was written.',
-      );
+      return outOfTime();
     case 'memory':
       return new DatabaseError('BadRequest', 'The script used up its memory; nothing was written.');
     case 'crash':

@@ -25,7 +25,7 @@ import {
   readItem,
 } from '../resource/index.ts';
 import { type Runtime, Turns } from '../runtime/index.ts';
-import type { HostAnswer, HostRequest } from '../script/index.ts';
+import { type HostAnswer, type HostRequest, outOfTime } from '../script/index.ts';
 import { LOOKUP_CHARGE, readCharge } from './charge.ts';
 import type { ContainerHandle } from './container-handle.ts';
 import type { IndexingChoice, Preconditions } from './engine.ts';
@@ -79,6 +79,7 @@ export class ScriptTransaction {
   #writtenBytes = 0;
   #readBytes = 0;
   #charge = 0;
+  #isRolledBack = false;
 
   constructor(options: ScriptTransactionOptions, scope: ScriptScope) {
     this.#options = options;
@@ -102,6 +103,8 @@ export class ScriptTransaction {
     const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
     const answers: HostAnswer[] = [];
     for (const request of requests) {
+      // The run may have ended while a query was under way.
+      if (this.#isRolledBack) throw outOfTime();
       try {
         const isRead = request.op === 'query' || request.op === 'list';
         answers.push(isRead ? await this.#query(request) : this.#perform(request));
@@ -132,6 +135,7 @@ export class ScriptTransaction {
   }
 
   rollBack(): Promise<void> {
+    this.#isRolledBack = true;
     return this.#transaction.rollBack();
   }
 

@@ -5,6 +5,7 @@ export { createScriptPool, type ScriptPoolOptions } from './script-pool.ts';
 export {
   type HostAnswer,
   type HostRequest,
+  outOfTime,
   SCRIPT_LIMITS,
   type ScriptHost,
   type ScriptKind,

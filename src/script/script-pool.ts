@@ -3,13 +3,19 @@ import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Runtime, StartThread, Thread } from '../runtime/index.ts';
 import { threadStarter } from '../runtime/index.ts';
 import type { StepLimits } from './sandbox.ts';
-import type { ScriptHost, ScriptOutcome, ScriptRun, ScriptRunner } from './script-run.ts';
+import {
+  outOfTime,
+  type ScriptHost,
+  type ScriptOutcome,
+  type ScriptRun,
+  type ScriptRunner,
+} from './script-run.ts';
 import { runToEnd, type Stepper, type StepResult } from './script-session.ts';
 import type { StepRequest } from './script-thread.ts';
 
 export interface ScriptPoolOptions {
   readonly runtime: Runtime;
-  /** Each takes one run at a time; started when first needed. */
+  /** For functions, and as many for all else. Each takes one run at a time; started when first needed. */
   readonly threadsMax?: number;
   readonly startThread?: StartThread;
 }
@@ -24,7 +30,17 @@ const GRACE_MS = 1000;
 
 /** Runs scripts in threads, each run in an instance of its own; a thread that does not answer is ended. */
 export function createScriptPool(options: ScriptPoolOptions): ScriptRunner {
-  return new ScriptPool(options);
+  // A procedure keeps its thread while its query calls functions: among the same threads, a few procedures
+  // would wait for each other. Functions wait for nobody.
+  const functions = new ScriptPool(options);
+  const others = new ScriptPool(options);
+  return {
+    run: (run, host) => (run.kind === 'function' ? functions : others).run(run, host),
+    close() {
+      functions.close();
+      others.close();
+    },
+  };
 }
 
 class ScriptPool implements ScriptRunner {
@@ -48,10 +64,21 @@ class ScriptPool implements ScriptRunner {
       const stepper: Stepper = {
         step: (end, text, limits) => thread.step({ end, text, limits, memoryBytes: run.limits.memoryBytes }),
       };
-      return await runToEnd(stepper, run, host, () => this.#runtime.monotonicMs());
+      // A host that is not heard of again must not keep the thread.
+      const bounded: ScriptHost = (requests, endMs) => this.#until(endMs, host(requests, endMs));
+      return await runToEnd(stepper, run, bounded, () => this.#runtime.monotonicMs());
     } finally {
       this.#release(thread);
     }
+  }
+
+  /** @throws DatabaseError `ScriptTimeout` at `endMs`; what comes of `work` after that is dropped. */
+  #until<T>(endMs: number, work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const leftMs = Math.max(0, endMs - this.#runtime.monotonicMs());
+      const cancel = this.#runtime.after(leftMs, () => reject(outOfTime()));
+      void work.then(resolve, reject).then(cancel);
+    });
   }
 
   async #acquire(): Promise<ScriptThread> {

@@ -1,4 +1,5 @@
 import type { Json, JsonObject } from '../base/index.ts';
+import { DatabaseError } from '../errors/index.ts';
 
 /** What a script is run as: decides what it finds around it. */
 export type ScriptKind =
@@ -51,9 +52,14 @@ export type HostAnswer =
 
 /**
  * The database as one run sees it. Must not reject for what the script did wrong: that is an answer. It may
- * answer only the first few, and is asked for the rest again.
+ * answer only the first few, and is asked for the rest again. `endMs`: when the run's time is up, on the
+ * monotonic clock. It may be over then without the answer, and is when the host rejects with `outOfTime`.
  */
-export type ScriptHost = (requests: readonly HostRequest[]) => Promise<readonly HostAnswer[]>;
+export type ScriptHost = (requests: readonly HostRequest[], endMs: number) => Promise<readonly HostAnswer[]>;
+
+export function outOfTime(): DatabaseError {
+  return new DatabaseError('ScriptTimeout', 'The script took too long and was ended; nothing was written.');
+}
 
 export interface ScriptRun {
   readonly kind: ScriptKind;

@@ -1,5 +1,6 @@
 /** A run as the host drives it: step by step, whoever takes the steps. */
 import type { Json, JsonObject } from '../base/index.ts';
+import { DatabaseError } from '../errors/index.ts';
 import type { SandboxReport, StepLimits } from './sandbox.ts';
 import {
   ACCEPT_SHARE,
@@ -23,7 +24,23 @@ export interface Stepper {
 /** Characters of `console.log` that are kept: they travel in a header. */
 const LOG_CHARACTERS_MAX = 4096;
 
+const LATE = failed('time', 'The script did not end within its time.');
+
 export async function runToEnd(
+  stepper: Stepper,
+  run: ScriptRun,
+  host: ScriptHost,
+  monotonicMs: () => number,
+): Promise<ScriptOutcome> {
+  try {
+    return await takeSteps(stepper, run, host, monotonicMs);
+  } catch (error) {
+    if (error instanceof DatabaseError && error.code === 'ScriptTimeout') return LATE;
+    throw error;
+  }
+}
+
+async function takeSteps(
   stepper: Stepper,
   run: ScriptRun,
   host: ScriptHost,
@@ -37,7 +54,7 @@ export async function runToEnd(
   let waiting: HostRequest[] = [];
   for (;;) {
     const timeMs = endMs - monotonicMs();
-    if (timeMs <= 0) return failed('time', 'The script did not end within its time.');
+    if (timeMs <= 0) return LATE;
     const { report, interruptsLeft } = await stepper.step(end, text, { timeMs, interrupts });
     if (report.kind !== 'report') return failed(report.kind, report.message);
     const { asked } = report.report;
@@ -45,7 +62,7 @@ export async function runToEnd(
     waiting = waiting.concat(asked.map(requestOf));
     interrupts = interruptsLeft;
     end = 'resume';
-    const answers = await host(waiting);
+    const answers = await host(waiting, endMs);
     waiting = waiting.slice(answers.length);
     text = JSON.stringify(answers);
   }

@@ -10,7 +10,7 @@ import {
   type Network,
   type Runtime,
 } from '../../src/runtime/index.ts';
-import { createInProcessRunner, type ScriptHost } from '../../src/script/index.ts';
+import { createInProcessRunner } from '../../src/script/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 
 export interface EnginePlanetOptions {
@@ -160,9 +160,9 @@ export class EngineRegion {
       runner: {
         ...runner,
         run: (run, host) =>
-          runner.run(run, async (requests: Parameters<ScriptHost>[0]) => {
+          runner.run(run, async (requests, endMs) => {
             await beforeAnswer(name);
-            return host(requests);
+            return host(requests, endMs);
           }),
       },
       decidesConflicts: () => directory.state.regions[0]?.name === name,

@@ -44,8 +44,8 @@ function impatientRunner(machine: SimulatedMachine, callMs: number | undefined):
   const runner = createInProcessRunner(machine, { instance: INSTANCE });
   const slowed =
     (host: ScriptHost): ScriptHost =>
-    async (requests) => {
-      const answers = await host(requests);
+    async (requests, endMs) => {
+      const answers = await host(requests, endMs);
       await new Promise<void>((resolve) => machine.after(callMs ?? 0, resolve));
       return answers;
     };

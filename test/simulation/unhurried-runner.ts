@@ -29,9 +29,9 @@ export class UnhurriedRunner implements ScriptRunner {
 
   run(run: ScriptRun, host: ScriptHost): Promise<ScriptOutcome> {
     this.#onRun(run);
-    return this.#runner.run(run, async (requests) => {
+    return this.#runner.run(run, async (requests, endMs) => {
       await this.#pause();
-      return host(requests);
+      return host(requests, endMs);
     });
   }
 

@@ -1,0 +1,75 @@
+import { beforeEach, expect, test } from 'vitest';
+import type { Json } from '../base/index.ts';
+import { createNodeRuntime, type StartThread, sleep } from '../runtime/index.ts';
+import { createScriptPool } from './script-pool.ts';
+import { SCRIPT_LIMITS, type ScriptHost, type ScriptRun, type ScriptRunner } from './script-run.ts';
+import type { StepResult } from './script-session.ts';
+import type { StepRequest } from './script-thread.ts';
+
+const runtime = createNodeRuntime();
+
+let pool: ScriptRunner;
+let threads: number;
+/** The sources of the runs that reached a thread. */
+let begun: string[];
+
+/** Stands in for a sandbox: the source `asks` calls the collection once, `silent` never comes to an end. */
+const startThread: StartThread = ({ onMessage }) => {
+  threads += 1;
+  return {
+    post(message) {
+      const { end, text } = message as StepRequest;
+      const source = end === 'begin' ? (JSON.parse(text) as ScriptRun).source : undefined;
+      if (source !== undefined) begun.push(source);
+      if (source === 'silent') return;
+      const report: Record<string, Json> = source === 'asks' ? { asked: [{ op: 'query' }] } : {};
+      const result: StepResult = { report: { kind: 'report', report }, interruptsLeft: 1 };
+      runtime.soon(() => onMessage(result));
+    },
+    end: () => undefined,
+  };
+};
+
+beforeEach(() => {
+  threads = 0;
+  begun = [];
+  pool = createScriptPool({ runtime, threadsMax: 1, startThread });
+  return () => pool.close();
+});
+
+const run = (source: string, more: Partial<ScriptRun> = {}, host: ScriptHost = async () => []) =>
+  pool.run({ kind: 'procedure', source, arguments: [], limits: SCRIPT_LIMITS, ...more }, host);
+
+const BRIEF = { limits: { ...SCRIPT_LIMITS, timeMs: 30 } };
+
+test('procedures that hold every thread can still call functions', async () => {
+  const host: ScriptHost = async () => {
+    expect(await run('ends', { kind: 'function' })).toMatchObject({ kind: 'done' });
+    return [{ resource: undefined }];
+  };
+  const outcomes = await Promise.all([1, 2, 3].map(() => run('asks', {}, host)));
+  expect(outcomes.map(({ kind }) => kind)).toEqual(['done', 'done', 'done']);
+});
+
+test('threads are started only for what is run', async () => {
+  expect(threads).toBe(0);
+  await run('ends');
+  await run('ends', { kind: 'trigger' });
+  expect(threads).toBe(1);
+});
+
+test('a run whose host does not answer ends in its time, and leaves its thread to the next', async () => {
+  const stuck = run('asks', BRIEF, () => new Promise(() => undefined));
+  const next = run('ends');
+  expect(await stuck).toMatchObject({ kind: 'failed', reason: 'time' });
+  expect(await next).toMatchObject({ kind: 'done' });
+  expect(threads).toBe(1);
+});
+
+test('a host that fails when the run is over troubles nobody', async () => {
+  const late = sleep(runtime, 60);
+  const host = () => late.then(() => Promise.reject(new RangeError('late')));
+  expect(await run('asks', BRIEF, host)).toMatchObject({ reason: 'time' });
+  await late;
+  await sleep(runtime, 1);
+});
