@@ -78,7 +78,7 @@ export async function runMergeProcedure(
         altLink: handle.path,
         limits: SCRIPT_LIMITS,
       },
-      (requests) => transaction.answer(requests),
+      (requests, endMs) => transaction.answer(requests, endMs),
     );
   } catch (error) {
     await transaction.rollBack();

@@ -338,6 +338,27 @@ describe('stored procedures', () => {
   });
 });
 
+describe('the time of a script', () => {
+  test('ends its query too, and that cannot be caught', async () => {
+    await create({ id: 'a', k: 'k', a: Array.from({ length: 1000 }, (_, n) => n) });
+    const joins = ['w', 'x', 'y', 'z'].map((name) => `JOIN ${name} IN c.a`).join(' ');
+    beforeAnswer = async () => {
+      planet.runtime.after(20, () => {
+        planet.stoodStillMs += 5_000;
+      });
+    };
+    const running = run(
+      `function (query) {
+        __.queryDocuments(__.getSelfLink(), query, function () {});
+        __.createDocument(__.getSelfLink(), { id: 'late', k: 'k' });
+      }`,
+      [`SELECT VALUE COUNT(1) FROM c ${joins} WHERE w + x + y + z < 0`],
+    );
+    await expect(running).rejects.toEqual(refused('ScriptTimeout'));
+    expect(await read('late')).toBeUndefined();
+  });
+});
+
 describe('triggers', () => {
   const pre = (id: string, body: string, triggerOperation = 'All') =>
     script('trigger', id, body, { triggerType: 'Pre', triggerOperation });

@@ -202,7 +202,7 @@ export class ScriptOperations {
         altLink: handle.path,
         limits: { ...SCRIPT_LIMITS, timeMs: Math.max(1, timeMs) },
       },
-      (requests) => transaction.answer(requests),
+      (requests, endMs) => transaction.answer(requests, endMs),
     );
     if (outcome.kind === 'done') return outcome;
     throw scriptFailure(outcome);

@@ -5,7 +5,7 @@
 import type { PartitionRecord } from '../account/index.ts';
 import { asBuffer, isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
-import { DatabaseError } from '../errors/index.ts';
+import { DatabaseError, type ErrorCode } from '../errors/index.ts';
 import {
   type ItemKey,
   itemKey,
@@ -66,6 +66,8 @@ const PAGE_SIZE_MAX = 1000;
 const PAGE_BYTES_MAX = 2 << 20;
 /** After so much the script gets what was answered: its limits of memory and time hold only while it runs. */
 const TURN = { bytes: 4 << 20, ms: 100 };
+/** The end of its time, and what the database itself cannot do: those are for whoever runs the script. */
+const NOT_FOR_SCRIPTS: readonly ErrorCode[] = ['OwnerNotFound', 'ScriptTimeout'];
 const NO_PLACE = Buffer.alloc(0);
 
 export class ScriptTransaction {
@@ -98,19 +100,17 @@ export class ScriptTransaction {
   }
 
   /** Carries out what a script asked for, in order; see ScriptHost. */
-  async answer(requests: readonly HostRequest[]): Promise<HostAnswer[]> {
+  async answer(requests: readonly HostRequest[], endMs: number): Promise<HostAnswer[]> {
     const { runtime } = this.#options;
     const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
     const answers: HostAnswer[] = [];
     for (const request of requests) {
-      // The run may have ended while a query was under way.
-      if (this.#isRolledBack) throw outOfTime();
+      if (this.#isOver(endMs)) throw outOfTime();
       try {
         const isRead = request.op === 'query' || request.op === 'list';
-        answers.push(isRead ? await this.#query(request) : this.#perform(request));
+        answers.push(isRead ? await this.#query(request, endMs) : this.#perform(request));
       } catch (error) {
-        // What the database itself cannot do is for whoever runs the script.
-        if (!(error instanceof DatabaseError) || error.code === 'OwnerNotFound') throw error;
+        if (!(error instanceof DatabaseError) || NOT_FOR_SCRIPTS.includes(error.code)) throw error;
         answers.push({
           error: { number: error.kind.status, body: JSON.stringify({ Errors: [error.message] }) },
         });
@@ -118,6 +118,11 @@ export class ScriptTransaction {
       if (this.#readBytes >= end.bytes || runtime.monotonicMs() >= end.ms) break;
     }
     return answers;
+  }
+
+  /** The run may have been ended, and this rolled back, while a query was under way. */
+  #isOver(endMs: number): boolean {
+    return this.#isRolledBack || this.#options.runtime.monotonicMs() >= endMs;
   }
 
   /** Ends conflicts of an item together with what the transaction writes. */
@@ -222,7 +227,7 @@ export class ScriptTransaction {
     return resource;
   }
 
-  async #query(request: HostRequest): Promise<HostAnswer> {
+  async #query(request: HostRequest, endMs: number): Promise<HostAnswer> {
     const { runtime, openSource, seal } = this.#options;
     const { handle, partition, epkRange } = this.#scope;
     this.#checkOwnLink(request.link);
@@ -236,6 +241,7 @@ export class ScriptTransaction {
       overlay: this.#transaction.overlay(),
       withUnindexed: request.op === 'list',
     });
+    const turn = new Turns(runtime).begin();
     try {
       const page = await executePage(compiled, {
         parameters: spec.parameters,
@@ -245,7 +251,7 @@ export class ScriptTransaction {
         environment: beginEnvironment(runtime, handle),
         itemCountMax: pageSizeOf(pageSize),
         bytesMax: PAGE_BYTES_MAX,
-        pause: new Turns(runtime).begin(),
+        pause: () => (this.#isOver(endMs) ? Promise.reject(outOfTime()) : turn()),
         epkRange,
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
       });
