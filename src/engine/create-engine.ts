@@ -108,7 +108,9 @@ export function createEngine(given: EngineOptions): EngineParts {
     scripts: {
       ...createScriptResources({ ...options, containers }),
       execute: (execution) =>
-        timed.run('execute', execution, (inward) => items.transact(() => scripts.execute(inward), inward)),
+        timed.run('execute', timed.dated(execution), (inward) =>
+          items.transact(() => scripts.execute(inward), inward),
+        ),
     },
   };
   return {

@@ -28,7 +28,7 @@ export interface RequestContext {
   readonly intendedContainerRid?: string;
   /**
    * When the request came of which this is one of several operations, on the monotonic clock: they have its
-   * time together. Left out when the operation is all there is.
+   * time together. May be left out when the operation is all there is.
    */
   readonly requestedAtMs?: number;
 }

@@ -84,6 +84,7 @@ const LIST: QuerySpec = { query: 'SELECT * FROM c', parameters: [] };
 
 /** What bounds one request's work. */
 interface Pace {
+  readonly startMs: number;
   /** Lets others have their turn; rejects when nobody waits for the answer any more. */
   readonly turn: () => Promise<void>;
   readonly isOverdue: () => boolean;
@@ -219,9 +220,9 @@ export class Feeds {
     return answer;
   }
 
-  #functionCaller({ record }: ContainerHandle, page: Page): FunctionCaller {
-    const { runtime } = this.#options;
-    const call = functionCaller(this.#options, record);
+  #functionCaller({ record }: ContainerHandle, page: Page, pace: Pace): FunctionCaller {
+    const { runtime, operationTimeoutMs } = this.#options;
+    const call = functionCaller(this.#options, record, { endMs: pace.startMs + operationTimeoutMs });
     return async (calls) => {
       const startMs = runtime.monotonicMs();
       const values = await call(calls);
@@ -265,6 +266,7 @@ export class Feeds {
     const turn = this.#turns.begin();
     const used = () => (runtime.monotonicMs() - startMs) / operationTimeoutMs;
     return {
+      startMs,
       turn: () => (used() > 1 ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
       isOverdue: () => used() > PAGE_TIME_SHARE,
       isLate: () => used() > GATHERING_TIME_SHARE,
@@ -361,7 +363,7 @@ export class Feeds {
         isOverdue: pace.isOverdue,
         isLate: pace.isLate,
         carryOvers: this.#carryOvers,
-        ...(compiled.callsFunctions ? { callFunctions: this.#functionCaller(handle, page) } : {}),
+        ...(compiled.callsFunctions ? { callFunctions: this.#functionCaller(handle, page, pace) } : {}),
         ...(epkRange === undefined ? {} : { epkRange }),
         ...(inner === undefined ? {} : { continuation: inner }),
       };

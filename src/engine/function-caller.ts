@@ -2,7 +2,7 @@
 import type { ContainerRecord, Directory } from '../account/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { FunctionCall, FunctionCaller } from '../query/index.ts';
-import { SCRIPT_LIMITS, type ScriptRunner } from '../script/index.ts';
+import { SCRIPT_LIMITS, type ScriptRun, type ScriptRunner } from '../script/index.ts';
 import { scriptFailure } from './script-failure.ts';
 
 export interface FunctionCallerOptions {
@@ -10,10 +10,17 @@ export interface FunctionCallerOptions {
   readonly runner: ScriptRunner;
 }
 
+/** What the query that calls functions says of their time. */
+type Terms = Pick<ScriptRun, 'endMs' | 'waits'>;
+
 type Value = FunctionCall['operands'][number];
 
 /** @throws DatabaseError `BadRequest` for a function that the container has not, or that throws. */
-export function functionCaller(options: FunctionCallerOptions, container: ContainerRecord): FunctionCaller {
+export function functionCaller(
+  options: FunctionCallerOptions,
+  container: ContainerRecord,
+  terms: Terms = {},
+): FunctionCaller {
   return async (calls) => {
     const places = new Map<string, number[]>();
     for (const [place, { name }] of calls.entries()) {
@@ -24,7 +31,7 @@ export function functionCaller(options: FunctionCallerOptions, container: Contai
     const values: Value[] = new Array(calls.length);
     for (const [name, own] of places) {
       const rows = own.map((place) => (calls[place] as FunctionCall).text);
-      const results = await callOne(options, container, name, rows);
+      const results = await callOne(options, container, name, rows, terms);
       for (const [index, place] of own.entries()) values[place] = results[index];
     }
     return values;
@@ -36,6 +43,7 @@ async function callOne(
   container: ContainerRecord,
   name: string,
   rows: readonly string[],
+  terms: Terms,
 ): Promise<Value[]> {
   const script = directory.findScript(container.rid, 'userDefinedFunction', name);
   if (script === undefined) {
@@ -48,6 +56,7 @@ async function callOne(
       arguments: [],
       argumentsText: `[${rows.join()}]`,
       limits: SCRIPT_LIMITS,
+      ...terms,
     },
     async () => [],
   );

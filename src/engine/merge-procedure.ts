@@ -43,6 +43,9 @@ export type MergeOutcome =
   | { readonly kind: 'obsolete' }
   | { readonly kind: 'failed'; readonly reason: Extract<ScriptOutcome, { kind: 'failed' }>['reason'] };
 
+/** A run whose functions waited longer for threads did not have its time. */
+const WAITED_MS_MAX = SCRIPT_LIMITS.timeMs / 10;
+
 /** The procedure that the container's policy names, by link, id or rid; undefined when there is none now. */
 export function findMergeProcedure(directory: Directory, handle: ContainerHandle): ScriptRecord | undefined {
   const link = trimSlashes(handle.mergeProcedure ?? '');
@@ -57,7 +60,7 @@ export function findMergeProcedure(directory: Directory, handle: ContainerHandle
 /**
  * Runs `procedure` over one conflict. `mayDecide` is asked in the same step in which everything is written:
  * false when somebody else has dealt with the conflict, or decides conflicts now.
- * @throws DatabaseError when the region cannot write now.
+ * @throws DatabaseError when the region cannot write now, or other scripts were in the way.
  */
 export async function runMergeProcedure(
   options: MergeOptions,
@@ -76,6 +79,7 @@ export async function runMergeProcedure(
         arguments: argumentsOf(conflict, transaction),
         selfLink: handle.selfLink,
         altLink: handle.path,
+        // No `endMs`: nobody waits for an answer, so its time begins when it has a thread.
         limits: SCRIPT_LIMITS,
       },
       (requests, endMs) => transaction.answer(requests, endMs),
@@ -89,6 +93,10 @@ export async function runMergeProcedure(
     // What it was given may be gone by the time it asks for more, and then it rightly throws.
     const isVoid = transaction.isOutdated;
     await transaction.rollBack();
+    const isLate = outcome.hasRefused || (outcome.kind === 'failed' && outcome.reason === 'time');
+    if (isLate && transaction.waits.ms > WAITED_MS_MAX) {
+      throw new DatabaseError('TooManyRequests', 'Too many scripts are waiting to run.');
+    }
     if (outcome.hasRefused) return { kind: 'failed', reason: 'time' };
     if (outcome.kind === 'done') return { kind: 'obsolete' };
     if (outcome.reason === 'exception' && isVoid) return { kind: 'void' };

@@ -25,7 +25,13 @@ import {
   type TriggerType,
 } from '../resource/index.ts';
 import type { Runtime } from '../runtime/index.ts';
-import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRun, type ScriptRunner } from '../script/index.ts';
+import {
+  outOfTime,
+  SCRIPT_LIMITS,
+  type ScriptOutcome,
+  type ScriptRun,
+  type ScriptRunner,
+} from '../script/index.ts';
 import { AnswerError } from './answer-error.ts';
 import { LOOKUP_CHARGE } from './charge.ts';
 import { type ContainerHandle, partitionFor } from './container-handle.ts';
@@ -55,6 +61,7 @@ export interface ScriptOperationsOptions extends ScriptTransactionOptions {
   readonly containers: Containers;
   readonly items: ItemOperations;
   readonly runner: ScriptRunner;
+  readonly operationTimeoutMs: number;
 }
 
 /** How often a run is tried while other writes keep getting in between. */
@@ -63,8 +70,8 @@ const ATTEMPTS_MAX = 10;
 /** What one run of a transaction gives: an answer, made when it is known what the log has. */
 type Finish<T> = (outcome: TransactionOutcome, transaction: ScriptTransaction) => T;
 
-/** One run, but for what the script itself brings. `timeMs`: what all runs together have left. */
-type ScriptCall = Omit<ScriptRun, 'source' | 'limits'> & { readonly timeMs: number };
+/** One run, but for what the script itself brings. `endMs` is the same for all runs of a request. */
+type ScriptCall = Omit<ScriptRun, 'source' | 'limits'> & { readonly endMs: number };
 
 /** A write with triggers around it. */
 export type TriggeredWrite =
@@ -96,10 +103,10 @@ export class ScriptOperations {
     }
     const script = findScript(directory, handle.record, 'storedProcedure', execution.id);
     const scope = await this.#scope(handle, execution.partitionKey, execution);
-    return this.#transact(scope, async (transaction, timeMs) => {
+    return this.#transact(scope, execution, async (transaction, endMs) => {
       const { isLogging } = execution;
       const given = { kind: 'procedure', arguments: execution.arguments, isLogging } as const;
-      const { body, log } = await this.#run(scope, script, transaction, { ...given, timeMs });
+      const { body, log } = await this.#run(scope, script, transaction, { ...given, endMs });
       return (outcome) => ({
         ...headOf(directory.state, scope.handle, scope.record, scope.partition, chargeOf(transaction)),
         body: bodyText(body, transaction.renamed(outcome)),
@@ -120,16 +127,16 @@ export class ScriptOperations {
     const { key, body } = contentOf(handle, triggered);
     const scope = await this.#scope(handle, key, request);
     const resolved = 'write' in triggered ? triggered : await this.#byId(scope, triggered);
-    return this.#transact(scope, async (transaction, timeMs) => {
+    return this.#transact(scope, request, async (transaction, endMs) => {
       let requestBody: Json | undefined = body;
       const event = { kind: 'trigger', operationType: operationName(triggered.op), arguments: [] } as const;
       for (const script of triggers.pre) {
-        const given: ScriptCall = { ...event, requestBody, timeMs };
+        const given: ScriptCall = { ...event, requestBody, endMs };
         requestBody = (await this.#run(scope, script, transaction, given)).requestBody;
       }
       const done = perform(transaction, scope, resolved, requestBody);
       for (const script of triggers.post) {
-        const given = { ...event, requestBody, responseBody: done.resource, timeMs };
+        const given = { ...event, requestBody, responseBody: done.resource, endMs };
         await this.#run(scope, script, transaction, given);
       }
       return (outcome) => this.#itemAnswer(scope, done, outcome.puts.get(done.key), transaction);
@@ -159,10 +166,12 @@ export class ScriptOperations {
   /** Runs `work` in a transaction and commits it; again, when other writes made it void. */
   async #transact<T>(
     scope: ScriptScope,
-    work: (transaction: ScriptTransaction, timeMs: number) => Promise<Finish<T>>,
+    { requestedAtMs }: RequestContext,
+    work: (transaction: ScriptTransaction, endMs: number) => Promise<Finish<T>>,
   ): Promise<T> {
-    const { runtime, directory, containers } = this.#options;
-    const endMs = runtime.monotonicMs() + SCRIPT_LIMITS.timeMs;
+    const { runtime, directory, containers, operationTimeoutMs } = this.#options;
+    const startMs = runtime.monotonicMs();
+    const endMs = Math.min(startMs + SCRIPT_LIMITS.timeMs, (requestedAtMs ?? startMs) + operationTimeoutMs);
     for (let attempt = 1; ; attempt++) {
       containers.requireOpen(scope.handle, scope.record, scope.partition);
       const transaction = new ScriptTransaction(this.#options, scope);
@@ -170,7 +179,9 @@ export class ScriptOperations {
       try {
         let finish: Finish<T>;
         try {
-          finish = await work(transaction, endMs - runtime.monotonicMs());
+          finish = await work(transaction, endMs);
+          // The client may have been told that time is up, and have written since what this would overwrite.
+          if (runtime.monotonicMs() >= endMs) throw outOfTime();
         } catch (error) {
           isOutdated = transaction.isOutdated;
           await transaction.rollBack();
@@ -192,7 +203,7 @@ export class ScriptOperations {
     { handle }: ScriptScope,
     script: ScriptRecord,
     transaction: ScriptTransaction,
-    { timeMs, ...given }: ScriptCall,
+    given: ScriptCall,
   ): Promise<Extract<ScriptOutcome, { kind: 'done' }>> {
     const outcome = await this.#options.runner.run(
       {
@@ -200,7 +211,7 @@ export class ScriptOperations {
         source: script.definition.body,
         selfLink: handle.selfLink,
         altLink: handle.path,
-        limits: { ...SCRIPT_LIMITS, timeMs: Math.max(1, timeMs) },
+        limits: SCRIPT_LIMITS,
       },
       (requests, endMs) => transaction.answer(requests, endMs),
     );

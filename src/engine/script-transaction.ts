@@ -25,7 +25,7 @@ import {
   readItem,
 } from '../resource/index.ts';
 import { type Runtime, Turns } from '../runtime/index.ts';
-import { type HostAnswer, type HostRequest, outOfTime } from '../script/index.ts';
+import { type HostAnswer, type HostRequest, outOfTime, ThreadWaits } from '../script/index.ts';
 import { LOOKUP_CHARGE, readCharge } from './charge.ts';
 import type { ContainerHandle } from './container-handle.ts';
 import type { IndexingChoice, Preconditions } from './engine.ts';
@@ -67,10 +67,12 @@ const PAGE_BYTES_MAX = 2 << 20;
 /** After so much the script gets what was answered: its limits of memory and time hold only while it runs. */
 const TURN = { bytes: 4 << 20, ms: 100 };
 /** The end of its time, and what the database itself cannot do: those are for whoever runs the script. */
-const NOT_FOR_SCRIPTS: readonly ErrorCode[] = ['OwnerNotFound', 'ScriptTimeout'];
+const NOT_FOR_SCRIPTS: readonly ErrorCode[] = ['OwnerNotFound', 'ScriptTimeout', 'TooManyRequests'];
 const NO_PLACE = Buffer.alloc(0);
 
 export class ScriptTransaction {
+  /** How long the functions of its queries have waited for threads, and whoever else is noted here. */
+  readonly waits: ThreadWaits;
   readonly #options: ScriptTransactionOptions;
   readonly #scope: ScriptScope;
   readonly #transaction: Transaction;
@@ -86,6 +88,7 @@ export class ScriptTransaction {
   constructor(options: ScriptTransactionOptions, scope: ScriptScope) {
     this.#options = options;
     this.#scope = scope;
+    this.waits = new ThreadWaits(options.runtime);
     this.#transaction = scope.partition.begin(scope.epk);
   }
 
@@ -241,13 +244,16 @@ export class ScriptTransaction {
       overlay: this.#transaction.overlay(),
       withUnindexed: request.op === 'list',
     });
+    const terms = { endMs, waits: this.waits };
     const turn = new Turns(runtime).begin();
     try {
       const page = await executePage(compiled, {
         parameters: spec.parameters,
         source,
         indexer: source.indexer,
-        ...(compiled.callsFunctions ? { callFunctions: functionCaller(this.#options, handle.record) } : {}),
+        ...(compiled.callsFunctions
+          ? { callFunctions: functionCaller(this.#options, handle.record, terms) }
+          : {}),
         environment: beginEnvironment(runtime, handle),
         itemCountMax: pageSizeOf(pageSize),
         bytesMax: PAGE_BYTES_MAX,

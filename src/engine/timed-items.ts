@@ -83,15 +83,15 @@ export class TimedItems implements Items {
   }
 
   create(write: ItemWrite): Promise<ItemAnswer> {
-    return this.run('create', write, (inward) => this.#inner.create(inward));
+    return this.run('create', this.#datedIfTriggered(write), (inward) => this.#inner.create(inward));
   }
 
   upsert(write: ItemWrite): Promise<ItemAnswer> {
-    return this.run('upsert', write, (inward) => this.#inner.upsert(inward));
+    return this.run('upsert', this.#datedIfTriggered(write), (inward) => this.#inner.upsert(inward));
   }
 
   replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
-    return this.run('replace', target, (inward) => this.#inner.replace(inward, body));
+    return this.run('replace', this.#datedIfTriggered(target), (inward) => this.#inner.replace(inward, body));
   }
 
   patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
@@ -99,7 +99,7 @@ export class TimedItems implements Items {
   }
 
   delete(target: ItemTarget): Promise<ItemAnswer> {
-    return this.run('delete', target, (inward) => this.#inner.delete(inward));
+    return this.run('delete', this.#datedIfTriggered(target), (inward) => this.#inner.delete(inward));
   }
 
   deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {
@@ -108,6 +108,15 @@ export class TimedItems implements Items {
 
   batch(request: BatchRequest): Promise<BatchAnswer> {
     return this.run('batch', request, (inward) => this.#inner.batch(inward));
+  }
+
+  /** With the moment from which its deadline counts: scripts must know it, so as not to write after it. */
+  dated<R extends RequestContext>(request: R): R {
+    return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
+  }
+
+  #datedIfTriggered<R extends ItemWrite | ItemTarget>(request: R): R {
+    return request.triggers === undefined ? request : this.dated(request);
   }
 
   /** Something else on items that is to end in time, counted under a name of its own. */

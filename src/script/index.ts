@@ -14,3 +14,4 @@ export {
   type ScriptRun,
   type ScriptRunner,
 } from './script-run.ts';
+export { ThreadWaits } from './thread-waits.ts';

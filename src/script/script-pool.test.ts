@@ -5,6 +5,7 @@ import { createScriptPool } from './script-pool.ts';
 import { SCRIPT_LIMITS, type ScriptHost, type ScriptRun, type ScriptRunner } from './script-run.ts';
 import type { StepResult } from './script-session.ts';
 import type { StepRequest } from './script-thread.ts';
+import { ThreadWaits } from './thread-waits.ts';
 
 const runtime = createNodeRuntime();
 
@@ -72,4 +73,20 @@ test('a host that fails when the run is over troubles nobody', async () => {
   expect(await run('asks', BRIEF, host)).toMatchObject({ reason: 'time' });
   await late;
   await sleep(runtime, 1);
+});
+
+test('a run whose caller stops waiting before it has a thread never begins', async () => {
+  const first = run(
+    'asks',
+    { limits: { ...SCRIPT_LIMITS, timeMs: 100 } },
+    () => new Promise(() => undefined),
+  );
+  const waits = new ThreadWaits(runtime);
+  const abandoned = run('abandoned', { endMs: runtime.monotonicMs() + 20, waits });
+  const patient = run('patient', { limits: { ...SCRIPT_LIMITS, timeMs: 90 } });
+  expect(await Promise.race([abandoned, first.then(() => 'first')])).toMatchObject({ reason: 'time' });
+  expect(waits.ms).toBeGreaterThan(10);
+  // Without such an end, time counts from the first instruction.
+  expect(await patient).toMatchObject({ kind: 'done' });
+  expect(begun).toEqual(['asks', 'patient']);
 });

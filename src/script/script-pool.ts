@@ -10,7 +10,7 @@ import {
   type ScriptRun,
   type ScriptRunner,
 } from './script-run.ts';
-import { runToEnd, type Stepper, type StepResult } from './script-session.ts';
+import { LATE, runToEnd, type Stepper, type StepResult } from './script-session.ts';
 import type { StepRequest } from './script-thread.ts';
 
 export interface ScriptPoolOptions {
@@ -59,7 +59,8 @@ class ScriptPool implements ScriptRunner {
   }
 
   async run(run: ScriptRun, host: ScriptHost): Promise<ScriptOutcome> {
-    const thread = await this.#acquire();
+    const thread = await this.#acquire(run);
+    if (thread === 'late') return LATE;
     try {
       const stepper: Stepper = {
         step: (end, text, limits) => thread.step({ end, text, limits, memoryBytes: run.limits.memoryBytes }),
@@ -81,7 +82,7 @@ class ScriptPool implements ScriptRunner {
     });
   }
 
-  async #acquire(): Promise<ScriptThread> {
+  async #acquire(run: ScriptRun): Promise<ScriptThread | 'late'> {
     if (this.#isClosed) throw closed();
     const idle = this.#idle.pop();
     if (idle !== undefined) {
@@ -96,12 +97,29 @@ class ScriptPool implements ScriptRunner {
     if (this.#waiting.length >= WAITING_MAX * this.#threadsMax) {
       throw new DatabaseError('TooManyRequests', 'Too many scripts are waiting to run.');
     }
-    const thread = await new Promise<ScriptThread | undefined>((resolve) => this.#waiting.push(resolve));
+    const waiting = this.#wait(run);
+    const thread = await (run.waits?.count(waiting) ?? waiting);
     if (thread === undefined) {
       // The one that was to come is gone; there is room for another.
-      return this.#acquire();
+      return this.#acquire(run);
     }
     return thread;
+  }
+
+  #wait({ endMs }: ScriptRun): Promise<ScriptThread | 'late' | undefined> {
+    return new Promise((resolve) => {
+      let cancel: Cancel | undefined;
+      const wake = (thread: ScriptThread | undefined): void => {
+        cancel?.();
+        resolve(thread);
+      };
+      this.#waiting.push(wake);
+      if (endMs === undefined) return;
+      cancel = this.#runtime.after(Math.max(0, endMs - this.#runtime.monotonicMs()), () => {
+        this.#waiting.splice(this.#waiting.indexOf(wake), 1);
+        resolve('late');
+      });
+    });
   }
 
   #release(thread: ScriptThread): void {

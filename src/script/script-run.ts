@@ -1,5 +1,6 @@
 import type { Json, JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import type { ThreadWaits } from './thread-waits.ts';
 
 /** What a script is run as: decides what it finds around it. */
 export type ScriptKind =
@@ -80,6 +81,10 @@ export interface ScriptRun {
   /** Whether `console.log` is kept. */
   readonly isLogging?: boolean;
   readonly limits: ScriptLimits;
+  /** On the monotonic clock: it fails for time then, whatever its limits leave, even if it still waits. */
+  readonly endMs?: number;
+  /** Where it is noted how long it waits for a thread. */
+  readonly waits?: ThreadWaits;
 }
 
 export type ScriptOutcome =

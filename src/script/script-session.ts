@@ -24,7 +24,7 @@ export interface Stepper {
 /** Characters of `console.log` that are kept: they travel in a header. */
 const LOG_CHARACTERS_MAX = 4096;
 
-const LATE = failed('time', 'The script did not end within its time.');
+export const LATE = failed('time', 'The script did not end within its time.');
 
 export async function runToEnd(
   stepper: Stepper,
@@ -47,10 +47,11 @@ async function takeSteps(
   monotonicMs: () => number,
 ): Promise<ScriptOutcome> {
   const { limits } = run;
-  const endMs = monotonicMs() + limits.timeMs;
+  const startMs = monotonicMs();
+  const endMs = Math.min(startMs + limits.timeMs, run.endMs ?? Number.POSITIVE_INFINITY);
   let interrupts = limits.interrupts;
   let end: 'begin' | 'resume' = 'begin';
-  let text = beginText(run);
+  let text = beginText(run, endMs - startMs);
   let waiting: HostRequest[] = [];
   for (;;) {
     const timeMs = endMs - monotonicMs();
@@ -68,11 +69,11 @@ async function takeSteps(
   }
 }
 
-function beginText(run: ScriptRun): string {
+function beginText({ endMs, waits, ...run }: ScriptRun, timeMs: number): string {
   const { limits, isLogging, arguments: values, argumentsText = JSON.stringify(values), ...input } = run;
   const text = JSON.stringify({
     ...input,
-    acceptMs: limits.timeMs * ACCEPT_SHARE,
+    acceptMs: timeMs * ACCEPT_SHARE,
     requestsMax: limits.requests,
     logCharactersMax: isLogging === true ? LOG_CHARACTERS_MAX : 0,
   });

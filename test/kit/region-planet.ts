@@ -11,11 +11,13 @@ import type { Origin } from '../../src/causality/index.ts';
 import type { Items } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
 import { normalizeContainer } from '../../src/resource/index.ts';
+import { sleep } from '../../src/runtime/index.ts';
 import {
   createInProcessRunner,
   loadInstance,
   SCRIPT_LIMITS,
   type ScriptHost,
+  type ScriptKind,
   type ScriptRunner,
 } from '../../src/script/index.ts';
 import {
@@ -40,7 +42,8 @@ const INSTANCE = await loadInstance(SCRIPT_LIMITS.memoryBytes);
 /** Some ten million instructions: a script that runs for ever costs a blink, not seconds, each time. */
 const INTERRUPTS_MAX = 1_000;
 
-function impatientRunner(machine: SimulatedMachine, callMs: number | undefined): ScriptRunner {
+function impatientRunner(machine: SimulatedMachine, options: RegionPlanetOptions): ScriptRunner {
+  const { scriptCallMs: callMs, threadWaitMs } = options;
   const runner = createInProcessRunner(machine, { instance: INSTANCE });
   const slowed =
     (host: ScriptHost): ScriptHost =>
@@ -50,11 +53,16 @@ function impatientRunner(machine: SimulatedMachine, callMs: number | undefined):
       return answers;
     };
   return {
-    run: (run, host) =>
-      runner.run(
+    async run(run, host) {
+      if (threadWaitMs !== undefined) {
+        const waiting = sleep(machine, threadWaitMs(run.kind));
+        await (run.waits?.count(waiting) ?? waiting);
+      }
+      return runner.run(
         { ...run, limits: { ...run.limits, interrupts: INTERRUPTS_MAX } },
         callMs === undefined ? host : slowed(host),
-      ),
+      );
+    },
     close: () => runner.close(),
   };
 }
@@ -67,6 +75,8 @@ export interface RegionPlanetOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly rangeBytesMax?: number;
   /** How long a script takes over the answers to its calls; no time at all unless given. */
   readonly scriptCallMs?: number;
+  /** How long a script waits before it begins, as for a thread; not at all unless given. */
+  readonly threadWaitMs?: (kind: ScriptKind) => number;
   /** Policies of the container. */
   readonly container?: JsonObject;
   /** What each life of a region gets in the place of its log and of the directory. */
@@ -282,7 +292,7 @@ export class RegionPlanet {
       },
       store: createMemoryStore({ state: store, runtime: machine }),
       region: name,
-      runner: impatientRunner(machine, this.#options.scriptCallMs),
+      runner: impatientRunner(machine, this.#options),
       listenAddresses: addressesOf(name),
       addressesOf,
       ...(operationTimeoutMs === undefined ? {} : { operationTimeoutMs }),
