@@ -271,7 +271,7 @@ export interface ScriptAnswer extends AnswerHead {
 export interface Scripts extends ScriptResources {
   /**
    * Runs a stored procedure as one transaction.
-   * @throws DatabaseError `BadRequest` when it throws, `ScriptTimeout` when it takes too long.
+   * @throws DatabaseError `BadRequest` when it throws, `ScriptTimeout` when it takes too long by itself.
    */
   execute(execution: ScriptExecution): Promise<ScriptAnswer>;
 }

@@ -47,7 +47,7 @@ import {
   stepsAfter,
 } from './feed-token.ts';
 import type { ForwardedCall } from './forwarding.ts';
-import { functionCaller } from './function-caller.ts';
+import { timedFunctionCaller } from './function-caller.ts';
 import type { ItemOperations } from './item-operations.ts';
 import { throughSplits } from './region-partitions.ts';
 import { checkConsistency, checkIntendedContainer, headOf, sessionDemand } from './request-gate.ts';
@@ -221,8 +221,8 @@ export class Feeds {
   }
 
   #functionCaller({ record }: ContainerHandle, page: Page, pace: Pace): FunctionCaller {
-    const { runtime, operationTimeoutMs } = this.#options;
-    const call = functionCaller(this.#options, record, { endMs: pace.startMs + operationTimeoutMs });
+    const { runtime } = this.#options;
+    const call = timedFunctionCaller(this.#options, record, pace.startMs);
     return async (calls) => {
       const startMs = runtime.monotonicMs();
       const values = await call(calls);

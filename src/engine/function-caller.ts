@@ -2,8 +2,10 @@
 import type { ContainerRecord, Directory } from '../account/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { FunctionCall, FunctionCaller } from '../query/index.ts';
-import { SCRIPT_LIMITS, type ScriptRun, type ScriptRunner } from '../script/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+import { SCRIPT_LIMITS, type ScriptRun, type ScriptRunner, ThreadWaits } from '../script/index.ts';
 import { scriptFailure } from './script-failure.ts';
+import { fairlyBlamed, scriptsEndAfterMs } from './script-time.ts';
 
 export interface FunctionCallerOptions {
   readonly directory: Directory;
@@ -19,7 +21,7 @@ type Value = FunctionCall['operands'][number];
 export function functionCaller(
   options: FunctionCallerOptions,
   container: ContainerRecord,
-  terms: Terms = {},
+  terms: Terms,
 ): FunctionCaller {
   return async (calls) => {
     const places = new Map<string, number[]>();
@@ -35,6 +37,25 @@ export function functionCaller(
       for (const [index, place] of own.entries()) values[place] = results[index];
     }
     return values;
+  };
+}
+
+/** The same for a query that is an operation by itself, begun at `startMs` on the monotonic clock. */
+export function timedFunctionCaller(
+  options: FunctionCallerOptions & { readonly runtime: Runtime; readonly operationTimeoutMs: number },
+  container: ContainerRecord,
+  startMs: number,
+): FunctionCaller {
+  const { runtime, operationTimeoutMs } = options;
+  const endMs = startMs + scriptsEndAfterMs(operationTimeoutMs);
+  return async (calls) => {
+    const leftMs = endMs - runtime.monotonicMs();
+    const waits = new ThreadWaits(runtime);
+    try {
+      return await functionCaller(options, container, { endMs, waits })(calls);
+    } catch (error) {
+      throw fairlyBlamed(error, { hadMs: leftMs - waits.ms, operationTimeoutMs });
+    }
   };
 }
 

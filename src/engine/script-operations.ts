@@ -53,6 +53,7 @@ import { throughSplits } from './region-partitions.ts';
 import { headOf } from './request-gate.ts';
 import { scriptFailure } from './script-failure.ts';
 import { findScript } from './script-resources.ts';
+import { fairlyBlamed, scriptsEndAfterMs } from './script-time.ts';
 import { type ScriptScope, ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
 
 export interface ScriptOperationsOptions extends ScriptTransactionOptions {
@@ -171,10 +172,12 @@ export class ScriptOperations {
   ): Promise<T> {
     const { runtime, directory, containers, operationTimeoutMs } = this.#options;
     const startMs = runtime.monotonicMs();
-    const endMs = Math.min(startMs + SCRIPT_LIMITS.timeMs, (requestedAtMs ?? startMs) + operationTimeoutMs);
+    const latestMs = (requestedAtMs ?? startMs) + scriptsEndAfterMs(operationTimeoutMs);
+    const endMs = Math.min(startMs + SCRIPT_LIMITS.timeMs, latestMs);
     for (let attempt = 1; ; attempt++) {
       containers.requireOpen(scope.handle, scope.record, scope.partition);
       const transaction = new ScriptTransaction(this.#options, scope);
+      const leftMs = endMs - runtime.monotonicMs();
       let isOutdated = false;
       try {
         let finish: Finish<T>;
@@ -184,8 +187,9 @@ export class ScriptOperations {
           if (runtime.monotonicMs() >= endMs) throw outOfTime();
         } catch (error) {
           isOutdated = transaction.isOutdated;
+          const hadMs = leftMs - transaction.waits.ms;
           await transaction.rollBack();
-          throw error;
+          throw fairlyBlamed(error, { hadMs, operationTimeoutMs });
         }
         return finish(await transaction.commit(), transaction);
       } catch (error) {
@@ -212,6 +216,7 @@ export class ScriptOperations {
         selfLink: handle.selfLink,
         altLink: handle.path,
         limits: SCRIPT_LIMITS,
+        waits: transaction.waits,
       },
       (requests, endMs) => transaction.answer(requests, endMs),
     );

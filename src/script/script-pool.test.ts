@@ -90,3 +90,12 @@ test('a run whose caller stops waiting before it has a thread never begins', asy
   expect(await patient).toMatchObject({ kind: 'done' });
   expect(begun).toEqual(['asks', 'patient']);
 });
+
+test('a run ends in its time also when its thread is late, which gets no other run meanwhile', async () => {
+  const outcome = await Promise.race([run('silent', BRIEF), sleep(runtime, 500)]);
+  expect(outcome).toMatchObject({ reason: 'time' });
+  expect(await run('next', { endMs: runtime.monotonicMs() + 20 })).toMatchObject({ reason: 'time' });
+  expect(begun).toEqual(['silent']);
+  expect(await run('patient')).toMatchObject({ kind: 'done' });
+  expect(threads).toBe(2);
+});

@@ -61,15 +61,22 @@ class ScriptPool implements ScriptRunner {
   async run(run: ScriptRun, host: ScriptHost): Promise<ScriptOutcome> {
     const thread = await this.#acquire(run);
     if (thread === 'late') return LATE;
+    let stepping: Promise<StepResult> | undefined;
     try {
       const stepper: Stepper = {
-        step: (end, text, limits) => thread.step({ end, text, limits, memoryBytes: run.limits.memoryBytes }),
+        step: (end, text, limits) => {
+          stepping = thread.step({ end, text, limits, memoryBytes: run.limits.memoryBytes });
+          // The sandbox counts from when it gets the step, which in a new thread is much later.
+          return this.#until(this.#runtime.monotonicMs() + limits.timeMs, stepping);
+        },
       };
       // A host that is not heard of again must not keep the thread.
       const bounded: ScriptHost = (requests, endMs) => this.#until(endMs, host(requests, endMs));
       return await runToEnd(stepper, run, bounded, () => this.#runtime.monotonicMs());
     } finally {
-      this.#release(thread);
+      // A sandbox that is still busy stops by itself in a moment, or its thread is ended.
+      if (thread.isBusy) void stepping?.then(() => this.#release(thread));
+      else this.#release(thread);
     }
   }
 
@@ -124,11 +131,6 @@ class ScriptPool implements ScriptRunner {
 
   #release(thread: ScriptThread): void {
     if (!this.#all.has(thread)) return;
-    // A run that was given up in the middle: its sandbox may still be busy.
-    if (thread.isBusy) {
-      thread.end();
-      return;
-    }
     const next = this.#waiting.shift();
     if (next !== undefined) {
       next(thread);

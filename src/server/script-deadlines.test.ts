@@ -70,6 +70,33 @@ describe('a script whose request is over', () => {
   });
 });
 
+describe('whose fault it is that time is up', () => {
+  test.each([
+    [5_000, 4_900],
+    [1_000, 950],
+    [30_000, 5_100],
+  ])('the script’s, when it used what %i ms leave it', async (operationTimeoutMs, callMs) => {
+    await begin(WRITING, { scriptCallMs: callMs, operationTimeoutMs });
+    expect(await execute()).toBe('ScriptTimeout');
+    expect(await valueLater('i')).toBeUndefined();
+  });
+
+  test.each(['procedure', 'function'])('not the script’s, when the %s waited for a thread', async (slow) => {
+    await begin(CALLING, { threadWaitMs: (kind) => (kind === slow ? 4_900 : 0) });
+    await planet.until(planet.write('A', 'i', 'a'));
+    expect(await execute()).toBe('RequestTimeout');
+    expect(await valueLater('called')).toBeUndefined();
+  });
+
+  test('not the function’s, when it waited for a thread in a query', async () => {
+    await begin(CALLING, { threadWaitMs: () => 4_900 });
+    await planet.until(planet.write('A', 'i', 'a'));
+    const spec = { query: 'SELECT VALUE udf.same(c.id) FROM c', parameters: [] };
+    const asking = planet.items('A').query({ path: PATH, spec, itemCountMax: 10 });
+    expect(await failureOf(asking)).toBe('RequestTimeout');
+  });
+});
+
 test.each(['procedure', 'function'])(
   'a merge is not held to have failed while its %s waits',
   async (slow) => {
