@@ -15,7 +15,7 @@ export const GUEST_PRELUDE = `(function (now, random) {
 'use strict';
 var global = globalThis;
 var parse = JSON.parse, stringify = JSON.stringify;
-var asked = [], waiting = [], input, startedMs, requests, hasRefused, log;
+var asked = [], waiting = [], input, startedMs, requests, hasRefused, log, unsettled;
 var thrown, isThrown = false, evaluate = eval;
 
 ${dateAndChance()}
@@ -56,7 +56,9 @@ function fail(error) {
 
 // An async function fails by its promise.
 function watch(result) {
-  if (result && typeof result.then === 'function') result.then(undefined, fail);
+  if (!result || typeof result.then !== 'function') return;
+  unsettled += 1;
+  result.then(function () { unsettled -= 1; }, fail);
 }
 
 function isAccepted() {
@@ -285,6 +287,7 @@ return {
     input = parse(text);
     startedMs = now();
     requests = 0;
+    unsettled = 0;
     hasRefused = false;
     log = '';
     request = message(input.requestBody, input.requestValues || {});
@@ -302,6 +305,10 @@ return {
     }
   },
   report: function () {
+    // Nothing but an answer can wake it. To stop at a call that was not accepted is how long work is bounded.
+    if (unsettled > 0 && waiting.length === 0 && !hasRefused) {
+      fail(Error('The script waits for a promise that is never settled.'));
+    }
     if (isThrown) return stringify({ thrown: describe(thrown), log: log, hasRefused: hasRefused });
     if (waiting.length > 0) return '{"asked":[' + asked.splice(0).join(',') + ']}';
     return stringify({

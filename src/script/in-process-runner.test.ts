@@ -169,6 +169,30 @@ describe('collection', () => {
     expect(asked.length).toBe(7);
   });
 
+  test.each([
+    ['a procedure', `async function () { __.createDocument('l', {}); await new Promise(() => {}); }`],
+    [
+      'a callback',
+      `function () { __.createDocument('l', {}, async () => { await new Promise(() => {}); }); }`,
+    ],
+  ])('%s that waits for what can never come has failed', async (_, source) => {
+    const { outcome } = await check(source);
+    expect(failureOf(outcome)).toMatchObject({ reason: 'exception' });
+    expect(failureOf(outcome).message).toContain('never settled');
+  });
+
+  test('one that awaits its calls ends with the last, or at the first that is not accepted', async () => {
+    const source = `async function (count) {
+      for (var n = 1; n <= count; n++) {
+        await new Promise((resolve) => __.createDocument('l', {}, resolve));
+        ${SET}(n);
+      }
+    }`;
+    const limits = { ...SCRIPT_LIMITS, requests: 3 };
+    expect(await bodyOf(source, { arguments: [2], limits })).toBe(2);
+    expect(await bodyOf(source, { arguments: [5], limits })).toBe(3);
+  });
+
   test('a script that forges a request gets an answer like any other', async () => {
     const source = `function () { JSON.stringify = null; Array.prototype.join = null; __.deleteDocument('l'); }`;
     const { outcome } = await check(source);
