@@ -11,12 +11,15 @@ const runtime = createNodeRuntime();
 
 let pool: ScriptRunner;
 let threads: number;
+/** How long a new thread takes before it hears anything. */
+let startingMs: number;
 /** The sources of the runs that reached a thread. */
 let begun: string[];
 
 /** Stands in for a sandbox: the source `asks` calls the collection once, `silent` never comes to an end. */
 const startThread: StartThread = ({ onMessage }) => {
   threads += 1;
+  const started = sleep(runtime, startingMs);
   return {
     post(message) {
       const { end, text } = message as StepRequest;
@@ -25,7 +28,7 @@ const startThread: StartThread = ({ onMessage }) => {
       if (source === 'silent') return;
       const report: Record<string, Json> = source === 'asks' ? { asked: [{ op: 'query' }] } : {};
       const result: StepResult = { report: { kind: 'report', report }, interruptsLeft: 1 };
-      runtime.soon(() => onMessage(result));
+      void started.then(() => onMessage(result));
     },
     end: () => undefined,
   };
@@ -33,6 +36,7 @@ const startThread: StartThread = ({ onMessage }) => {
 
 beforeEach(() => {
   threads = 0;
+  startingMs = 0;
   begun = [];
   pool = createScriptPool({ runtime, threadsMax: 1, startThread });
   return () => pool.close();
@@ -97,5 +101,18 @@ test('a run ends in its time also when its thread is late, which gets no other r
   expect(await run('next', { endMs: runtime.monotonicMs() + 20 })).toMatchObject({ reason: 'time' });
   expect(begun).toEqual(['silent']);
   expect(await run('patient')).toMatchObject({ kind: 'done' });
+  expect(threads).toBe(2);
+});
+
+test('a thread that is slow to start takes none of a run’s own time, and serves the next', async () => {
+  startingMs = 200;
+  const waits = new ThreadWaits(runtime);
+  const hurried = run('hurried', { endMs: runtime.monotonicMs() + 20, waits });
+  const patient = run('patient', { kind: 'function', limits: { ...SCRIPT_LIMITS, timeMs: 150 } });
+  expect(await hurried).toMatchObject({ reason: 'time' });
+  expect(waits.ms).toBeGreaterThan(0);
+  expect(await patient).toMatchObject({ kind: 'done' });
+  expect(await run('next')).toMatchObject({ kind: 'done' });
+  expect(begun).toEqual(['patient', 'next']);
   expect(threads).toBe(2);
 });

@@ -27,6 +27,8 @@ const WAITING_MAX = 64;
 const IDLE_MS = 30_000;
 /** How much later than a step's limit, which the sandbox keeps by itself, its whole thread is ended. */
 const GRACE_MS = 1000;
+/** What a new thread gets to load the sandbox: seconds on a busy machine. */
+const STARTING: StepLimits = { timeMs: 30_000, interrupts: 0 };
 
 /** Runs scripts in threads, each run in an instance of its own; a thread that does not answer is ended. */
 export function createScriptPool(options: ScriptPoolOptions): ScriptRunner {
@@ -63,10 +65,19 @@ class ScriptPool implements ScriptRunner {
     if (thread === 'late') return LATE;
     let stepping: Promise<StepResult> | undefined;
     try {
+      if (thread.isNew) {
+        stepping = thread.step({
+          end: 'prepare',
+          text: '',
+          limits: STARTING,
+          memoryBytes: run.limits.memoryBytes,
+        });
+        if (!(await this.#isReadyInTime(stepping, run))) return LATE;
+      }
       const stepper: Stepper = {
         step: (end, text, limits) => {
           stepping = thread.step({ end, text, limits, memoryBytes: run.limits.memoryBytes });
-          // The sandbox counts from when it gets the step, which in a new thread is much later.
+          // The sandbox counts from when it gets the step, which on a busy machine is much later.
           return this.#until(this.#runtime.monotonicMs() + limits.timeMs, stepping);
         },
       };
@@ -78,6 +89,15 @@ class ScriptPool implements ScriptRunner {
       if (thread.isBusy) void stepping?.then(() => this.#release(thread));
       else this.#release(thread);
     }
+  }
+
+  /** To wait for a thread that starts is to wait for a thread: none of the script's own time. */
+  #isReadyInTime(starting: Promise<StepResult>, { endMs, waits }: ScriptRun): Promise<boolean> {
+    const waiting = endMs === undefined ? starting : this.#until(endMs, starting);
+    return (waits?.count(waiting) ?? waiting).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** @throws DatabaseError `ScriptTimeout` at `endMs`; what comes of `work` after that is dropped. */
@@ -166,6 +186,7 @@ class ScriptThread {
   #owed: ((result: StepResult) => void) | undefined;
   #cancelTimer: Cancel = () => undefined;
   #isGone = false;
+  #isNew = true;
 
   constructor(runtime: Runtime, start: StartThread, onGone: () => void) {
     this.#runtime = runtime;
@@ -176,11 +197,17 @@ class ScriptThread {
     });
   }
 
+  /** Whether it was never asked anything. */
+  get isNew(): boolean {
+    return this.#isNew;
+  }
+
   get isBusy(): boolean {
     return this.#owed !== undefined;
   }
 
   step(request: StepRequest): Promise<StepResult> {
+    this.#isNew = false;
     if (this.#isGone) return Promise.resolve(lost('crash', 'The thread of the script came to its end.'));
     return new Promise((resolve) => {
       this.#owed = resolve;

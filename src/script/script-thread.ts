@@ -3,9 +3,12 @@ import { createNodeRuntime, listenToStarter } from '../runtime/index.ts';
 import { Sandbox, type StepLimits } from './sandbox.ts';
 import type { StepResult } from './script-session.ts';
 
-/** What a pool posts. A `begin` ends the run before it, however that one stood. */
+/**
+ * What a pool posts. A `begin` ends the run before it, however that one stood.
+ * `prepare` runs nothing: it is answered when a run could begin at once.
+ */
 export interface StepRequest {
-  readonly end: 'begin' | 'resume';
+  readonly end: 'prepare' | 'begin' | 'resume';
   readonly text: string;
   readonly limits: StepLimits;
   readonly memoryBytes: number;
@@ -19,6 +22,12 @@ let spare: { readonly memoryBytes: number; readonly sandbox: Promise<Sandbox> } 
 const post = listenToStarter((message) => void take(message as StepRequest));
 
 async function take({ end, text, limits, memoryBytes }: StepRequest): Promise<void> {
+  if (end === 'prepare') {
+    spare = { memoryBytes, sandbox: Sandbox.create(runtime, memoryBytes) };
+    await spare.sandbox;
+    post({ report: { kind: 'report', report: {} }, interruptsLeft: 0 } satisfies StepResult);
+    return;
+  }
   if (end === 'begin') current = await fresh(memoryBytes);
   if (current === undefined) return;
   const report = current.step(end, text, limits);
