@@ -1,8 +1,9 @@
 import { formerRangesOf, type PartitionRecord, rangeById } from '../account/index.ts';
+import { DatabaseError } from '../errors/index.ts';
 import { type EpkRange, partitionKeyRange } from '../resource/index.ts';
 import { type ContainerHandle, partitionsOverlapping } from './container-handle.ts';
 import type { FeedScope, QueryRequest } from './engine.ts';
-import { EVERYTHING, type FeedStep, intersectRanges } from './feed-token.ts';
+import { EVERYTHING, type FeedStep, type FeedToken, intersectRanges } from './feed-token.ts';
 
 /** The partitions a request touches, and the part of the key space it is confined to. */
 export interface RequestScope {
@@ -49,6 +50,44 @@ function partitionsOf(
 ): readonly PartitionRecord[] {
   const heirs = followsSplits ? record.partitions.filter((one) => formerRangesOf(one).includes(rangeId)) : [];
   return heirs.length > 0 ? heirs : rangeById(record, rangeId).partitions;
+}
+
+/**
+ * The JavaScript client names the ranges that it began with, without bounds and each with its own token. It
+ * does otherwise only when it goes on from a token of `enableQueryControl` that was made for other ranges,
+ * and then it loses or repeats rows whatever it is answered (decision 091). Only after a split, and without
+ * an order, does it ask every heir as it should.
+ * @throws DatabaseError `BadRequest`
+ */
+export function checkResumption(
+  handle: ContainerHandle,
+  request: QueryRequest,
+  token: FeedToken | undefined,
+  isPartOfOrder: boolean,
+): void {
+  const { rangeId, followsSplits, epkRange } = request;
+  if (followsSplits !== true || rangeId === undefined) return;
+  if (token === undefined && (epkRange === undefined || !isPartOfOrder)) return;
+  const keys = keyRangeOf(handle, request) ?? EVERYTHING;
+  const named = intersectRanges(spanOf(partitionsOf(handle, rangeId, request)), keys);
+  const begun = token === undefined ? named : intersectRanges(spanOf(token.segments), keys);
+  const isWhole = covers(epkRange ?? EVERYTHING, named) && covers(begun, named);
+  if (isWhole && (!isPartOfOrder || covers(named, begun))) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'Invalid Continuation Token: its partition key range was split or merged since, and this client would ' +
+      'lose or repeat rows. Begin the query again.',
+  );
+}
+
+/** Of neighbours, by rising range. */
+function spanOf(parts: readonly { readonly range: EpkRange }[]): EpkRange {
+  return { min: parts[0]?.range.min ?? '', max: parts.at(-1)?.range.max ?? '' };
+}
+
+/** Undefined stands for no keys. */
+function covers(outer: EpkRange | undefined, inner: EpkRange | undefined): boolean {
+  return inner === undefined || (outer !== undefined && outer.min <= inner.min && outer.max >= inner.max);
 }
 
 /** In a legacy container `[]` on a feed means all of it. */

@@ -35,7 +35,7 @@ import type { ContainerHandle } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import { tooLate } from './deadlines.ts';
 import type { AnswerHead, FeedAnswer, FeedScope, QueryMetrics, QueryRequest } from './engine.ts';
-import { narrower, type RequestScope, scopeOf } from './feed-scope.ts';
+import { checkResumption, narrower, type RequestScope, scopeOf } from './feed-scope.ts';
 import { openParts, type Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
@@ -158,6 +158,8 @@ export class Feeds {
     if (isClients && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
     const token = request.continuation ? decodeFeedToken(seal, identity, request.continuation) : undefined;
+    // More partitions are read one by one, and their tokens name only those that are left.
+    if (records.length <= RANGES_MAX) checkResumption(handle, request, token, compiled.isPartOfOrder);
     const isWhole = found.isWhole || (isServableAsOne(compiled) && request.rangeId === undefined);
     const steps =
       isWhole && token === undefined && records.length <= RANGES_MAX
@@ -199,18 +201,13 @@ export class Feeds {
       );
       page.tokens.push(...heads.map(({ sessionToken }) => sessionToken));
       const times = { startMs, compiledMs, endMs: runtime.monotonicMs() };
+      const rest = { startedMs: environment.startedMs, segments: segmentsOf(left) };
       answer = {
         ...(heads[0] as AnswerHead),
         // A client has seen all of these ranges, and must not be shown anything older of any.
         sessionToken: page.tokens.join(','),
         rows: page.rows,
-        continuation:
-          left.length === 0
-            ? undefined
-            : encodeFeedToken(seal, identity, {
-                startedMs: environment.startedMs,
-                segments: segmentsOf(left),
-              }),
+        continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
         metrics: request.metrics === undefined ? undefined : measure(page, times),
       };
       const isFull = page.rows.length >= wanted || bytesLeft(page) <= 0;

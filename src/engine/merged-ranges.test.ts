@@ -83,6 +83,70 @@ async function rowsOf(query: string, scope: Partial<QueryRequest>): Promise<unkn
 const rising = (numbers: readonly unknown[]) => numbers.toSorted((a, b) => Number(a) - Number(b));
 const all = Array.from({ length: ITEMS }, (_, n) => n);
 
+describe('the JavaScript client, going on from a token of its own,', () => {
+  const ordered =
+    'SELECT c._rid, [{"item": c.n}] AS orderByItems, c.n AS payload FROM c WHERE (true) ORDER BY c.n';
+  const unordered = 'SELECT VALUE c.n FROM c';
+  const refusal = { code: 'BadRequest', message: expect.stringContaining('split or merged') };
+  const named = (place: number) => ({ rangeId: rangeAt(place).id, followsSplits: true });
+
+  async function begin(query: string, scope: Partial<QueryRequest>) {
+    const { rows, continuation = '' } = await page(query, { ...scope, itemCountMax: 1 });
+    return { rows, continuation };
+  }
+
+  test.each([ordered, unordered])('is refused what was begun in a part of its range: %s', async (query) => {
+    await fill();
+    const [lower, upper] = [await begin(query, named(0)), await begin(query, named(1))];
+    const { range: epkRange } = rangeAt(1);
+    await merge(0);
+    for (const scope of [
+      { continuation: lower.continuation },
+      { continuation: upper.continuation },
+      { continuation: upper.continuation, epkRange },
+    ])
+      await expect(page(query, { ...named(0), ...scope })).rejects.toMatchObject(refusal);
+  });
+
+  test('is refused an order within the bounds of a parent, also without a token', async () => {
+    await fill();
+    const { range: epkRange } = rangeAt(1);
+    await merge(0);
+    await expect(page(ordered, { ...named(0), epkRange })).rejects.toMatchObject(refusal);
+  });
+
+  test.each([ordered, unordered])('goes on after a split unless there is an order: %s', async (query) => {
+    const [lower = [], middle = []] = await fill();
+    await merge(0);
+    const { rows, continuation } = await begin(query, named(0));
+    await split(0);
+    const last = rowsOf(query, { ...named(1), continuation });
+    if (query === ordered) return expect(last).rejects.toMatchObject(refusal);
+    rows.push(...(await last), ...(await rowsOf(query, { ...named(0), continuation })));
+    expect(rising(rows)).toEqual(rising([...lower, ...middle]));
+  });
+
+  test.each([ordered, unordered])('gets every row while it names the old range: %s', async (query) => {
+    const [lower = [], middle = []] = await fill();
+    await merge(0);
+    const scope = named(0);
+    const { rows, continuation } = await begin(query, scope);
+    await split(0);
+    await merge(1);
+    rows.push(...(await rowsOf(query, { ...scope, continuation })));
+    expect(rows).toHaveLength(lower.length + middle.length);
+  });
+
+  test('goes on within one partition key of a merged range', async () => {
+    const [[n] = []] = await fill();
+    await merge(0);
+    const scope = { ...named(0), partitionKey: [`i${n}`] };
+    const query = ordered.replace('FROM c', 'FROM c JOIN t IN c.tags');
+    const { continuation } = await begin(query, scope);
+    expect(await rowsOf(query, { ...scope, continuation })).toHaveLength(1);
+  });
+});
+
 describe('queries of a merged range', () => {
   test('read its partitions as one, page by page', async () => {
     await fill();

@@ -46,6 +46,8 @@ export interface CompiledQuery {
   readonly text: string;
   /** What continuations are bound to. */
   readonly placeText: string;
+  /** What a client was told to run in each range, to merge their rows into one order. */
+  readonly isPartOfOrder: boolean;
   readonly tree: Query;
   readonly parameterNames: readonly string[];
   /** Where the value of each stands in a frame. */
@@ -152,6 +154,7 @@ export function* compileSteps(text: string, tree: Query): Steps<CompiledQuery> {
   return {
     text,
     placeText: placeTextOf(text, tree),
+    isPartOfOrder: isPartOfOrder(tree),
     tree,
     parameterNames: binder.parameterNames,
     parameterSlots: binder.parameterSlots,
@@ -191,11 +194,13 @@ function onFirstCall<T>(find: () => T): () => T {
  * on from a token of its own writes there what it knows of the order, and sends the range's token with it.
  */
 function placeTextOf(text: string, tree: Query): string {
-  const { selection, orderBy } = tree;
-  if (orderBy === undefined || selection.kind !== 'list') return text;
-  if (selection.items.length !== ORDERED_ROW_NAMES.length) return text;
-  const names = outputNames(selection.items);
-  return names.join() === ORDERED_ROW_NAMES.join() ? printQuery({ ...tree, where: undefined }) : text;
+  return isPartOfOrder(tree) ? printQuery({ ...tree, where: undefined }) : text;
+}
+
+function isPartOfOrder({ selection, orderBy }: Query): boolean {
+  if (orderBy === undefined || selection.kind !== 'list') return false;
+  if (selection.items.length !== ORDERED_ROW_NAMES.length) return false;
+  return outputNames(selection.items).join() === ORDERED_ROW_NAMES.join();
 }
 
 /** The service publishes this limit. */
