@@ -80,7 +80,7 @@ test('every reading is later than all readings and accepted times before it', ()
         else if (step.kind === 'observe') {
           const time = hybridTime(wall.ms + step.aheadMs);
           const isAccepted = clock.observe(time);
-          expect(isAccepted).toBe(step.aheadMs <= 60_000);
+          expect(isAccepted).toBe(step.aheadMs <= 63_000);
           if (isAccepted) latest = Math.max(latest, time);
         } else {
           const time = clock.now();

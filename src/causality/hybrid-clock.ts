@@ -1,4 +1,5 @@
 import type { Runtime } from '../runtime/index.ts';
+import { SPREAD_MS_MAX } from './peer-clocks.ts';
 
 /**
  * Hybrid logical time (Kulkarni et al., OPODIS 2014) in one exact number: milliseconds since 2020-01-01
@@ -27,7 +28,7 @@ export class HybridClock {
   #refused = 0;
 
   /** `driftMsMax`: how far ahead of our wall clock another region's time may pull us. */
-  constructor(runtime: Pick<Runtime, 'nowMs'>, driftMsMax = 60_000) {
+  constructor(runtime: Pick<Runtime, 'nowMs'>, driftMsMax = SPREAD_MS_MAX) {
     this.#runtime = runtime;
     this.#driftMsMax = driftMsMax;
   }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { HybridClock } from './hybrid-clock.ts';
 import { PeerClocks } from './peer-clocks.ts';
 
 const HOUR = 3_600_000;
@@ -21,6 +22,25 @@ describe('a region whose clock is wrong', () => {
     at.skewMs = 29_000;
     expect(errorMs()).toBe(29_000);
     expect(clocks.correctionMs).toBe(0);
+  });
+
+  test.each([30_000, -30_000])('believes %d ms, however late and rounded the readings are', (skewMs) => {
+    for (const errorOfReadingsMs of [1, -2, -1_000]) {
+      const { at, errorMs, clocks } = open([errorOfReadingsMs, errorOfReadingsMs]);
+      at.skewMs = skewMs;
+      expect([errorMs(), clocks.change()]).toEqual([skewMs, undefined]);
+    }
+  });
+
+  test('is followed at one limit by the hybrid clock of a region at the other', () => {
+    const furthest = (lateMs: number, stepMs: number) => {
+      const { at, clocks } = open([-lateMs, -lateMs]);
+      while (clocks.correctionMs === 0 && Math.abs(at.skewMs) < 60_000) at.skewMs += stepMs;
+      at.skewMs -= stepMs;
+      return clocks;
+    };
+    const ahead = new HybridClock(furthest(0, 1));
+    expect(new HybridClock(furthest(1_000, -1)).observe(ahead.now())).toBe(true);
   });
 
   test('is held back or drawn on at once when it jumps, also when nobody is heard any more', () => {
@@ -74,10 +94,10 @@ test('a clock at the limit goes wrong once, and is right again when it is well w
     tell();
     changes.push(clocks.change());
   };
-  for (const skewMs of [29_999, 30_000, 30_001, 30_000, 29_999, 30_001, 26_000]) look(skewMs);
+  for (const skewMs of [30_999, 31_000, 31_001, 31_000, 30_999, 31_001, 26_000]) look(skewMs);
   expect(changes).toEqual([undefined, undefined, 'wrong', ...Array(4).fill(undefined)]);
   changes.length = 0;
-  for (const skewMs of [25_000, 29_000, -29_000, -30_001, -29_000, 0]) look(skewMs);
+  for (const skewMs of [25_000, 29_000, -29_000, -31_001, -29_000, 0]) look(skewMs);
   expect(changes).toEqual(['right', undefined, undefined, 'wrong', undefined, 'right']);
 });
 
@@ -133,7 +153,7 @@ describe('the clock that ends things everywhere at one time', () => {
   });
 
   test('does not follow one that is known to be wrong', () => {
-    for (const error of planet([0, 0, -HOUR]).errorsMs()) expect(error).toBe(-30_000);
+    for (const error of planet([0, 0, -HOUR]).errorsMs()) expect(error).toBe(-31_000);
   });
 
   test('is not held back by a reading that was long on its way', () => {

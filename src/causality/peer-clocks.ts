@@ -1,8 +1,15 @@
 import type { Runtime } from '../runtime/index.ts';
 import type { Origin } from './version-vector.ts';
 
-/** How far this machine's wall clock may be from what most regions' clocks say. */
-const DEVIATION_MS_MAX = 30_000;
+/** How late a reading can be: one that took longer is not noted. */
+export const READING_MS_MAX = 1_000;
+/**
+ * How far this machine's wall clock may seem to be from what most regions' clocks say: half a minute, and
+ * what late readings add to that.
+ */
+const DEVIATION_MS_MAX = 30_000 + READING_MS_MAX;
+/** How far two clocks that are believed can be apart: late readings let the one behind seem nearer. */
+export const SPREAD_MS_MAX = 2 * DEVIATION_MS_MAX + READING_MS_MAX;
 /** How near a clock that was wrong has to come to be right again: one at the limit would go to and fro. */
 const RETURN_MS_MAX = 25_000;
 
@@ -48,8 +55,8 @@ export type ClockStanding = 'right' | 'wrong' | 'doubted';
  * Regions tell each other their wall clocks now and then. Each reading is kept as its distance from our own
  * monotonic clock, which does not jump; half of all clocks, ours included, must agree that ours is wrong
  * before it is held back (to the upper median) or drawn on (to the lower one). Two regions that
- * disagree leave each other alone. Readings are late by the way they took, which the limit dwarfs. Who has
- * few neighbours hears of the other clocks from them: in a star the ends know only the middle themselves.
+ * disagree leave each other alone. Readings are late by the way they took, which the limit allows for. Who
+ * has few neighbours hears of the other clocks from them: in a star the ends know only the middle themselves.
  *
  * Within the limit clocks still differ by seconds. What has to end at one time in all regions, and never
  * before its time, goes by the earliest of them: see `earliestMs`.

@@ -14,7 +14,7 @@
  *        │   └──── Intake ── CausalBuffer (one per partition)
  *        └──────── Feed (one per puller) ── SourceSession        what others lack
  */
-import { type Origin, type PeerClocks, VersionVector } from '../causality/index.ts';
+import { type Origin, type PeerClocks, READING_MS_MAX, VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
 import type { Cancel, Channel, Network, NetworkListener, Runtime } from '../runtime/index.ts';
@@ -35,8 +35,6 @@ import type { PositionRow } from './wire.ts';
 const TICK_MS = 250;
 /** How long something may wait for a missing entry before everybody is asked for it. */
 const MISSING_MS = 1_000;
-/** A clock that took longer to be heard says too little: its region may have been paused on the way. */
-const READING_MS_MAX = 1_000;
 
 export interface ReplicationOptions {
   readonly runtime: Runtime;
@@ -360,6 +358,7 @@ export class Replication {
 
   #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs, revision }: Answer): void {
     const roundTripMs = this.#nowMs() - askedAtMs;
+    // A clock that took longer to be heard says too little: its region may have been paused on the way.
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);
     else this.#options.clocks?.noteLate(wallMs);
     this.#visibility.measured(source, roundTripMs);
