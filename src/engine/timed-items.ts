@@ -103,7 +103,9 @@ export class TimedItems implements Items {
   }
 
   deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {
-    return this.run('deletePartitionKey', scope, (inward) => this.#inner.deletePartitionKey(inward));
+    // It watches its own time, and stops working with it.
+    const timed = { ...scope, requestedAtMs: scope.requestedAtMs ?? this.#options.runtime.monotonicMs() };
+    return this.run('deletePartitionKey', timed, (inward) => this.#inner.deletePartitionKey(inward));
   }
 
   batch(request: BatchRequest): Promise<BatchAnswer> {

@@ -225,6 +225,35 @@ describe('BoundedStaleness', () => {
     await planet.until(planet.write('A', 'x', 6));
   });
 
+  describe('a deletion of a partition key', () => {
+    const scope = { path: PATH, partitionKey: ['p'] };
+    const left = async () => (await planet.until(planet.items('A').list(scope))).rows.length;
+
+    async function fill(delayMs: number): Promise<void> {
+      await open({ consistency: bounded(5, 300), link: { delayMs } });
+      for (let n = 0; n < 60; n++) {
+        await planet.until(planet.write('A', `i${n}`, n));
+        await planet.run(100 + delayMs);
+      }
+      await planet.run(2_000);
+    }
+
+    test('waits for the others to make room', async () => {
+      await fill(20);
+      await planet.until(planet.items('A').deletePartitionKey(scope));
+      expect(await left()).toBe(0);
+    });
+
+    test('is refused when its time is up, and deletes no more', async () => {
+      await fill(20);
+      planet.isolate('C');
+      expect(await planet.refusal(planet.items('A').deletePartitionKey(scope))).toBe('StalenessBoundReached');
+      planet.heal();
+      await planet.run(10_000);
+      expect(await left()).toBe(55);
+    });
+  });
+
   test('a region that is down lacks what it lacks, also when the origin restarts and another one joins', async () => {
     await open({ consistency: bounded(5, 300) });
     for (let value = 1; value <= 9; value++) {
