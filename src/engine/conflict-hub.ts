@@ -201,7 +201,8 @@ export class ConflictHub {
   /** What is to be decided, oldest first; what was kept of other conflicts is forgotten. */
   #casesOf(number: PartitionNumber): OpenCase[] {
     const before = this.#cases.get(number);
-    this.#cases.delete(number);
+    // Not while the hub only rests: found anew, old losers would seem to be caused by the runs so far.
+    if (!this.#options.host.get(number)?.unsettled.counts.undecided) this.#cases.delete(number);
     const conflicts = this.#undecided(number);
     if (conflicts[0] === undefined) return [];
     const peers = this.#options.peersOf(conflicts[0].partition);

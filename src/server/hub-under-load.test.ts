@@ -206,6 +206,24 @@ describe('a procedure that writes the item while others do', () => {
     expect((await feed()).length).toBeLessThanOrEqual(2);
     expect(openAtHub()).toBe((await feed()).length);
   });
+
+  test('decides a whole backlog, though the hub has to rest twice for changes of the account', async () => {
+    await begin(REWRITING, { scriptCallMs: 40 });
+    planet.isolate('A');
+    for (let round = 0; round < 150; round++) {
+      for (const name of ['B', 'C']) await write(name, 'i', `${name} ${round}`);
+      await planet.run(60);
+    }
+    planet.heal();
+    while (openAtHub() === 0) await planet.run(10);
+    await planet.run(1_000);
+    await planet.until(planet.changes.add('D'));
+    await planet.run(1_500);
+    await planet.until(planet.changes.remove('D', { isForced: false }));
+    await planet.run(30_000);
+    expect(await feed()).toEqual([]);
+    expect(await decided()).toHaveLength(150);
+  });
 });
 
 describe('a procedure that queries while another item of the partition key is written', () => {
