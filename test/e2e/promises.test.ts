@@ -33,7 +33,9 @@ async function samples({ management }: Ready, family: string): Promise<Map<strin
 describe('every operation on items ends in time', () => {
   test("with a 408 at the limit of one's choice, counted as a time-out", async () => {
     const flags = ['--regions', 'One,Two', '--consistency', 'Strong', '--write', 'single'];
-    const { ready, first } = await start(...flags, '--operation-timeout', '600');
+    // Long enough for the writes that are to succeed on a busy machine, and far from the default.
+    const limitMs = 2_000;
+    const { ready, first } = await start(...flags, '--operation-timeout', String(limitMs));
     const collection = 'getContext().getCollection()';
     const upsert = `${collection}.upsertDocument(${collection}.getSelfLink(), { id: 'i', pk: 'i' });`;
     const procedure = { id: 'f', body: `function f() { ${upsert} }` };
@@ -66,8 +68,10 @@ describe('every operation on items ends in time', () => {
     );
     for (const { name, status, ms } of ended) {
       expect([name, status]).toEqual([name, 408]);
-      expect(ms, name).toBeGreaterThan(590);
-      expect(ms, name).toBeLessThan(3_000);
+      // Scripts are ended 200 ms earlier: that shows here when their thread takes so long to start.
+      const earliestMs = name === 'execute' ? limitMs - 200 : limitMs;
+      expect(ms, name).toBeGreaterThan(earliestMs - 10);
+      expect(ms, name).toBeLessThan(limitMs + 2_400);
     }
     const requests = await samples(ready, 'orrery_requests_total');
     const timedOut = [...requests].filter(([labels, count]) => labels.includes('"timedOut"') && count > 0);
