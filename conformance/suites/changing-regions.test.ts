@@ -131,6 +131,22 @@ describe('several write regions', () => {
   );
 });
 
+describe('the foremost region is taken offline and goes on running', () => {
+  const server = TestedServer.during();
+
+  test('a client that has used it turns to another', async () => {
+    const [{ sdk }] = SDKS;
+    const container = await makeContainer(await makeDatabase(connect(sdk, { endpoint: server.endpoint })));
+    await container.items.create({ id: 'before', pk: 'p' });
+    await server.faults.quiesce();
+    const [first = ''] = await regionsOf(server);
+    await orrery(server, 'regions', 'offline', first);
+    // It asks the global endpoint where to go, over the connection that it has had from the start.
+    expect((await container.items.create({ id: 'after', pk: 'p' })).statusCode).toBe(201);
+    expect((await container.item('before', 'p').read()).statusCode).toBe(200);
+  });
+});
+
 describe.each(['Session', 'Strong'])('one write region at level %s', (level) => {
   const server = TestedServer.during({ flags: ['--write', 'single', '--consistency', level] });
 

@@ -18,6 +18,8 @@ export interface HttpResponse {
    * Called at the most once, when `body` is not read any more. Not called when the connection ends before.
    */
   readonly onSent?: () => void;
+  /** The connection ends after this answer, and the client is told so in it. */
+  readonly isLast?: boolean;
 }
 
 /** Never rejects: failures are answers. */

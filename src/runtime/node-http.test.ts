@@ -184,6 +184,16 @@ describe('answers', () => {
     expect(Number(headers['content-length'])).toBeGreaterThan(10);
   });
 
+  test.each([
+    ['plain', 'POST / HTTP/1.1\r\nhost: h\r\ncontent-length: 0\r\n\r\n'],
+    ['in chunks', 'POST / HTTP/1.1\r\nhost: h\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n'],
+  ])('one that is the last says so and ends its connection; asked %s', async (_, request) => {
+    const { port } = await listen(() => ({ status: 403, headers: [], body: 'gone', isLast: true }));
+    const received = await raw(port, request);
+    expect(received).toMatch(/^HTTP\/1.1 403 .*\r\nconnection: close\r\n.*gone$/is);
+    expect(received).not.toMatch(/keep-alive/i);
+  });
+
   test('a promise may answer later', async () => {
     const { port } = await listen(async () => {
       await new Promise((done) => setTimeout(done, 5));

@@ -201,7 +201,7 @@ class NodeHttpListener {
 
   #send(response: ServerResponse, answer: HttpResponse, last: boolean): void {
     const { status, body } = answer;
-    const ends = last || this.#closing !== undefined;
+    const ends = last || answer.isLast === true || this.#closing !== undefined;
     if (isBodiless(status)) {
       response.writeHead(
         status,

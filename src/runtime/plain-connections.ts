@@ -183,6 +183,7 @@ class PlainConnection {
     this.#isAnswering = false;
     this.#sweeps = 0;
     if (!socket.writable) return;
+    if (answer.isLast === true) this.#isClosing = true;
     const { writer } = this.#commons;
     const given = isBodiless(answer.status) ? NO_BODY : (answer.body ?? NO_BODY);
     const body = typeof given === 'string' ? Buffer.from(given) : given;

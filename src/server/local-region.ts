@@ -21,7 +21,15 @@ import { AssertionError, Slots } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { type FileLog, type LogDamagedError, openFileLog } from '../log/index.ts';
 import { ViewsForgetfulError } from '../partition/index.ts';
-import type { Disk, HttpHandler, HttpRefusal, HttpResponse, Network, Runtime } from '../runtime/index.ts';
+import type {
+  Disk,
+  HttpHandler,
+  HttpRefusal,
+  HttpRequest,
+  HttpResponse,
+  Network,
+  Runtime,
+} from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
 import { LogScrub } from './log-scrub.ts';
@@ -312,12 +320,23 @@ export class LocalRegion {
 
   readonly handle: HttpHandler = (request) => {
     if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
-    if (this.#isGone) return this.#turnAway(request);
     const open = this.#isAdmitted ? this.#open : undefined;
+    if (this.#isGone) return this.#seeOff(request, open);
     if (open === undefined) return unavailable(this.name);
     const answer = open.api.handler(request);
     return answer instanceof Promise ? this.#unlessKilled(open, answer) : answer;
   };
+
+  /**
+   * The global endpoint may have passed this connection on while the region was the foremost. So the account
+   * document, by which clients find the others, is still given; and the connection ends, so that the next one
+   * is passed elsewhere.
+   */
+  async #seeOff(request: HttpRequest, open: Open | undefined): Promise<HttpResponse> {
+    const isForAccount = request.method === 'GET' && request.target === '/';
+    const handle = isForAccount && open !== undefined ? open.api.handler : this.#turnAway;
+    return { ...(await handle(request)), isLast: true };
+  }
 
   /** A killed region answers no more, whatever its objects are still busy with. */
   #unlessKilled({ waiting }: Open, answer: Promise<HttpResponse>): Promise<HttpResponse> {

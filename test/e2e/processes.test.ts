@@ -168,6 +168,30 @@ test('a region that is removed answers what it was being asked', async () => {
   expect(await status).toBe(403);
 });
 
+test('connections to the global endpoint leave a region that is taken offline', async () => {
+  const [asking, reading] = [new SqlClient(ready.endpoint), new SqlClient(ready.endpoint)];
+  const listed = async () => {
+    const { status, json } = await asking.ask('GET', '/');
+    expect(status).toBe(200);
+    return (json.readableLocations as { name: string }[]).map(({ name }) => name);
+  };
+  const [first, ...others] = await listed();
+  expect((await reading.read(DOCS, 'one')).status).toBe(200);
+  await post('/regions/offline', { region: first });
+  try {
+    expect(await listed()).toEqual(others);
+    expect((await asking.read(DOCS, 'one')).status).toBe(200);
+    // Told once to go elsewhere, it gets there by the same address.
+    expect((await reading.read(DOCS, 'one')).status).toBe(403);
+    expect((await reading.read(DOCS, 'one')).status).toBe(200);
+  } finally {
+    for (const each of [asking, reading]) each.close();
+    await post('/regions/online', { region: first });
+    expect((await manage(ready, 'PATCH', '/account', { regions: [first, ...others] })).status).toBe(200);
+    await quiesce();
+  }
+});
+
 test('a process that dies by itself is told of, and started again by hand', async () => {
   const [victim] = server.children();
   process.kill(victim ?? 0, 'SIGKILL');
