@@ -75,7 +75,7 @@ export class Observer {
    */
   async observe(isThorough = true): Promise<void> {
     this.#rounds += 1;
-    await Promise.all(this.#sound().map((life) => Promise.race([this.#follow(life), life.ended])));
+    await Promise.all(this.#sound().map((life) => Promise.race([this.#keepUp(life), life.ended])));
     // From here to the end nothing can happen: all regions are seen at one moment.
     for (const life of this.#sound()) {
       for (const number of life.region.partitionNumbers()) this.#judge(life, number, isThorough);
@@ -102,14 +102,29 @@ export class Observer {
     return false;
   }
 
-  async #follow(life: OpenLife): Promise<void> {
+  /**
+   * Damage to entries that were not read yet hides all behind them, while the region goes on by its store and
+   * may never come across it. Then the disk is replaced, as by a person who is warned by the log's scrub.
+   */
+  async #keepUp(life: OpenLife): Promise<void> {
+    const isReadable = await this.#follow(life);
+    if (!isReadable && !life.machine.isHalted) void this.#options.driver.replace(life.name);
+  }
+
+  /** False when a log that was tampered with cannot be read to its end. */
+  async #follow(life: OpenLife): Promise<boolean> {
     const { ledger } = this.#options;
     const followed = { region: life.name, origin: life.region.origin };
+    let isReadable = true;
     for (const number of life.region.partitionNumbers()) {
       const partition = life.region.partition(number);
       if (partition === undefined) continue;
-      await ledger.follow(followed, partition).catch((error: unknown) => this.#excuse(life.name, error));
+      await ledger.follow(followed, partition).catch((error: unknown) => {
+        this.#excuse(life.name, error);
+        isReadable = false;
+      });
     }
+    return isReadable;
   }
 
   /** A disk that was tampered with may give back nothing, though never anything else than was written. */

@@ -204,7 +204,7 @@ export class PlanetDriver {
     const onFailed = (reason: unknown) => {
       if (machine.isHalted) return;
       if (this.#failing.has(machine)) this.crash(name);
-      else if (isExpected(driven, reason)) void this.#replace(name);
+      else if (isExpected(driven, reason)) void this.replace(name);
       else if (reason instanceof ViewsForgetfulError && this.#hasOldDisks) void this.#remember(name);
       else violations.report('the process goes on', `${name} failed: ${textOf(reason)}`);
     };
@@ -217,7 +217,7 @@ export class PlanetDriver {
       for (const wake of this.#waiters.splice(0)) wake();
     } catch (error) {
       if (this.#failing.has(machine)) this.crash(name);
-      else if (isExpected(driven, error)) await this.#replace(name);
+      else if (isExpected(driven, error)) await this.replace(name);
       else violations.report('the process goes on', `${name} did not open: ${textOf(error)}`);
     }
   }
@@ -227,7 +227,8 @@ export class PlanetDriver {
     this.#of(name).isDamaged = true;
   }
 
-  async #replace(name: string): Promise<void> {
+  /** What is wrong with the region's disk has come to light: it begins anew with an empty one. */
+  async replace(name: string): Promise<void> {
     const isOutdated = this.#of(name).had !== undefined;
     this.#options.runtime.note(`${name} finds its disk ${isOutdated ? 'outdated' : 'damaged'}`);
     if (isOutdated) this.#foundOutdated += 1;

@@ -100,8 +100,7 @@ export async function makeProductPlanet(
     get regions() {
       return directory.state.regions.map((region) => region.name);
     },
-    isOffline: (name) => findRegion(directory.state, name)?.phase === 'offline',
-    serves: (name) => findRegion(directory.state, name)?.phase === undefined,
+    ...phasesIn(directory),
     isQuorumAlone: (name) => roster.isQuorumAlone(name),
     successions: roster.successions,
     changes: (power) => roster.changes(power),
@@ -153,6 +152,14 @@ export async function makeProductPlanet(
       if (planted.keepsOrigins === true || findRegion(directory.state, name) === undefined) return;
       await directory.execute({ kind: 'renewOrigin', region: name });
     },
+  };
+}
+
+function phasesIn(directory: Directory): Pick<PlanetUnderTest, 'isOffline' | 'serves' | 'onChange'> {
+  return {
+    isOffline: (name) => findRegion(directory.state, name)?.phase === 'offline',
+    serves: (name) => findRegion(directory.state, name)?.phase === undefined,
+    onChange: (listener) => void directory.onChange(listener),
   };
 }
 

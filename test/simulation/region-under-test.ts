@@ -127,6 +127,8 @@ export interface PlanetUnderTest {
   serves?(region: string): boolean;
   /** Whether the region was given up, though it may come back; none is unless given. */
   isOffline?(region: string): boolean;
+  /** Calls `listener` each time that the account has changed; it never does unless given. */
+  onChange?(listener: () => void): void;
   /** Whether no other region has to have a Strong write before it is answered; false unless given. */
   isQuorumAlone?(region: string): boolean;
   /** Each time that another region came to be the first; never unless given. */

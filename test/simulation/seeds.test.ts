@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { makeProductPlanet } from './product-planet.ts';
 import { type SimulationOptions, simulate } from './simulation.ts';
-import { SCALES } from './swarm.ts';
+import { SCALES, type Swarm } from './swarm.ts';
 
 /*
  * A seed that once found a bug stays here for good, beside the hundreds that `npm run sim` plays in every
@@ -11,12 +11,12 @@ import { SCALES } from './swarm.ts';
 const REGRESSIONS: readonly number[] = [232, 3855, 93122];
 /** The same for worlds of full size. */
 const FULL_REGRESSIONS: readonly number[] = [
-  119, 140, 314, 705, 88042, 10000746, 10005930, 10013566, 10015339,
+  119, 140, 314, 705, 88042, 10000746, 10005930, 10013566, 10015339, 10019905,
 ];
 /** And for brief ones. */
 const BRIEF_REGRESSIONS: readonly number[] = [1375, 40002277, 40052001, 40109300, 41000102, 60004055];
 
-const play = (options: Pick<SimulationOptions, 'seed' | 'scale'>) =>
+const play = (options: Pick<SimulationOptions, 'seed' | 'scale' | 'adjust'>) =>
   simulate({ ...options, makePlanet: makeProductPlanet });
 
 test.each(REGRESSIONS)('every promise holds under faults: seed %i', async (seed) => {
@@ -29,6 +29,34 @@ test.each(FULL_REGRESSIONS)('every promise holds under faults: full seed %i', as
 
 test.each(BRIEF_REGRESSIONS)('every promise holds under faults: brief seed %i', async (seed) => {
   expect((await play({ seed, scale: SCALES.brief })).violations).toEqual([]);
+});
+
+test('a reader of changes may go back for a region that was offline only while it waited', async () => {
+  const adjust = (swarm: Swarm): Swarm => ({
+    ...swarm,
+    ...{
+      account: 'single',
+      level: 'Session',
+      conflicts: 'lastWriter',
+      uniqueValues: 0,
+      defaultTtl: undefined,
+      items: 2,
+    },
+    ...{
+      regions: swarm.regions.slice(0, 4),
+      partitionKeys: 1,
+      withToken: 0,
+      withIfMatch: 0,
+      ordeal: undefined,
+    },
+    mix: { create: 0, upsert: 1, replace: 0, patch: 0, delete: 0, read: 0 },
+    faults: new Map([
+      ['halves', 1_500],
+      ['takeOffline', 1_500],
+    ]),
+    faultMs: 1_500,
+  });
+  expect((await play({ seed: 366, scale: SCALES.brief, adjust })).violations).toEqual([]);
 });
 
 test('one seed is one story', async () => {

@@ -134,7 +134,7 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   const people = new People({ ...world, driver, ledger });
   const workload = new Workload({ ...world, driver, people, random: random.split('workload'), hadEnough });
 
-  const tailers = new Tailers({ ...world, driver, ledger, random: random.split('tailers') });
+  const tailers = new Tailers({ ...world, planet, driver, ledger, random: random.split('tailers') });
 
   await Promise.all(driver.names.map((name) => driver.start(name)));
   await workload.makeShared();

@@ -6,7 +6,7 @@ import { isMade } from './container-under-test.ts';
 import { itemValue, valueIn } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
 import { type PlanetDriver, type RegionLife, textOf } from './planet-driver.ts';
-import type { ChangePage, RegionUnderTest } from './region-under-test.ts';
+import type { ChangePage, PlanetUnderTest, RegionUnderTest } from './region-under-test.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import type { SimulatedRuntime } from './simulated-runtime.ts';
 import type { Swarm } from './swarm.ts';
@@ -14,6 +14,7 @@ import type { Violations } from './violations.ts';
 
 export interface TailersOptions {
   readonly swarm: Swarm;
+  readonly planet: Pick<PlanetUnderTest, 'onChange'>;
   readonly driver: PlanetDriver;
   readonly ledger: Ledger;
   readonly runtime: SimulatedRuntime;
@@ -48,6 +49,8 @@ interface Tailer extends Kind {
   readonly began: Map<number, VersionVector>;
   region: string;
   place: string | undefined;
+  /** See Answer: at every moment since it asked last. */
+  countedOn?: Vectors | undefined;
 }
 
 type OpenLife = RegionLife & { readonly region: RegionUnderTest };
@@ -73,13 +76,18 @@ export class Tailers {
   #answers = 0;
 
   constructor(options: TailersOptions) {
-    const { random, driver, swarm } = options;
+    const { random, planet, driver, swarm } = options;
     this.#options = options;
     this.#tailers = [...KINDS, ...(swarm.keepsHistory ? [HISTORIAN] : [])].map((kind, place) => {
       const name = `tailer ${place}`;
       const chance = random.split(name);
       const region = chance.pick(driver.names);
       return { ...kind, name, chance, region, answers: [], began: new Map(), place: undefined };
+    });
+    // While one waits for its answer a region may be given up, or come back, or both.
+    planet.onChange?.(() => {
+      const now = this.#countedOn();
+      for (const tailer of this.#tailers) tailer.countedOn = common(tailer.countedOn, now);
     });
   }
 
@@ -145,15 +153,14 @@ export class Tailers {
     // it.
     const isVoid = () => driver.names.some((one) => driver.isOutdated(one));
     if (life === undefined || isVoid()) return undefined;
-    const before = this.#countedOn();
+    tailer.countedOn = this.#countedOn();
     const asked = this.#ask(life, tailer, itemCountMax);
     const page = await Promise.race([asked, life.ended.then(() => undefined)]);
     if (page === undefined || isVoid()) return undefined;
     this.#answers += 1;
     if (tailer.place === undefined) this.#noteBeginning(tailer);
     tailer.place = page.place;
-    // While it waited a region may have been given up, or have come back.
-    const countedOn = common(before, this.#countedOn());
+    const countedOn = common(tailer.countedOn, this.#countedOn());
     const changes = page.items.map(({ key, text = '' }) => ({
       key,
       text,
