@@ -1,9 +1,19 @@
 import { describe, expect, test } from 'vitest';
-import { AssertionError } from '../base/index.ts';
+import { applyEdits, textOf } from '../../test/kit/item-edits.ts';
+import { AssertionError, assert } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
+import type { PathEdit } from '../resource/index.ts';
 import { collect } from './collection.ts';
 import { applyOperation } from './conflict.ts';
-import { EMPTY_ITEM, type ItemState, isSettled, liveIncarnations, visiblePut } from './item-state.ts';
+import {
+  EMPTY_ITEM,
+  type ItemState,
+  isSettled,
+  liveIncarnations,
+  parseItem,
+  patchBase,
+  visiblePut,
+} from './item-state.ts';
 import type { Delete, ItemOperation, Put } from './operation.ts';
 
 const [A, B, C] = [1, 2, 3];
@@ -25,6 +35,16 @@ class Site {
     Site.#incarnations += 1;
     const incarnation = visiblePut(this.state)?.incarnation ?? Site.#incarnations;
     return this.#write({ kind: 'put', ...this.#stamp(time), incarnation, priority, body: Buffer.from(name) });
+  }
+
+  /** Patches what is visible here, which has to be JSON. */
+  patch(...wanted: PathEdit[]): Put {
+    const [visible, base] = [visiblePut(this.state), patchBase(this.state)];
+    assert(visible !== undefined && base !== undefined, 'the test patches what is there');
+    const item = parseItem(visible.body);
+    const patch = { base, edits: applyEdits(item, wanted) };
+    const { incarnation, priority } = visible;
+    return this.#write({ kind: 'put', ...this.#stamp(), incarnation, priority, patch, body: textOf(item) });
   }
 
   delete(): Delete {
@@ -316,4 +336,22 @@ describe('collection', () => {
     expect(left && isSettled(left)).toBe(true);
     expect(left && visiblePut(left)).toBe(visiblePut(a.state));
   });
+});
+
+test('merged patches have one text, whether or not the edit that made their object was collected', () => {
+  const [a, b] = sites();
+  const path = ['box', 'label'];
+  const known = [
+    a.put('{}'),
+    a.patch({ kind: 'set', path: ['box'], value: { label: 'first', sum: 1 } }),
+    a.patch({ kind: 'remove', path }),
+  ];
+  const stable = b.receive(...known).vector.clone();
+  const loser = b.patch({ kind: 'set', path, value: 'loser' });
+  a.patch({ kind: 'set', path, value: 'winner' });
+  const before = a.receive(loser).visible;
+  a.state = collect(a.state, (dot) => stable.covers(dot)) ?? EMPTY_ITEM;
+  expect(a.state.pending?.map((edit) => edit.path)).toEqual([path, path]);
+  expect(before).toContain('"box":{"sum":1,"label":"winner"}');
+  expect(a.visible).toBe(before);
 });

@@ -220,9 +220,12 @@ export function applyPending(
   const survivors = survivorsOf(pending, compare);
   const fresh = placedOf(pending).filter(({ dot }) => !isSeenBy(dot, shown));
   // New edits may have replaced what the body shows in their place, even those that lose: then what is around
-  // them, and beats them, is put there again. Beside all that, what it may uncover.
+  // them, and beats them, is put there again. Beside all that, what it may uncover. Nothing else: it would
+  // get back the order of its members, but only where it was not collected yet.
   const [surviving, byPlace] = [new Set(survivors), new PathTree(survivors)];
-  const around = fresh.flatMap((one) => (surviving.has(one) ? [] : byPlace.atOrAbove(one.path)));
+  const around = fresh
+    .filter((one) => !surviving.has(one))
+    .flatMap((one) => byPlace.atOrAbove(one.path).filter((over) => beats(over, one, compare)));
   const places = new PathTree(new Set([...fresh, ...around]));
   const due = survivors.filter(({ path }) => places.atOrAbove(path).length > 0);
   for (const { path, value } of due.sort(compareOrder)) {
@@ -266,11 +269,15 @@ function survivorsOf(pending: readonly PendingEdit[], compare: Ranking): PlacedE
   placed.sort((a, b) => a.path.length - b.path.length || compare(b, a));
   const survivors = new PathTree<PlacedEdit>();
   return placed.filter((edit) => {
-    const beats = (over: PlacedEdit) => !isSeenBy(over.dot, edit) && compare(over, edit) > 0;
-    if (survivors.atOrAbove(edit.path).some(beats)) return false;
+    if (survivors.atOrAbove(edit.path).some((over) => beats(over, edit, compare))) return false;
     survivors.add(edit);
     return true;
   });
+}
+
+/** `over` is at the place of `edit` or around it. */
+function beats(over: PlacedEdit, edit: PlacedEdit, compare: Ranking): boolean {
+  return !isSeenBy(over.dot, edit) && compare(over, edit) > 0;
 }
 
 function placedOf(pending: readonly PendingEdit[]): PlacedEdit[] {

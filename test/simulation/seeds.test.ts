@@ -11,7 +11,7 @@ import { SCALES, type Swarm } from './swarm.ts';
 const REGRESSIONS: readonly number[] = [232, 3855, 93122];
 /** The same for worlds of full size. */
 const FULL_REGRESSIONS: readonly number[] = [
-  119, 140, 314, 705, 88042, 10000746, 10005930, 10013566, 10015339, 10019905,
+  119, 140, 314, 705, 88042, 10000746, 10005930, 10007946, 10013566, 10015339, 10019905,
 ];
 /** And for brief ones. */
 const BRIEF_REGRESSIONS: readonly number[] = [1375, 40002277, 40052001, 40109300, 41000102, 60004055];
