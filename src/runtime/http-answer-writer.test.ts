@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AnswerWriter } from './http-answer-writer.ts';
 
-const undated = (text: string) => text.replace(/date: \w{3}, .* GMT\r\n/, '');
+const undated = (bytes: Buffer) => bytes.toString('latin1').replace(/date: \w{3}, .* GMT\r\n/, '');
 
 test('an answer', () => {
   const text = new AnswerWriter().write(
@@ -30,7 +30,7 @@ test('nothing of an answer shows in a later one', () => {
 
 test('a head may have any length', () => {
   const headers = ['a', 'long'.repeat(10_000)];
-  expect(new AnswerWriter().write({ status: 204, headers, body: undefined }, 0, true)).toMatch(
+  expect(new AnswerWriter().write({ status: 204, headers, body: undefined }, 0, true).toString()).toMatch(
     /^HTTP.*a: (long){10000}\r\n\r\n$/s,
   );
 });

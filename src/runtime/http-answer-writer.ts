@@ -34,9 +34,10 @@ export class AnswerWriter {
   readonly #statusLines = new Map<number, string>();
 
   /**
-   * The head, a character for each byte, and `attached` behind it. `isLast`: the connection ends after it.
+   * The head, and `attached` behind it: a view that the next answer overwrites, unless `leave` is called.
+   * `isLast`: the connection ends after it.
    */
-  write(answer: HttpResponse, bodyBytes: number, isLast: boolean, attached?: Uint8Array): string {
+  write(answer: HttpResponse, bodyBytes: number, isLast: boolean, attached?: Uint8Array): Buffer {
     const { status, headers } = answer;
     this.#place = 0;
     this.#at = 0;
@@ -49,11 +50,17 @@ export class AnswerWriter {
       this.#header(headers[i] as string, headers[i + 1] as string);
     this.#standing = this.#place;
     this.#put('', CRLF);
-    if (attached === undefined) return this.#bytes.toString('latin1', 0, this.#at);
+    if (attached === undefined) return this.#bytes.subarray(0, this.#at);
     const end = this.#at + attached.length;
     this.#reserve(end);
     this.#bytes.set(attached, this.#at);
-    return this.#bytes.toString('latin1', 0, end);
+    return this.#bytes.subarray(0, end);
+  }
+
+  /** The last answer is still needed: the next ones are written elsewhere. */
+  leave(): void {
+    this.#bytes = Buffer.allocUnsafeSlow(this.#bytes.length);
+    this.#standing = 0;
   }
 
   #header(name: string, value: string): void {

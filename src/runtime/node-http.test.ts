@@ -246,6 +246,30 @@ describe.each([false, true])('a connection that ceases to be plain loses nothing
   });
 });
 
+test('a short answer that the system does not take at once is not overwritten by the next', async () => {
+  let onAsked: () => void = () => undefined;
+  const { port } = await listen(({ target }) => {
+    onAsked();
+    return { status: 200, headers: [], body: `<${''.padEnd(8_000, target)}>` };
+  });
+  const socket = connect({ port, host: '127.0.0.1' }).setNoDelay().pause();
+  const sent: string[] = [];
+  // One by one, until the server takes no more because nothing is read.
+  for (let isAsked = true; isAsked; ) {
+    const asked = new Promise<boolean>((resolve) => {
+      onAsked = () => resolve(true);
+    });
+    sent.push(`/${sent.length}`);
+    socket.write(`GET ${sent.at(-1)} HTTP/1.1\r\nhost: a\r\n\r\n`);
+    isAsked = await Promise.race([asked, sleep(200, false)]);
+  }
+  socket.end();
+  const received = Buffer.concat(await socket.toArray()).toString();
+  const bodies = received.match(/(?<=<)[^>]*/g) ?? [];
+  expect(bodies.length).toBeGreaterThanOrEqual(sent.length - 1);
+  expect(bodies.filter((body, place) => body !== ''.padEnd(8_000, sent[place]))).toEqual([]);
+});
+
 describe('clients that end their side early', () => {
   test('are answered all the same', async () => {
     const { port } = await listen(async ({ body }) => {

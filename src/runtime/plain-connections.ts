@@ -13,7 +13,7 @@ import { HeadReader, type RequestHead } from './http-head-reader.ts';
 
 /** One timer for all: a socket's own is set anew at each read and write. */
 const SWEEP_MS = 5_000;
-/** Up to here, one string of head and body is cheaper to write than two pieces. */
+/** Up to here, one piece of head and body is cheaper to write than two pieces. */
 const ATTACHED_BYTES_MAX = 8_192;
 const NO_BODY = Buffer.alloc(0);
 
@@ -188,17 +188,28 @@ class PlainConnection {
     const given = isBodiless(answer.status) ? NO_BODY : (answer.body ?? NO_BODY);
     const body = typeof given === 'string' ? Buffer.from(given) : given;
     if (body.length <= ATTACHED_BYTES_MAX) {
-      socket.write(writer.write(answer, body.length, this.#isClosing, body), 'latin1');
+      this.#send(writer.write(answer, body.length, this.#isClosing, body));
       answer.onSent?.();
     } else {
       socket.cork();
-      socket.write(writer.write(answer, body.length, this.#isClosing), 'latin1');
+      socket.write(writer.write(answer, body.length, this.#isClosing).toString('latin1'), 'latin1');
       socket.write(body, (error) => error ?? answer.onSent?.());
       socket.uncork();
     }
     if (this.#isClosing) this.#end();
     else if (socket.isPaused()) this.#handOver(NO_BODY);
   };
+
+  /** Of the writer's own memory. The system nearly always takes all of it at once; TLS never does. */
+  #send(bytes: Buffer): void {
+    const socket = this.#socket;
+    if (this.#isSecure) {
+      socket.write(bytes.toString('latin1'), 'latin1');
+      return;
+    }
+    socket.write(bytes);
+    if (socket.writableLength > 0) this.#commons.writer.leave();
+  }
 
   #handOver(unanswered: Buffer): void {
     const socket = this.#socket.pause();
