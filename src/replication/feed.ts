@@ -11,7 +11,9 @@ const TURN_BYTES = 1024 * 1024;
  * Entries that come sooner than this after a frame gather for the next one. A lone write goes at once; under
  * load a frame, and then a sync of the puller's log, is for many.
  */
-const GATHER_MS = 2;
+const GATHER_MS = 5;
+/** The same at levels where a write is answered, or read, when other regions have it. */
+const AWAITED_GATHER_MS = 2;
 /** So many need not wait for more. */
 const GATHERED_ENTRIES = 64;
 
@@ -130,7 +132,8 @@ export class Feed {
   /** Whether what there is to send waits for more; then it is pumped later. */
   #hasToGather(): boolean {
     const { runtime } = this.#options;
-    const waitMs = this.#sentAtMs + GATHER_MS - runtime.monotonicMs();
+    const gatherMs = this.#session.isAwaited ? AWAITED_GATHER_MS : GATHER_MS;
+    const waitMs = this.#sentAtMs + gatherMs - runtime.monotonicMs();
     if (waitMs <= 0 || this.#session.readableEntries >= GATHERED_ENTRIES) return false;
     if (this.#isGathering) return true;
     this.#isGathering = true;

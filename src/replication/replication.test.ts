@@ -48,9 +48,9 @@ describe('streams', () => {
       planet.write('A');
       await planet.run(0.2);
     }
-    // Two pullers, 200 ms: a frame of entries and two reports for each 2 ms, or five times as many.
-    expect(planet.frames).toBeLessThan(800);
-    await planet.until(has(planet, 'B', 1, 1_000), 8);
+    // Two pullers, 200 ms: a frame of entries and two reports for each 5 ms, or many times as many.
+    expect(planet.frames).toBeLessThan(350);
+    await planet.until(has(planet, 'B', 1, 1_000), 11);
   });
 
   test('resuming after a cut sends only what is missing', async () => {

@@ -284,6 +284,12 @@ export class SourceSession {
     return count;
   }
 
+  /** Whether account is kept of when what is to be read next will be committed. */
+  get isAwaited(): boolean {
+    const [number] = this.#dirty;
+    return number !== undefined && this.#options.committedOf(number) !== undefined;
+  }
+
   /** What to read next; undefined when there is nothing, or no room to send it. */
   nextRead(): SourceRead | undefined {
     const room = this.#window.room - this.#sectionBytes;
