@@ -8,7 +8,7 @@
  */
 import { assert, WeightedCache } from '../base/index.ts';
 import { encodeFences, RunBuilder } from '../index/index.ts';
-import { type Runtime, sleep } from '../runtime/index.ts';
+import type { SpareTime } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
 import { IndexReader } from './index-reader.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
@@ -19,12 +19,9 @@ import { blockKey, fencesKey } from './store-key.ts';
 const FAN_IN = 8;
 /** Runs up to this size are in the lowest tier. */
 const SMALLEST_TIER_BYTES = 16_384;
-/**
- * Postings merged for each millisecond of rest, in about a sixth of one; a term counts as much as some of
- * them. A write takes three turns of the event loop: with a slice in each, a region could do half as many.
- */
-const SLICE_POSTINGS = 2_048;
-/** With so many runs mergers have fallen behind, and queries suffer more than writes would: no more rests. */
+/** Postings merged before a merger asks whether it may go on; a term counts as much as some of them. */
+const PIECE_POSTINGS = 512;
+/** With so many runs queries suffer as much as writes would: a merger claims half of a busy event loop. */
 const RUNS_URGENT = 64;
 const POSTINGS_PER_TERM = 16;
 const BATCH_BYTES = 1 << 20;
@@ -34,7 +31,7 @@ const CLEARED_AT_ONCE = 512;
 const READ_AHEAD_BYTES = 4 << 20;
 
 export interface IndexCompactorOptions {
-  readonly runtime: Runtime;
+  readonly spareTime: SpareTime;
   readonly store: Store;
   /** A merger waits for the next batch of this partition. */
   readonly onMerged: (partition: Partition) => void;
@@ -145,7 +142,7 @@ export class IndexCompactor {
 
   async #merge(partition: Partition): Promise<void> {
     const { index, number } = partition;
-    const { store } = this.#options;
+    const { store, spareTime } = this.#options;
     await this.#sweep(partition);
     // A batch that came meanwhile made it due once more; the merger there is has to be taken in first.
     if (index.isMerging || this.#isOver(partition)) return;
@@ -158,7 +155,8 @@ export class IndexCompactor {
     const writer = new RunWriter(partition, id, store);
     const scan = reader.scan({ from: '', to: LAST });
     let work = 0;
-    let rested = 0;
+    let asked = 0;
+    const turn = spareTime.begin(() => (index.committed.runs.length / RUNS_URGENT) ** 3);
     for (;;) {
       const part = scan.next(true);
       if (part !== undefined) {
@@ -169,10 +167,9 @@ export class IndexCompactor {
       } else if (scan.pending === undefined) break;
       else await scan.pending;
       if (writer.isFull) await writer.flush();
-      const slices = Math.floor((work + scan.summed - rested) / SLICE_POSTINGS);
-      if (slices > 0) {
-        rested = work + scan.summed;
-        await this.#rest(partition, slices);
+      if (work + scan.summed - asked >= PIECE_POSTINGS) {
+        asked = work + scan.summed;
+        await turn();
       }
       if (this.#isOver(partition)) return await writer.abandon();
     }
@@ -180,12 +177,6 @@ export class IndexCompactor {
     if (this.#isOver(partition)) return;
     index.finish({ replaced, by });
     this.#options.onMerged(partition);
-  }
-
-  #rest({ index }: Partition, slices: number): Promise<void> {
-    const { runtime } = this.#options;
-    if (index.committed.runs.length < RUNS_URGENT) return sleep(runtime, slices);
-    return new Promise((resolve) => runtime.soon(resolve));
   }
 }
 

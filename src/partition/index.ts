@@ -15,6 +15,7 @@ export {
   withoutOthers,
 } from './entry.ts';
 export { ViewsForgetfulError } from './horizon.ts';
+export type { Heir, PartitionHostOptions, PartitionRules } from './host-options.ts';
 export { conversionPercent } from './index-conversion.ts';
 export type { Intent, PutIntent, Stamp, WriteOutcome } from './intent.ts';
 export type { HeldItem } from './item-cache.ts';
@@ -28,12 +29,7 @@ export {
   openConflicts,
 } from './open-conflicts.ts';
 export { Partition } from './partition.ts';
-export {
-  type Heir,
-  PartitionHost,
-  type PartitionHostOptions,
-  type PartitionRules,
-} from './partition-host.ts';
+export { PartitionHost } from './partition-host.ts';
 export type { SourceView } from './partition-source.ts';
 export type { OpenedListener, PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export { Transaction, type TransactionOutcome } from './transaction.ts';

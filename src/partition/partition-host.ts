@@ -1,18 +1,16 @@
 import { assert, WeightedCache } from '../base/index.ts';
-import type { HybridClock, Origin, VersionVector } from '../causality/index.ts';
+import type { Origin, VersionVector } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Indexer } from '../index/index.ts';
-import { type Log, LogDamagedError, type PartitionNumber } from '../log/index.ts';
+import { LogDamagedError, type PartitionNumber } from '../log/index.ts';
 import type { QuerySource } from '../query/index.ts';
-import type { EpkRange, UniqueKeys } from '../resource/index.ts';
-import { type Cancel, type Runtime, Turns } from '../runtime/index.ts';
-import type { Store } from '../store/index.ts';
+import type { EpkRange } from '../resource/index.ts';
+import { type Cancel, SpareTime, Turns } from '../runtime/index.ts';
 import { type ItemVersions, readVersions } from './all-versions.ts';
 import type { ChangesRequest } from './change-scan.ts';
-import { Collector, type CollectorOptions } from './collector.ts';
-import type { Descent } from './descent.ts';
-import type { ExpiryOptions } from './expiry.ts';
+import { Collector } from './collector.ts';
 import { buildExpiryIndex, hasExpiryIndex } from './expiry-index.ts';
+import type { Heir, PartitionHostOptions, PartitionRules } from './host-options.ts';
 import { IndexCompactor } from './index-compactor.ts';
 import { needsConversion } from './index-conversion.ts';
 import { ItemCache } from './item-cache.ts';
@@ -26,47 +24,6 @@ import { expiryMarkKey, partitionBounds, positionKey, stateKey } from './store-k
 import { storedPartitions } from './stored-partitions.ts';
 import { VectorMemory } from './vector-views.ts';
 import { ViewFeeder } from './view-feeder.ts';
-
-export interface PartitionHostOptions extends Pick<CollectorOptions, 'mayExpire'>, Partial<ExpiryOptions> {
-  readonly runtime: Runtime;
-  readonly log: Log;
-  readonly store: Store;
-  readonly clock: HybridClock;
-  /** Bytes of recently used items kept in memory, over all partitions. */
-  readonly cacheBytesMax: number;
-  /** Writes wait while the store lags by more than this many bytes. */
-  readonly dirtyBytesMax: number;
-  /** The store is fed when so many items wait for it, or two seconds after the first. Default 1024. */
-  readonly batchItems?: number;
-  /** See PartitionOptions; asked for at each write, since levels change. */
-  readonly admitWrite?: (partition: PartitionNumber, head: number) => void;
-  /**
-   * Bytes of vectors kept in memory, over all partitions, for those that have vector indexes. Default 256
-   * MiB.
-   */
-  readonly vectorBytesMax?: number;
-  /** The store failed: this node must be opened anew. */
-  readonly onFailed: (reason: unknown) => void;
-}
-
-/** What a container demands of its items, and where a partition comes from. */
-export interface PartitionRules {
-  /** In seconds; -1 for items with one of their own only. */
-  readonly defaultTtl?: number | undefined;
-  readonly uniqueKeys?: UniqueKeys | undefined;
-  /** Undefined for a partition that its container was made with. */
-  readonly descent?: Descent | undefined;
-  /** Whether entries say what they replaced. */
-  readonly keepsHistory?: boolean;
-}
-
-/** A partition that is to take over a part of another one. */
-export interface Heir {
-  readonly number: PartitionNumber;
-  readonly origin: Origin;
-  readonly indexer: Indexer;
-  readonly rules: PartitionRules & { readonly descent: Descent };
-}
 
 interface Growing {
   readonly partition: Partition;
@@ -122,12 +79,15 @@ export class PartitionHost implements PartitionTable {
       room: () => this.#feeder.room(BACKGROUND_SHARE),
     });
     this.#vectorMemory = new VectorMemory(options.vectorBytesMax ?? VECTOR_BYTES_MAX);
+    const { spareTime = new SpareTime(options.runtime) } = options;
     this.#compactor = new IndexCompactor({
       ...options,
+      spareTime,
       onMerged: (partition) => this.#feeder.markBehind(partition),
     });
     this.#feeder = new ViewFeeder({
       ...options,
+      spareTime,
       batchItems: options.batchItems ?? BATCH_ITEMS,
       compactor: this.#compactor,
     });

@@ -11,6 +11,9 @@ import type { PartitionLog } from './partition-log.ts';
 import type { VectorViewsOptions } from './vector-views.ts';
 
 /** What a partition is opened with. */
+/** A changed item was `waiting` for the store already; else it was visible (`changed`) or not (`created`). */
+export type DirtyKind = 'created' | 'changed' | 'waiting';
+
 export interface PartitionOptions extends ExpiryOptions {
   readonly number: PartitionNumber;
   readonly origin: Origin;
@@ -24,8 +27,8 @@ export interface PartitionOptions extends ExpiryOptions {
   /** Of the container; undefined when it has none. */
   readonly uniqueKeys: UniqueKeys | undefined;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
-  /** Called for each change of an item: the bytes of its body, and whether it was not waiting already. */
-  readonly onDirty: (partition: Partition, bytes: number, isNew: boolean) => void;
+  /** Called for each change of an item: the bytes of its body, and what it was before. */
+  readonly onDirty: (partition: Partition, bytes: number, kind: DirtyKind) => void;
   /** Resolves when the store has caught up enough for more; undefined when it has. */
   readonly room: () => Promise<void> | undefined;
   /** Resolves when others had their turn on this thread. */

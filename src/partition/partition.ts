@@ -419,7 +419,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   #noteChange(old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean): void {
     if (this.vectors !== undefined && old !== now)
       this.vectors.note(this.#applied.lsn, old?.incarnation, now?.incarnation);
-    this.#options.onDirty(this, now?.body.length ?? 0, isNew);
+    this.#options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');
   }
 
   /** The log's word that it has more of this partition; before any append of that group resolves. */

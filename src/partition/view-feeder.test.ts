@@ -1,79 +1,96 @@
-import { expect, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
 import { PartitionNode } from '../../test/kit/partition-node.ts';
 import { createNodeRuntime, type Runtime } from '../runtime/index.ts';
 import { itemKey } from './item-key.ts';
 
 const ITEMS = 100;
-/** From the first of them until a batch begins. */
-const WAITED_MS = 1_000;
+/** That the feeder makes of them, and again when it tells the partition. */
+const PIECES = 2 * (ITEMS / 4);
 
-/**
- * A node with items that have waited for a while, in which the batch goes through its pieces while no time
- * passes: `rests` are the pauses that it makes, and last until somebody ends them if they are endless.
- */
-async function open({ isEndless = false, item = {} } = {}) {
+/** A node with items that wait, of whose event loop requests take a millisecond in each turn. */
+async function openBusy(item = {}) {
   const real = createNodeRuntime();
-  const rests: number[] = [];
-  let nowMs = 0;
+  let turns = 0;
   let begin = () => {};
   const runtime: Runtime = {
     ...real,
-    monotonicMs: () => nowMs,
-    after: (delayMs, task) => {
-      // The batch is due: its first piece has not begun.
-      if (delayMs > WAITED_MS) {
-        begin = task;
-        return () => undefined;
-      }
-      rests.push(delayMs);
-      if (isEndless) return () => undefined;
-      nowMs += delayMs;
-      return real.after(0, task);
+    monotonicMs: () => turns,
+    soon: (task) =>
+      real.soon(() => {
+        turns++;
+        task();
+      }),
+    after: (_delayMs, task) => {
+      begin = task;
+      return () => undefined;
     },
   };
   const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
   const writes = Array.from({ length: ITEMS }, (_, i) => {
-    const id = `i${i}`;
-    const parsed = { id, ...item };
+    const parsed = { id: `i${i}`, ...item };
     const body = Buffer.from(JSON.stringify(parsed));
     const intent = { kind: 'put' as const, priority: undefined, render: () => ({ body, parsed }) };
-    return partition.write(itemKey('AA', id), () => intent);
+    return partition.write(itemKey('AA', parsed.id), () => intent);
   });
   await Promise.all(writes);
-  nowMs += WAITED_MS;
-  return { host, partition, rests, begin: () => begin() };
+  return { host, partition, turns: () => turns, begin: () => begin() };
 }
 
-test('a batch that nobody waits for takes half of the time in which it came', async () => {
-  const { partition, rests, begin } = await open();
+test('a batch that nobody waits for leaves most turns of a busy loop alone', async () => {
+  const { partition, turns, begin } = await openBusy();
   begin();
   await expect.poll(() => partition.dirty.size).toBe(0);
-  expect(rests.length).toBeGreaterThan(5);
-  const rested = rests.reduce((sum, ms) => sum + ms, 0);
-  expect(rested).toBeGreaterThan(WAITED_MS * 0.4);
-  expect(rested).toBeLessThanOrEqual(WAITED_MS * 0.5);
+  expect(turns()).toBeGreaterThan(3 * PIECES);
 });
 
-test('a batch is quick when somebody waits for its end', async () => {
-  const { host, partition, rests } = await open();
+test.each([false, true])('a batch is quick when somebody waits for it; begun before: %s', async (isBegun) => {
+  const { host, partition, turns, begin } = await openBusy();
+  if (isBegun) begin();
   await host.drain();
   expect(partition.dirty.size).toBe(0);
-  expect(rests).toEqual([]);
-});
-
-test('whoever comes to wait ends the rest of a batch', async () => {
-  const { host, partition, rests, begin } = await open({ isEndless: true });
-  begin();
-  await expect.poll(() => rests.length).toBe(1);
-  await host.drain();
-  expect(partition.dirty.size).toBe(0);
-  expect(rests.length).toBe(1);
+  expect(turns()).toBeLessThan(1.5 * PIECES);
 });
 
 test('items with thousands of terms go one by one', async () => {
-  const words = Array.from({ length: 1_500 }, (_, i) => `w${i}`);
-  const { partition, rests, begin } = await open({ item: { words } });
-  begin();
-  await expect.poll(() => partition.dirty.size, { timeout: 20_000 }).toBe(0);
-  expect(rests.length).toBeGreaterThan(ITEMS / 2);
+  const { host, partition, turns } = await openBusy({
+    words: Array.from({ length: 1_500 }, (_, i) => `w${i}`),
+  });
+  const seen = new Set<number>();
+  for (const dirty of partition.dirty.list()) {
+    const termsBy = dirty.termsBy.bind(dirty);
+    dirty.termsBy = (indexer) => {
+      seen.add(turns());
+      return termsBy(indexer);
+    };
+  }
+  await host.drain();
+  expect(seen.size).toBe(ITEMS);
+});
+
+test('new items are fed in small batches while they come slowly; replaced ones wait for a full one', async () => {
+  let ms = 0;
+  const runtime = { ...createNodeRuntime(), monotonicMs: () => ms, after: () => () => undefined };
+  const { partition } = await PartitionNode.open({ number: 1, host: { runtime, batchItems: 40 } });
+  const write = async (from: number, to: number) => {
+    for (let id = from; id < to; id++) {
+      const render = () => ({ body: Buffer.from(`{"id":"${id}"}`) });
+      await partition.write(itemKey('00', `${id}`), () => ({ kind: 'put', priority: undefined, render }));
+    }
+  };
+  const expectFed = async (lsn: number) => {
+    await vi.waitFor(() => expect(partition.fed.lsn).toBe(lsn));
+    await sleep(30);
+    expect(partition.fed.lsn).toBe(lsn);
+  };
+  await write(0, 20);
+  await expectFed(0);
+  ms += 100;
+  await write(20, 21);
+  await expectFed(21);
+  ms += 100;
+  await write(0, 30);
+  await expectFed(21);
+  await write(30, 31);
+  await expectFed(52);
 });

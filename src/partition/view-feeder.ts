@@ -1,20 +1,20 @@
 /**
  * Feeds the store behind the log. The log has already acknowledged, so nothing here is on a client's path:
- * what counts is that batches are few and large, that a batch never claims a position that the log does not
- * durably have, and that requests find the event loop free between slices of work.
+ * what counts is that batches are few, that a batch never claims a position that the log does not durably
+ * have, and that the work is done in the time that requests leave.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert, WeightedCache } from '../base/index.ts';
 import { encodeFences, type Indexer, type PackedTerms, PostingGatherer } from '../index/index.ts';
-import { type Runtime, Turns } from '../runtime/index.ts';
+import type { Runtime, SpareTime } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
-import { BatchPace } from './batch-pace.ts';
 import type { DirtyItem } from './dirty-item.ts';
 import { encodeHorizon, type Horizon } from './horizon.ts';
 import type { IndexCompactor } from './index-compactor.ts';
 import { convertSome, indexersByNumber, needsConversion } from './index-conversion.ts';
 import { encodeManifest, type IndexRules, type IndexRun, newRun } from './index-runs.ts';
 import type { Partition } from './partition.ts';
+import type { DirtyKind } from './partition-options.ts';
 import { encodePosition, encodeVector, type Position } from './record.ts';
 import {
   blockKey,
@@ -34,20 +34,26 @@ const BATCH_DELAY_MS = 2_000;
 const ITEM_OVERHEAD_BYTES = 3000;
 /** Items whose index terms are remembered, at half a kilobyte each. */
 const RECENT_TERMS = 2048;
-/** Items turned into store writes before the event loop gets its turn. */
-const SLICE_ITEMS = 8;
+/** Items turned into store writes before the feeder asks whether it may go on. */
+const PIECE_ITEMS = 4;
 /** The same of items whose texts have thousands of words. */
-const SLICE_POSTINGS = 1_024;
+const PIECE_POSTINGS = 256;
 /**
- * A batch may take this part of the time in which its items came: it keeps up with them, and what comes
- * meanwhile is less than a batch.
+ * New items are seldom written again soon, so they gain nothing by waiting, and the log's next sync waits
+ * while the disk takes a large batch. They are fed this often, when they make this part of a full batch.
  */
-const SPREAD_SHARE = 0.5;
+const CREATED_EVERY_MS = 100;
+const CREATED_SHARE_MIN = 1 / 4;
+/** What the feeder claims of a busy event loop when another batch is full before this one is through. */
+const CLAIM_BEHIND = 0.25;
+/** The same when somebody waits for it. */
+const CLAIM_AWAITED = 2;
 /** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
 const RUN_POSTINGS = 32_768;
 
 export interface ViewFeederOptions {
   readonly runtime: Runtime;
+  readonly spareTime: SpareTime;
   readonly store: Store;
   /** Writes wait while more than this many bytes are not yet in the store. */
   readonly dirtyBytesMax: number;
@@ -57,6 +63,8 @@ export interface ViewFeederOptions {
   /** The store failed: nothing more will be fed. */
   readonly onFailed: (reason: unknown) => void;
 }
+
+type Turn = () => Promise<void>;
 
 /** What one partition has waiting. */
 interface Backlog {
@@ -78,25 +86,26 @@ interface Feed {
 
 export class ViewFeeder {
   readonly #options: ViewFeederOptions;
-  readonly #turns: Turns;
   readonly #recentTerms = new WeightedCache<string, PackedTerms>(RECENT_TERMS);
   #waiting = new Map<Partition, Backlog>();
   /** Partitions whose index is being converted: each batch takes them a step on. */
   readonly #converting = new Set<Partition>();
+  /** When the last batch was taken. */
+  #takenMs = 0;
   #waitingItems = 0;
+  /** Items that were created since then. */
+  #createdItems = 0;
   #waitingBytes = 0;
   #feedingBytes = 0;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
-  #pace: BatchPace | undefined;
-  /** When the first of those that wait came. */
-  #waitingSinceMs = 0;
+  /** Whether somebody waits for the end of the batch under way. */
+  #isAwaited = false;
   #roomWaiters: (() => void)[] = [];
   #isStopped = false;
 
   constructor(options: ViewFeederOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.runtime);
   }
 
   /** Bytes that only the log and memory hold. */
@@ -105,17 +114,16 @@ export class ViewFeeder {
   }
 
   /** Takes note that `partition` has something to feed. */
-  markDirty(partition: Partition, bytes: number, isNew: boolean): void {
+  markDirty(partition: Partition, bytes: number, kind: DirtyKind): void {
     const backlog = this.#backlogOf(partition);
     // An item that is written again and again waits once: only its last state will reach the store.
-    if (isNew) {
+    if (kind !== 'waiting') {
       const cost = bytes + ITEM_OVERHEAD_BYTES;
-      if (this.#waitingItems === 0) this.#waitingSinceMs = this.#options.runtime.monotonicMs();
       backlog.items += 1;
+      if (kind === 'created') this.#createdItems += 1;
       backlog.bytes += cost;
       this.#waitingItems += 1;
       this.#waitingBytes += cost;
-      if (this.#waitingItems >= this.#options.batchItems) this.#pace?.hurry();
     }
     this.#schedule();
   }
@@ -148,10 +156,15 @@ export class ViewFeeder {
     if (this.#isStopped || this.#running !== undefined) return;
     const isConverting = this.#converting.size > 0;
     if (this.#waiting.size === 0 && !isConverting) return;
-    const isFull = this.#waitingItems >= this.#options.batchItems;
-    const isPressing = isFull || isConverting || this.#roomWaiters.length > 0;
-    if (isPressing) this.#start();
+    if (isConverting || this.#roomWaiters.length > 0 || this.#isWorthABatch()) this.#start();
     else this.#cancelTimer ??= this.#options.runtime.after(BATCH_DELAY_MS, () => this.#start());
+  }
+
+  #isWorthABatch(): boolean {
+    const { runtime, batchItems } = this.#options;
+    if (this.#waitingItems >= batchItems) return true;
+    if (this.#createdItems < CREATED_SHARE_MIN * batchItems) return false;
+    return runtime.monotonicMs() - this.#takenMs >= CREATED_EVERY_MS;
   }
 
   /** The partition is dropped: what it had waiting is waited for no more. */
@@ -177,7 +190,6 @@ export class ViewFeeder {
     if (this.#hasRoom(share)) return undefined;
     return new Promise((resolve) => {
       this.#roomWaiters.push(resolve);
-      this.#pace?.hurry();
       this.#schedule();
     });
   }
@@ -187,7 +199,7 @@ export class ViewFeeder {
    * for ever.
    */
   async batchEnd(): Promise<void> {
-    this.#pace?.hurry();
+    this.#isAwaited = true;
     await this.#running;
   }
 
@@ -203,7 +215,7 @@ export class ViewFeeder {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTimer?.();
-    this.#pace?.hurry();
+    this.#isAwaited = true;
     await this.#running;
     this.#wakeRoomWaiters();
   }
@@ -213,8 +225,8 @@ export class ViewFeeder {
     this.#cancelTimer = undefined;
     if (this.#isStopped || this.#running !== undefined) return;
     if (this.#waiting.size === 0 && this.#converting.size === 0) return;
-    this.#pace = this.#newPace();
-    this.#running = this.#feed(this.#pace)
+    this.#isAwaited = false;
+    this.#running = this.#feed(this.#options.spareTime.begin(() => this.#claim()))
       .catch((error: unknown) => {
         this.#isStopped = true;
         this.#options.onFailed(error);
@@ -227,12 +239,11 @@ export class ViewFeeder {
       });
   }
 
-  #newPace(): BatchPace {
-    const { runtime } = this.#options;
-    const waitedMs = this.#waitingItems === 0 ? 0 : runtime.monotonicMs() - this.#waitingSinceMs;
-    const isPressing = this.#converting.size > 0 || this.#roomWaiters.length > 0;
-    const spreadMs = isPressing ? 0 : SPREAD_SHARE * waitedMs;
-    return new BatchPace(runtime, { spreadMs, pieces: Math.max(1, this.#waitingItems) });
+  /** Next to nothing while the feeder keeps up in the time that requests leave; see SpareTime. */
+  #claim(): number {
+    if (this.#isAwaited || this.#roomWaiters.length > 0) return CLAIM_AWAITED;
+    const batchesBehind = this.#waitingItems / this.#options.batchItems + (this.#converting.size > 0 ? 1 : 0);
+    return Math.min(CLAIM_AWAITED, CLAIM_BEHIND * batchesBehind ** 2);
   }
 
   #wakeRoomWaiters(): void {
@@ -241,9 +252,9 @@ export class ViewFeeder {
     for (const wake of waiters) wake();
   }
 
-  async #feed(pace: BatchPace): Promise<void> {
+  async #feed(turn: Turn): Promise<void> {
     // Never in the middle of somebody's write: position and items must belong together.
-    await this.#turn();
+    await turn();
     if (this.#isStopped) return;
     const feeds: Feed[] = [];
     for (const partition of this.#converting) this.#backlogOf(partition);
@@ -251,6 +262,8 @@ export class ViewFeeder {
     this.#waiting = new Map();
     this.#feedingBytes = this.#waitingBytes;
     this.#waitingItems = 0;
+    this.#createdItems = 0;
+    this.#takenMs = this.#options.runtime.monotonicMs();
     this.#waitingBytes = 0;
     const batch = this.#options.store.batch();
     const done: Feed[] = [];
@@ -258,7 +271,7 @@ export class ViewFeeder {
       const { partition, position } = feed;
       // A position must be durable in the log before the store may claim it.
       if (!(await isSettled(partition, position))) continue;
-      await this.#writeFeed(feed, batch, pace);
+      await this.#writeFeed(feed, batch, turn);
       done.push(feed);
     }
     if (this.#isStopped) {
@@ -278,7 +291,7 @@ export class ViewFeeder {
       if (claims !== undefined) partition.unique?.fed(claims);
       for (const item of changes) {
         partition.fedItem(item);
-        if (++told % SLICE_ITEMS === 0) await this.#turn();
+        if (++told % PIECE_ITEMS === 0) await turn();
       }
     }
   }
@@ -286,11 +299,11 @@ export class ViewFeeder {
   async #writeFeed(
     { partition, position, changes, indexer, claims, horizon }: Feed,
     batch: StoreBatch,
-    pace: BatchPace,
+    turn: Turn,
   ): Promise<void> {
     const { number, index } = partition;
     const added: IndexRun[] = [];
-    const rules = await this.#convert(partition, indexer, added, batch);
+    const rules = await this.#convert(partition, indexer, added, batch, turn);
     const indexerOf = indexersByNumber(rules, indexer);
     const { isIndexed: keepsExpiry } = partition.expiry;
     let postings = new PostingGatherer();
@@ -301,16 +314,16 @@ export class ViewFeeder {
       const indexing = { indexerOf, recent: this.#recentTerms, keepsExpiry, postings };
       writeViews(number, { before: change.stored, after: change.view(), terms }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
-        added.push(await this.#writeRun(partition, postings, batch));
+        added.push(await this.#writeRun(partition, postings, batch, turn));
         postings = new PostingGatherer();
         postingsBefore = 0;
       }
       const items = place + 1 - itemsBefore;
-      if (items < SLICE_ITEMS && postings.size - postingsBefore < SLICE_POSTINGS) continue;
-      await pace.worked(items);
+      if (items < PIECE_ITEMS && postings.size - postingsBefore < PIECE_POSTINGS) continue;
+      await turn();
       [itemsBefore, postingsBefore] = [place + 1, postings.size];
     }
-    if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch));
+    if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));
     if (added.length > 0 || index.hasFinished || !isDeepStrictEqual(rules, index.committed.rules)) {
       batch.set(manifestKey(number), encodeManifest(index.propose(added, rules)));
     }
@@ -329,14 +342,15 @@ export class ViewFeeder {
     indexer: Indexer,
     added: IndexRun[],
     batch: StoreBatch,
+    turn: Turn,
   ): Promise<IndexRules> {
     const { rules: known } = partition.index.committed;
     if (known !== undefined && known.conversion === undefined && known.rules === indexer.rules) return known;
     // Terms that were remembered are those of other rules.
     this.#recentTerms.clear();
     const postings = new PostingGatherer();
-    const rules = await convertSome(partition, indexer, this.#options.store, postings, () => this.#turn());
-    if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch));
+    const rules = await convertSome(partition, indexer, this.#options.store, postings, turn);
+    if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));
     return rules;
   }
 
@@ -344,16 +358,13 @@ export class ViewFeeder {
     { number, index }: Partition,
     postings: PostingGatherer,
     batch: StoreBatch,
+    turn: Turn,
   ): Promise<IndexRun> {
     const id = index.takeId();
     const emit = (place: number, block: Buffer) => batch.set(blockKey(number, id, place), block);
-    const { fences, bytes } = await postings.build(emit, this.#turns.begin());
+    const { fences, bytes } = await postings.build(emit, turn);
     if (fences.terms.length > 1) batch.set(fencesKey(number, id), encodeFences(fences));
     return newRun(id, fences, bytes);
-  }
-
-  #turn(): Promise<void> {
-    return new Promise((resolve) => this.#options.runtime.soon(resolve));
   }
 }
 

@@ -9,6 +9,7 @@ import {
   createLocalNetwork,
   type HttpHandler,
   type Network,
+  SpareTime,
 } from '../runtime/index.ts';
 import { createScriptPool, type ScriptRunner } from '../script/index.ts';
 import { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
@@ -51,6 +52,7 @@ export class LocalPlanet implements Planet {
   readonly #members = new Map<string, LocalRegion>();
   readonly #clocks = new Map<string, AdjustableClocks>();
   readonly #runner: ScriptRunner;
+  readonly #spareTime: SpareTime;
   readonly #log: (line: string) => void;
 
   constructor(options: LocalPlanetOptions) {
@@ -59,6 +61,7 @@ export class LocalPlanet implements Planet {
     this.directory = directory;
     this.#log = options.log;
     this.#runner = createScriptPool({ runtime });
+    this.#spareTime = new SpareTime(runtime);
     const latest = (region: string) => this.#members.get(region)?.status();
     this.#admission = {
       runtime,
@@ -121,7 +124,12 @@ export class LocalPlanet implements Planet {
   #found(region: string): LocalRegion {
     const options = this.#options;
     const clocks = createAdjustableClocks(options.runtime);
-    const place = { ...this.#placeOf(region, this.#network), runtime: clocks.runtime, runner: this.#runner };
+    const place = {
+      ...this.#placeOf(region, this.#network),
+      runtime: clocks.runtime,
+      spareTime: this.#spareTime,
+      runner: this.#runner,
+    };
     const member = new LocalRegion({ ...options, ...place, paths: options.pathsOf(region) });
     this.#clocks.set(region, clocks);
     this.#members.set(region, member);

@@ -29,6 +29,7 @@ import type {
   HttpResponse,
   Network,
   Runtime,
+  SpareTime,
 } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
@@ -41,6 +42,8 @@ import { Turns } from './turns.ts';
 
 export interface LocalRegionOptions {
   readonly runtime: Runtime;
+  /** Of regions that share a process. */
+  readonly spareTime?: SpareTime;
   readonly disk: Disk;
   readonly network: Network;
   readonly directory: Directory;

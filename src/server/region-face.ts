@@ -5,7 +5,7 @@ import type { Origin } from '../causality/index.ts';
 import type { Engine } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
-import type { Network, Runtime } from '../runtime/index.ts';
+import type { Network, Runtime, SpareTime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { Store } from '../store/index.ts';
 
@@ -32,6 +32,8 @@ export interface RegionOptions {
   /** For the person who runs the server: what is wrong and goes on. */
   readonly warn?: (line: string) => void;
   /** The region can go on no longer; it must be closed and opened anew. */
+  /** See PartitionHostOptions. */
+  readonly spareTime?: SpareTime | undefined;
   readonly onFailed: (reason: unknown) => void;
 }
 

@@ -97,6 +97,7 @@ class RegionNode implements Region {
     const memory = options.memory ?? MEMORY_DEFAULT;
     this.#host = new PartitionHost({
       runtime,
+      spareTime: options.spareTime,
       log,
       store,
       clock: this.#hybridClock,
