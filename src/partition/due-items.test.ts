@@ -127,6 +127,7 @@ test('queries find what is shown, whatever expires, comes back or is being store
 interface Look {
   read: number;
   meanwhile?: (() => Promise<void>) | undefined;
+  whileClosing?: (() => Promise<void>) | undefined;
 }
 
 function watchDeadlines(store: Store): Look {
@@ -153,7 +154,12 @@ function watchDeadlines(store: Store): Look {
       get: inner.get.bind(inner),
       getMany: inner.getMany.bind(inner),
       scan,
-      close: inner.close.bind(inner),
+      close: async () => {
+        const { whileClosing } = look;
+        look.whileClosing = undefined;
+        await whileClosing?.();
+        await inner.close();
+      },
     };
   };
   return look;
@@ -186,6 +192,15 @@ test('what is stored while deadlines are looked up counts as it is stored', asyn
   world.clock.ms += 11_000;
   await world.listed();
   expect(await world.listed()).toEqual(['a']);
+});
+
+test('so does what is stored when they are all read, before the look has ended', async () => {
+  const world = await Expiring.open();
+  await world.write('a');
+  await world.write('b');
+  watchDeadlines(world.node.store).whileClosing = () => world.node.host.drain();
+  world.clock.ms += 11_000;
+  expect(await world.listed()).toEqual([]);
 });
 
 test('expired items that have to stay are looked at again when that may have changed', async () => {

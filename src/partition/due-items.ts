@@ -79,8 +79,9 @@ export class DueItems {
         }
       }
     } finally {
-      this.#changed = undefined;
+      // Only then: what is stored while the snapshot closes is not in `numbers` either.
       await snapshot.close();
+      this.#changed = undefined;
     }
     this.#asOf = asOf;
     this.#numbers = numbers;
