@@ -219,10 +219,11 @@ function printLoads(results) {
 function printCreates({ creates }) {
   if (creates === undefined) return;
   const rows = [
-    ['bare POST', number(creates.barePerSecond, 0)],
-    ['Orrery, 1 region: create', number(creates.perSecond, 0)],
-  ];
-  printTable('In turns', ['', 'ops/s'], rows);
+    ['bare POST', creates.barePerSecond],
+    ['bare POST, synced', creates.syncedPerSecond],
+    ['Orrery, 1 region: create', creates.perSecond],
+  ].map(([name, perSecond]) => [name, number(perSecond, 0), number(perSecond / creates.barePerSecond)]);
+  printTable('In turns', ['', 'ops/s', 'x bare'], rows);
 }
 
 function printQueries(results) {

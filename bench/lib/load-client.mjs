@@ -1,7 +1,7 @@
 // The client process: takes one job over IPC, drives 32 connections, answers with figures.
 import { performance } from 'node:perf_hooks';
 import { Connection } from './connection.mjs';
-import { cpuSeconds, processTree } from './process-figures.mjs';
+import { cpuSeconds, processTree, stolenSeconds } from './process-figures.mjs';
 import { requestSources } from './requests.mjs';
 import { median, percentile } from './statistics.mjs';
 
@@ -15,6 +15,7 @@ class Meter {
   #isOn = false;
   #timer;
   #cpuBefore = 0;
+  #stolenBefore = 0;
   operations = 0;
   failures = {};
   slices = [];
@@ -29,6 +30,7 @@ class Meter {
     this.ownCpu = process.cpuUsage();
     let before = { at: this.startedAt, operations: 0, cpu: cpuSeconds(this.#pids) };
     this.#cpuBefore = before.cpu;
+    this.#stolenBefore = stolenSeconds();
     this.#timer = setInterval(() => {
       const now = { at: performance.now(), operations: this.operations, cpu: cpuSeconds(this.#pids) };
       const operations = now.operations - before.operations;
@@ -62,6 +64,7 @@ class Meter {
         this.operations / seconds > 500 ? median(this.slices) : (cpu * 1e6) / Math.max(1, this.operations),
       serverCores: cpu / seconds,
       clientCores: (own.user + own.system) / 1e6 / seconds,
+      stolenCores: (stolenSeconds() - this.#stolenBefore) / seconds,
       failures: this.failures,
     };
   }

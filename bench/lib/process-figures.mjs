@@ -37,6 +37,14 @@ export function cpuSecondsWithEnded(pid) {
   return cpuSeconds(tree) + ticks / TICKS_PER_SECOND;
 }
 
+/**
+ * Seconds so far, summed over the cores, in which this machine had work to do and its host ran something else
+ * (steal time). 0 on a machine that is not virtual.
+ */
+export function stolenSeconds() {
+  return Number(readFileSync('/proc/stat', 'latin1').split(/ +/, 9)[8]) / TICKS_PER_SECOND;
+}
+
 /** Megabytes: the peak of resident memory, and what of it now is private (not shared, not files). */
 export function memory(pid) {
   const sum = { peakMb: 0, privateMb: 0 };

@@ -27,11 +27,12 @@ export function loadRow(name, figures) {
     number(figures.p99Ms),
     number(figures.cpuUs, 1),
     number(figures.serverCores),
+    number(figures.stolenCores),
     figures.isClientBound ? 'client-bound' : '',
   ];
 }
 
-export const LOAD_HEAD = ['', 'ops/s', 'p50 ms', 'p99 ms', 'server CPU us/op', 'cores', ''];
+export const LOAD_HEAD = ['', 'ops/s', 'p50 ms', 'p99 ms', 'server CPU us/op', 'cores', 'stolen', ''];
 
 /** `found`: see `targets`. */
 export function printTargets(found) {

@@ -15,10 +15,11 @@ export async function measureHalfLoad(regions, { seconds }) {
   await runLoad({ ...common, scenario: 'create', count: ITEMS });
   const figures = {};
   for (const scenario of ['read', 'upsert', 'create']) {
+    const job = { ...common, scenario, seconds: LONGER * seconds };
     // Right before, on the same server: the machine's speed drifts, and the compiler is not to be measured.
-    const { perSecond, taken } = await runLoad({ ...common, scenario, from: ITEMS });
-    const half = { rate: perSecond / 2, from: taken, seconds: LONGER * seconds };
-    figures[scenario] = await runLoad({ ...common, scenario, ...half });
+    // For as long: a core's speed changes every few seconds, and the highest load is one that can be kept up.
+    const { perSecond, taken } = await runLoad({ ...job, from: ITEMS });
+    figures[scenario] = await runLoad({ ...job, rate: perSecond / 2, from: taken });
   }
   await server.dispose();
   return figures;
