@@ -3,7 +3,7 @@ import { PartitionNode } from '../../test/kit/partition-node.ts';
 import { createNodeRuntime } from '../runtime/index.ts';
 import type { Store, StoreCursor, StoreSnapshot } from '../store/index.ts';
 import { dueNumbers } from './expiry.ts';
-import { buildExpiryIndex } from './expiry-index.ts';
+import { buildExpiryIndex, hasExpiryIndex } from './expiry-index.ts';
 import type { Intent } from './intent.ts';
 import { itemKey } from './item-key.ts';
 
@@ -43,6 +43,16 @@ function interrupted(store: Store, meanwhile: () => Promise<void>): Store {
   });
 }
 
+/** How many items stand in the store's order of deadlines. */
+async function deadlinesIn(store: Store): Promise<number> {
+  const snapshot = store.snapshot();
+  const request = { defaultTtl: 1, nowMs: Date.now() + 60_000 };
+  let count = 0;
+  for await (const some of dueNumbers(snapshot, NUMBER, request)) count += some.length;
+  await snapshot.close();
+  return count;
+}
+
 test('an item that is renewed while deadlines are put in order stands at its new one only', async () => {
   const [west, east] = [
     await PartitionNode.open({ number: NUMBER, origin: 1 }),
@@ -59,12 +69,43 @@ test('an item that is renewed while deadlines are put in order stands at its new
     await west.host.drain();
   });
   await buildExpiryIndex({ partition: west.partition, store, batchEnd: async () => undefined });
-  const snapshot = west.store.snapshot();
-  const request = { defaultTtl: 1, nowMs: Date.now() + 60_000 };
-  const due: number[] = [];
-  for await (const some of dueNumbers(snapshot, NUMBER, request)) due.push(...some);
-  expect(due, 'each item has one deadline').toHaveLength(1);
-  await snapshot.close();
+  expect(await deadlinesIn(west.store), 'each item has one deadline').toBe(1);
+});
+
+test('an item that waits for the store with a write that lost gets its deadline too', async () => {
+  const [{ host, partition, store }, east] = [
+    await PartitionNode.open({ number: NUMBER, origin: 1 }),
+    await PartitionNode.open({ number: NUMBER, origin: 2 }),
+  ];
+  await partition.write(KEY, () => ({ ...put('wins'), priority: 2 }));
+  await east.partition.write(KEY, () => ({ ...put('loses'), priority: 1 }));
+  await host.drain();
+  await partition.receive(await east.partition.read(1, 1 << 20));
+  await host.setDefaultTtl(partition, 10);
+  await host.drain();
+  expect(await deadlinesIn(store)).toBe(1);
+});
+
+test.each([
+  { last: 10, isIndexed: true },
+  { last: undefined, isIndexed: false },
+])('a rule that ends and becomes $last while deadlines are put in order', async ({ last, isIndexed }) => {
+  const { host, partition, store } = await PartitionNode.open({ number: NUMBER, writeMsMax: 1 });
+  const keys = Array.from({ length: 2_000 }, (_, n) => itemKey('0A', `i${n}`));
+  await Promise.all(keys.map((key) => partition.write(key, () => put(''))));
+  await host.drain();
+  let batches = 0;
+  let changes: Promise<unknown> | undefined;
+  const batch = store.batch.bind(store);
+  store.batch = () => {
+    if (++batches === 4)
+      changes = Promise.all([undefined, last].map((s) => host.setDefaultTtl(partition, s)));
+    return batch();
+  };
+  await host.setDefaultTtl(partition, 10);
+  expect(await deadlinesIn(store), 'queries go by them from here on').toBe(keys.length);
+  await changes;
+  expect(hasExpiryIndex(store, NUMBER)).toBe(isIndexed);
 });
 
 test('expired items that carry more conflicts along than fit one entry go in several', async () => {

@@ -335,10 +335,13 @@ export class PartitionHost implements PartitionTable {
     const { expiry } = partition;
     const { store } = this.#options;
     expiry.defaultTtl = defaultTtl;
-    if (defaultTtl === undefined && expiry.isIndexed) {
+    // One build at a time, and it ends with the mark; the rule may have changed once more by then.
+    while (expiry.building !== undefined) await expiry.building;
+    if (partition.isEnded) return;
+    if (expiry.defaultTtl === undefined && expiry.isIndexed) {
       expiry.isIndexed = false;
       await store.write([{ key: expiryMarkKey(partition.number), value: undefined }]);
-    } else if (defaultTtl !== undefined && !expiry.isIndexed) {
+    } else if (expiry.defaultTtl !== undefined && !expiry.isIndexed) {
       const build = { partition, store, batchEnd: () => this.#feeder.batchEnd() };
       expiry.building = buildExpiryIndex(build)
         .catch(this.#failUnlessStopped)

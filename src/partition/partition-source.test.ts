@@ -64,6 +64,23 @@ test('what is written while a query begins is not in it', async () => {
   await source.close();
 });
 
+test('nor is what is written later, when it has been stored and read from there', async () => {
+  // Nothing stays in the cache but what was read last.
+  const { host, partition } = await PartitionNode.open({ number: 1, host: { cacheBytesMax: 4_000 } });
+  const { put } = await rewrite(partition, 'a', 'early');
+  await host.drain();
+  const source = await host.openSource(partition);
+  await rewrite(partition, 'a', 'late');
+  await host.drain();
+  await write(partition, 50);
+  await host.drain();
+  for (let i = 0; i < 50; i++) partition.lookup(itemKey('AA', `i${i}`));
+  expect(partition.lookup(itemKey('AA', 'a'))?.lsn, 'it comes from the store').toBe(0);
+  const [item] = await source.load([put?.incarnation ?? 0]);
+  expect(String(item?.text)).toContain('early');
+  await source.close();
+});
+
 test('who asks for one path again and again is told the same', async () => {
   const { host, partition } = await PartitionNode.open({ number: 1 });
   await write(partition, 700);

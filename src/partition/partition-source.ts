@@ -336,12 +336,16 @@ class PartitionSource implements QuerySource {
     if (this.#hidden.has(number)) return undefined;
     const cached =
       this.#loaded > SCANNED_MIN ? this.#cache.peekByNumber(number) : this.#cache.getByNumber(number);
-    // A later state of the item than this source shows must not leak in.
-    if (cached?.visible === undefined || cached.lsn > this.lsn) {
+    if (cached?.visible === undefined || this.#mayBeLater(cached.lsn)) {
       return this.#cache.documents.get(number, this.#batches);
     }
     if (this.#isLeftOut(cached.visible)) return undefined;
     return { number, text: asBuffer(cached.visible.body), epk: epkOf(cached.key) };
+  }
+
+  /** Than this source shows. What was loaded from the store has the LSN 0, whichever batch put it there. */
+  #mayBeLater(lsn: Lsn): boolean {
+    return lsn === 0 ? this.#cache.documents.batches !== this.#batches : lsn > this.lsn;
   }
 
   #sourceItem(number: ItemNumber, value: Buffer): SourceItem | undefined {

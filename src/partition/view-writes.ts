@@ -54,8 +54,9 @@ export function writeViews(
   writeState(partition, before, after, batch);
   const old = before?.visible;
   const now = after.visible;
-  if (old === now) return;
+  // Also when it shows the same as before: buildExpiryIndex leaves every dirty item to the feeder.
   if (indexing.keepsExpiry) writeExpiry(partition, old, now, batch);
+  if (old === now) return;
   const { postings } = indexing;
   const moved = old !== undefined && now !== undefined && old.incarnation !== now.incarnation;
   const changesSides = moved || isIndexed(old) !== isIndexed(now);
