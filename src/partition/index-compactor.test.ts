@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { EVERYTHING, makeFolder, PartitionNode } from '../../test/kit/partition-node.ts';
 import { allRange, equalRange, pathId, rangeAbove, typeRange } from '../index/index.ts';
-import { createNodeRuntime } from '../runtime/index.ts';
+import { createNodeRuntime, SpareTime } from '../runtime/index.ts';
 import { MemoryStoreState, type Store } from '../store/index.ts';
 import { chooseRuns } from './index-compactor.ts';
 import { type IndexRun, keyTerm } from './index-runs.ts';
@@ -116,6 +116,34 @@ describe('the runs of an index', () => {
       [...named].sort(),
     );
     await node.close();
+  });
+
+  test('are not merged at leisure while a stop waits for that, however busy the process is', async () => {
+    let busyMs = 0;
+    const soon = (task: () => void) =>
+      runtime.soon(() => {
+        busyMs += 1;
+        task();
+      });
+    const spareTime = new SpareTime({ soon, monotonicMs: () => busyMs });
+    let isOver = false;
+    const anotherRegion = (async () => {
+      for (const turn = spareTime.begin(); !isOver; ) await turn();
+    })();
+    const { host, partition } = await PartitionNode.open({ number: NUMBER, host: { spareTime } });
+    const body = Buffer.from(JSON.stringify({ v: [...Array(500).keys()] }));
+    const intent = { kind: 'put' as const, priority: undefined, render: () => ({ body }) };
+    for (let run = 0; run < 8; run++) {
+      await partition.write(itemKey('0A', `i${run}`), () => intent);
+      await host.drain();
+    }
+    while (!partition.index.isMerging) await new Promise<void>((resolve) => runtime.soon(resolve));
+    await new Promise<void>((resolve) => runtime.soon(resolve));
+    const beforeMs = busyMs;
+    await host.abandon();
+    expect(busyMs - beforeMs).toBeLessThan(100);
+    isOver = true;
+    await anotherRegion;
   });
 
   test('of a dropped partition leave nothing behind', async () => {

@@ -8,7 +8,7 @@
  */
 import { assert, WeightedCache } from '../base/index.ts';
 import { encodeFences, RunBuilder } from '../index/index.ts';
-import type { SpareTime } from '../runtime/index.ts';
+import { CLAIM_AWAITED, type SpareTime } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
 import { IndexReader } from './index-reader.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
@@ -113,6 +113,12 @@ export class IndexCompactor {
     return this.#isStopped || partition.isEnded;
   }
 
+  /** See SpareTime. A merger that is over needs a turn to find that out, and `stop` or `leave` waits. */
+  #claim(partition: Partition): number {
+    if (this.#isOver(partition)) return CLAIM_AWAITED;
+    return (partition.index.committed.runs.length / RUNS_URGENT) ** 3;
+  }
+
   async #clear(partition: Partition, runs: readonly IndexRun[]): Promise<void> {
     const { store } = this.#options;
     const { number } = partition;
@@ -156,7 +162,7 @@ export class IndexCompactor {
     const scan = reader.scan({ from: '', to: LAST });
     let work = 0;
     let asked = 0;
-    const turn = spareTime.begin(() => (index.committed.runs.length / RUNS_URGENT) ** 3);
+    const turn = spareTime.begin(() => this.#claim(partition));
     for (;;) {
       const part = scan.next(true);
       if (part !== undefined) {

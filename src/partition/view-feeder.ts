@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assert, WeightedCache } from '../base/index.ts';
 import { encodeFences, type Indexer, type PackedTerms, PostingGatherer } from '../index/index.ts';
-import type { Runtime, SpareTime } from '../runtime/index.ts';
+import { CLAIM_AWAITED, type Runtime, type SpareTime } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
 import type { DirtyItem } from './dirty-item.ts';
 import { encodeHorizon, type Horizon } from './horizon.ts';
@@ -46,8 +46,6 @@ const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
 /** What the feeder claims of a busy event loop when another batch is full before this one is through. */
 const CLAIM_BEHIND = 0.25;
-/** The same when somebody waits for it. */
-const CLAIM_AWAITED = 2;
 /** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
 const RUN_POSTINGS = 32_768;
 

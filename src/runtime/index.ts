@@ -25,7 +25,7 @@ export {
   type DevelopmentCertificates,
 } from './node-tls-certificates.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
-export { SpareTime } from './spare-time.ts';
+export { CLAIM_AWAITED, SpareTime } from './spare-time.ts';
 export { listenTcpProxy, type TcpProxy } from './tcp-proxy.ts';
 export {
   listenToStarter,

@@ -8,6 +8,8 @@ const SLICE_MS_MAX = 2;
 const IDLE_TURN_MS = 0.04;
 /** What every job may claim: it ends some time, however busy the loop is. */
 const CLAIM_MIN = 0.05;
+/** What a job claims when somebody waits for it: two thirds of a busy loop. */
+export const CLAIM_AWAITED = 2;
 /** A job that has worked for so long counts as a new one: a long one does not starve the others. */
 const QUANTUM_MS = 64;
 

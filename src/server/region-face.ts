@@ -31,9 +31,9 @@ export interface RegionOptions {
   readonly awaitsAdmission?: boolean;
   /** For the person who runs the server: what is wrong and goes on. */
   readonly warn?: (line: string) => void;
-  /** The region can go on no longer; it must be closed and opened anew. */
   /** See PartitionHostOptions. */
   readonly spareTime?: SpareTime | undefined;
+  /** The region can go on no longer; it must be closed and opened anew. */
   readonly onFailed: (reason: unknown) => void;
 }
 
