@@ -1,9 +1,10 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ArrayTable, Planet } from '../../test/kit/replication-planet.ts';
 import { undemanding } from '../../test/kit/undemanding-levels.ts';
 import { PERFECT_LINK } from '../../test/simulation/simulated-network.ts';
-import type { Origin } from '../causality/index.ts';
+import { type Origin, VersionVector } from '../causality/index.ts';
 import { createLocalNetwork } from '../runtime/index.ts';
+import { Levels } from './levels.ts';
 import { startReplication } from './replication.ts';
 
 const ABC = ['A', 'B', 'C'];
@@ -51,6 +52,21 @@ describe('streams', () => {
     // Two pullers, 200 ms: a frame of entries and two reports for each 5 ms, or many times as many.
     expect(planet.frames).toBeLessThan(350);
     await planet.until(has(planet, 'B', 1, 1_000), 11);
+  });
+
+  test('where writes wait for other regions, the next one gathers for less long', async () => {
+    const secondArrivesAfterMs = async () => {
+      const planet = await Planet.start({ names: ABC, latencyMs: 5, diskMs: 0.1 });
+      await planet.run(3_000);
+      planet.write('A');
+      await planet.run(0.5);
+      planet.write('A');
+      return planet.until(has(planet, 'B', 1, 2));
+    };
+    const usualMs = await secondArrivesAfterMs();
+    const committed = vi.spyOn(Levels.prototype, 'committedVector').mockReturnValue(new VersionVector());
+    onTestFinished(() => committed.mockRestore());
+    expect(usualMs - (await secondArrivesAfterMs())).toBeCloseTo(3, 0);
   });
 
   test('resuming after a cut sends only what is missing', async () => {
