@@ -158,10 +158,6 @@ export class Feed {
       }
       if (this.#isClosed) return;
       this.#session.completeRead(read, entries, runtime.monotonicMs());
-      if (this.#session.nextRead() === undefined) {
-        this.#sentAtMs = runtime.monotonicMs();
-        this.#session.flush(this.#sentAtMs);
-      }
       this.#send();
       for (const entry of entries) turnBytes += entry.length;
       if (turnBytes < TURN_BYTES) continue;
@@ -169,6 +165,10 @@ export class Feed {
       await new Promise<void>((resolve) => runtime.soon(resolve));
       if (this.#isClosed) return;
     }
+    // However the loop ended: what was left to read may have gone with its partition.
+    this.#sentAtMs = runtime.monotonicMs();
+    this.#session.flush(this.#sentAtMs);
+    this.#send();
   }
 
   #failRead(read: Parameters<SourceSession['failRead']>[0], error: unknown): void {
