@@ -26,6 +26,8 @@ export function hasExpiryIndex(store: Store, partition: number): boolean {
 export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBuild): Promise<void> {
   const { number } = partition;
   const { from, to } = expiryBounds(number);
+  // A batch from the time of an earlier rule may still bring entries, which later ones would not move.
+  await batchEnd();
   await store.clear(from, to);
   partition.expiry.isIndexed = true;
   // A batch that began before may have left entries out.

@@ -20,8 +20,8 @@ import { PartitionLog } from './partition-log.ts';
 import { openSource, type SourceMeans, type SourceView } from './partition-source.ts';
 import { decodePosition } from './record.ts';
 import type { OpenedListener, PartitionTable } from './replicated-partition.ts';
-import { expiryMarkKey, partitionBounds, positionKey, stateKey } from './store-key.ts';
-import { storedPartitions } from './stored-partitions.ts';
+import { expiryMarkKey, positionKey, stateKey } from './store-key.ts';
+import { clearViews, storedPartitions } from './stored-partitions.ts';
 import { VectorMemory } from './vector-views.ts';
 import { ViewFeeder } from './view-feeder.ts';
 
@@ -30,6 +30,12 @@ interface Growing {
   readonly log: PartitionLog;
   /** Ends when it has caught up with what the log had: one round after the other. */
   round: Promise<void>;
+}
+
+/** Applies what the log has and memory lacks, after all earlier rounds: two at once would apply it twice. */
+function catchUp(growing: Growing, pause: () => Promise<void>, chunkBytes?: number): Promise<void> {
+  growing.round = growing.round.then(() => growing.partition.recover(pause, chunkBytes));
+  return growing.round;
 }
 
 /** For what nobody waits for, beside those who serve: the store has so much less to catch up on. */
@@ -110,12 +116,12 @@ export class PartitionHost implements PartitionTable {
     rules: PartitionRules = {},
   ): Promise<Partition> {
     assert(!this.#partitions.has(number), 'a partition is opened once');
-    const growing = this.#growing.get(number);
-    const { partition, log, round } = await (growing ?? this.#load(number, origin, indexer, rules));
+    const growing = await (this.#growing.get(number) ?? this.#load(number, origin, indexer, rules));
+    const { partition, log, round } = growing;
     await round;
     this.#growing.delete(number);
     log.settle();
-    await partition.recover(async () => this.#feeder.room());
+    await catchUp(growing, async () => this.#feeder.room());
     this.#enter(partition);
     await this.setDefaultTtl(partition, rules.defaultTtl);
     return partition;
@@ -175,18 +181,13 @@ export class PartitionHost implements PartitionTable {
   }
 
   /**
-   * A store that claims more than the log has belongs to another log: its views of this partition are
-   * worthless.
+   * A store that claims more than the log has belongs to another log, or was being cleared: its views of this
+   * partition are worthless.
    */
   async #discardFalsePosition(number: PartitionNumber, log: PartitionLog): Promise<void> {
     const stored = this.#options.store.get(positionKey(number));
     if (stored === undefined || decodePosition(stored).lsn <= log.tail()) return;
-    await this.#clearViews(number);
-  }
-
-  #clearViews(number: PartitionNumber): Promise<void> {
-    const { from, to } = partitionBounds(number);
-    return this.#options.store.clear(from, to);
+    await clearViews(this.#options.store, number);
   }
 
   // --- splits ------------------------------------------------------------------------------------------
@@ -212,9 +213,8 @@ export class PartitionHost implements PartitionTable {
       await this.#means.turn();
       await this.#feeder.room(BACKGROUND_SHARE);
     };
-    grown.round = grown.round.then(() => partition.recover(pause, GROWING_CHUNK_BYTES));
     try {
-      await grown.round;
+      await catchUp(grown, pause, GROWING_CHUNK_BYTES);
     } catch (error) {
       // The logs go with the container.
       if (!partition.isEnded) throw error;
@@ -238,8 +238,7 @@ export class PartitionHost implements PartitionTable {
       const growing = await this.#growing.get(number);
       assert(growing !== undefined, 'heirs have grown');
       growing.log.settle();
-      await growing.round;
-      await growing.partition.recover(async () => undefined);
+      await catchUp(growing, async () => undefined);
       ready.push(growing.partition);
     }
     if (this.#isStopped || this.#partitions.get(parent) !== before) return;
@@ -270,7 +269,7 @@ export class PartitionHost implements PartitionTable {
     // A batch under way may still hold keys of it; later ones will not.
     await this.#feeder.batchEnd();
     await this.#compactor.leave(partition);
-    await this.#clearViews(partition.number);
+    await clearViews(this.#options.store, partition.number);
   }
 
   /**
@@ -283,7 +282,7 @@ export class PartitionHost implements PartitionTable {
   ): Promise<void> {
     const { log, store } = this.#options;
     for (const number of await storedPartitions(store)) {
-      if (!serving.has(number)) await this.#clearViews(number);
+      if (!serving.has(number)) await clearViews(store, number);
     }
     for (const number of log.partitions()) if (!isKept(number)) await log.drop(number);
   }
@@ -315,7 +314,7 @@ export class PartitionHost implements PartitionTable {
   /** Removes what is left of a partition that is not open. */
   async forget(number: PartitionNumber): Promise<void> {
     assert(!this.#partitions.has(number), 'an open partition is dropped');
-    await this.#clearViews(number);
+    await clearViews(this.#options.store, number);
     await this.#options.log.drop(number);
   }
 

@@ -23,6 +23,7 @@ import type {
 import type { EpkRange, VectorEmbedding } from '../resource/index.ts';
 import type { Store, StoreSnapshot } from '../store/index.ts';
 import { type DirtyItem, parseBody } from './dirty-item.ts';
+import { hasExpiryIndex } from './expiry-index.ts';
 import { commonCoverage } from './index-conversion.ts';
 import { type BlockCache, IndexReader } from './index-reader.ts';
 import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from './index-runs.ts';
@@ -84,6 +85,7 @@ export async function openSource(
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
   if (partition.expiry.hides) await partition.due.reach();
+  demandViews(partition, store);
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, means, view);
   const unstored = partition.dirty.list();
@@ -101,6 +103,12 @@ export async function openSource(
   }
 }
 
+/** The views of a dropped partition go at once; one that is split leaves an order of deadlines unfinished. */
+function demandViews({ endedBy, expiry, number }: Partition, store: Store): void {
+  if (endedBy === undefined) return;
+  if (endedBy.code === 'OwnerNotFound' || (expiry.hides && !hasExpiryIndex(store, number))) throw endedBy;
+}
+
 class PartitionSource implements QuerySource {
   readonly #number: PartitionNumber;
   readonly #snapshot: StoreSnapshot;
@@ -108,12 +116,13 @@ class PartitionSource implements QuerySource {
   /** How many batches had been begun when the snapshot was taken. */
   readonly #batches: number;
   readonly lsn: Lsn;
+  readonly hidingTtl: number | undefined;
   readonly #blocks: BlockCache;
   /** Manifests that the snapshot may have; one, unless a batch was being written when it was taken. */
   readonly #manifests: readonly [Manifest, ...Manifest[]];
   readonly indexer: QuerySource['indexer'];
   #index: IndexReader | undefined;
-  readonly #vectors: VectorViews | undefined;
+  #vectors: VectorViews | undefined;
   readonly #embeddings: readonly VectorEmbedding[];
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
@@ -143,6 +152,7 @@ class PartitionSource implements QuerySource {
     const hidesExpired = partition.expiry.hides && view.withExpired !== true;
     this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
     this.#passing = { hidden: this.#hidden, turn };
+    this.hidingTtl = hidesExpired ? partition.expiry.defaultTtl : undefined;
     this.#vectors = partition.vectors;
     const { indexer } = partition;
     this.indexer = commonCoverage(this.#manifests, indexer);
@@ -173,6 +183,8 @@ class PartitionSource implements QuerySource {
   }
 
   lay({ hidden, shown }: TransactionOverlay, indexer: Indexer): void {
+    // They are shared: they neither know what a transaction has written, nor may they learn it.
+    if (hidden.length > 0 || shown.length > 0) this.#vectors = undefined;
     for (const number of hidden) {
       this.#hidden.add(number);
       this.#dirty.delete(number);

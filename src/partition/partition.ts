@@ -137,7 +137,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#fed;
   }
 
-  get applied(): Position {
+  get applied(): Position & Pick<AppliedPosition, 'copy'> {
     return this.#applied;
   }
 
@@ -385,6 +385,10 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.vectors?.close();
   }
 
+  get endedBy(): DatabaseError | undefined {
+    return this.#ended;
+  }
+
   get isEnded(): boolean {
     return this.#ended !== undefined;
   }
@@ -470,11 +474,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
       await pause();
     }
     this.#options.clock.resumeAfter(this.#applied.time);
-  }
-
-  /** A picture of where memory is, for the feeder. */
-  position(): Position {
-    return this.#applied.copy();
   }
 
   /** The store now is at `position`; `fedItem` follows for each item of the batch. */

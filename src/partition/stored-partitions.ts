@@ -1,6 +1,7 @@
 import type { PartitionNumber } from '../log/index.ts';
 import type { Store } from '../store/index.ts';
-import { partitionBounds } from './store-key.ts';
+import { encodePosition, START } from './record.ts';
+import { boundKey, kindEnd, partitionBounds, positionKey } from './store-key.ts';
 
 /** Above every number of a partition. */
 const END = Buffer.alloc(5, 0xff);
@@ -22,4 +23,20 @@ export async function storedPartitions(store: Store): Promise<PartitionNumber[]>
   } finally {
     await snapshot.close();
   }
+}
+
+/**
+ * Removes all views of a partition. Meanwhile they claim a position that no log has, so that what a crash
+ * leaves of them is cleared when the partition is opened.
+ */
+export async function clearViews(store: Store, number: PartitionNumber): Promise<void> {
+  const { from, to } = partitionBounds(number);
+  const key = positionKey(number);
+  const value = encodePosition({ ...START, lsn: Number.MAX_SAFE_INTEGER });
+  if (store.get(key) !== undefined) await store.write([{ key, value }]);
+  // States first: whoever still looks an item up must not find one without its document.
+  await store.clear(boundKey(number, 'k'), kindEnd(number, 'k'));
+  await store.clear(from, key);
+  await store.clear(kindEnd(number, 'm'), to);
+  await store.clear(key, kindEnd(number, 'm'));
 }

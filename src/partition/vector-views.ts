@@ -19,6 +19,8 @@ import { parseBody } from './dirty-item.ts';
 /** What views are built from: a query's source, and the moment that it shows. */
 export interface VectorSource extends Pick<QuerySource, 'scanNumbers' | 'load'> {
   readonly lsn: Lsn;
+  /** The time to live by which it hides items: by another one they are back, without any change. */
+  readonly hidingTtl?: number | undefined;
 }
 
 /** Memory for the vectors of all partitions of a node. The least used views give way to others. */
@@ -87,7 +89,7 @@ export class VectorViews {
     embedding: VectorEmbedding,
     request: NearestRequest,
   ): Promise<Nearest | undefined> {
-    const name = JSON.stringify(embedding);
+    const name = JSON.stringify([embedding, source.hidingTtl]);
     let view = this.#views.get(name);
     if (view === undefined) {
       view = new VectorView(embedding, this.#changes, this.#options);

@@ -279,7 +279,9 @@ export class ViewFeeder {
     await batch.commit();
     for (const { partition } of done) {
       this.#options.compactor.settled(partition);
-      if (!needsConversion(partition)) this.#converting.delete(partition);
+      // Before its first batch an index has no rules that a new policy could have differed from.
+      if (needsConversion(partition) && !partition.isEnded) this.#converting.add(partition);
+      else this.#converting.delete(partition);
     }
     // Until the partition is told, the items stay dirty and hide what the store has: there is no hurry.
     let told = 0;
@@ -385,7 +387,7 @@ function takeFeed(partition: Partition): Feed {
     if (stored?.visible !== undefined) documents.drop(stored.visible.incarnation);
     if (number !== undefined) documents.drop(number);
   }
-  const position = partition.position();
+  const position = partition.applied.copy();
   assert(position.lsn >= partition.fed.lsn, 'the store never goes back');
   const claims = partition.unique?.takeChanges();
   const { indexer, horizon } = partition;

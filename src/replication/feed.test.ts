@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { Planet } from '../../test/kit/replication-planet.ts';
 
 /**
- * A has 3 MiB of C's writes in partition 2, which B lacks and awaits from C. B is about to begin a new session
- * with A, and A has a new write for it in partition 1.
+ * A has 3 MiB of C's writes in partition 2, which B lacks and awaits from C. B is about to begin a new
+ * session with A, and A has a new write for it in partition 1.
  */
 async function aboutToResume(): Promise<Planet> {
   const planet = new Planet({ names: ['A', 'B', 'C'], partitions: 2 });
