@@ -290,6 +290,8 @@ export class LocalRegion {
       this.#failedAtMs = nowMs;
       await this.#abandon(open);
       this.#open = await this.#begin(isAgain || isForgetful);
+      // The word may have come while there was no region to hear it.
+      if (this.#isAdmitted) this.#open.region.admit();
     });
     recovery.catch((error: unknown) => {
       const damage = this.#damageAmongOthers(error);
