@@ -169,9 +169,10 @@ export class ChangeFeed {
       const partition = await containers.partition(handle, record);
       const turn = start.kind === 'etag' ? placeIn(known, record) : 0;
       const found = known[turn];
+      const failure = (error: unknown) => this.#fail({ handle, record, partition }, error);
       const place =
         found === undefined
-          ? await beginning(record, partition, start)
+          ? await beginning(record, partition, start).catch(failure)
           : regained({ ...found, rangeId: record.id }, fateIn(gate, partition));
       steps.push({ handle, record, partition, place, turn });
     }
@@ -237,10 +238,7 @@ export class ChangeFeed {
     const { gate, containers } = this.#options;
     const { handle, record, partition, place } = step;
     const seen = place.seen.clone();
-    const changes = await this.#changesOf(step, page, seen).catch((error: unknown) => {
-      containers.requireOpen(handle, record, partition);
-      throw this.#damageIn(error);
-    });
+    const changes = await this.#changesOf(step, page, seen).catch((error) => this.#fail(step, error));
     containers.requireOpen(handle, record, partition);
     page.rows.push(...changes.rows);
     page.bytes += changes.bytes;
@@ -270,6 +268,12 @@ export class ChangeFeed {
     }
     const { versions, ...scanned } = await host.readVersions(partition, request);
     return { ...scanned, rows: versions.map((version) => versionRow(handle, version)) };
+  }
+
+  /** The log of a partition that is gone may look damaged. */
+  #fail({ handle, record, partition }: Omit<Step, 'place'>, error: unknown): never {
+    this.#options.containers.requireOpen(handle, record, partition);
+    throw this.#damageIn(error);
   }
 
   /** A log that cannot be read any more takes its region down, whoever finds it out (decision 072). */

@@ -67,7 +67,13 @@ const PAGE_BYTES_MAX = 2 << 20;
 /** After so much the script gets what was answered: its limits of memory and time hold only while it runs. */
 const TURN = { bytes: 4 << 20, ms: 100 };
 /** The end of its time, and what the database itself cannot do: those are for whoever runs the script. */
-const NOT_FOR_SCRIPTS: readonly ErrorCode[] = ['OwnerNotFound', 'ScriptTimeout', 'TooManyRequests'];
+const NOT_FOR_SCRIPTS: readonly ErrorCode[] = [
+  'OwnerNotFound',
+  'PartitionKeyRangeGone',
+  'ScriptTimeout',
+  'ServiceUnavailable',
+  'TooManyRequests',
+];
 const NO_PLACE = Buffer.alloc(0);
 
 export class ScriptTransaction {
@@ -109,6 +115,7 @@ export class ScriptTransaction {
     const answers: HostAnswer[] = [];
     for (const request of requests) {
       if (this.#isOver(endMs)) throw outOfTime();
+      this.#scope.partition.demandOpen();
       try {
         const isRead = request.op === 'query' || request.op === 'list';
         answers.push(isRead ? await this.#query(request, endMs) : this.#perform(request));

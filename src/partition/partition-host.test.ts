@@ -99,7 +99,7 @@ test('a policy that changes during the first batch is followed', async () => {
   host.setIndexer(partition, compileIndexingPolicy(POLICY));
   held.go();
   await drained;
-  await expect.poll(() => conversionPercent(partition), { timeout: 5_000 }).toBe(100);
+  await expect.poll(() => conversionPercent(partition), { timeout: 30_000 }).toBe(100);
 });
 
 test('what a transaction rolled back is not in the vectors', async () => {

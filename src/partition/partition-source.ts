@@ -23,7 +23,6 @@ import type {
 import type { EpkRange, VectorEmbedding } from '../resource/index.ts';
 import type { Store, StoreSnapshot } from '../store/index.ts';
 import { type DirtyItem, parseBody } from './dirty-item.ts';
-import { hasExpiryIndex } from './expiry-index.ts';
 import { commonCoverage } from './index-conversion.ts';
 import { type BlockCache, IndexReader } from './index-reader.ts';
 import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from './index-runs.ts';
@@ -76,7 +75,10 @@ export interface SourceMeans {
   readonly turn: () => Promise<void>;
 }
 
-/** Opens a source on the newest state; it is given out once all of the state is durable. */
+/**
+ * Opens a source on the newest state; it is given out once all of the state is durable.
+ * @throws DatabaseError the reason why the partition has ended, if it has.
+ */
 export async function openSource(
   partition: Partition,
   store: Store,
@@ -85,7 +87,8 @@ export async function openSource(
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
   if (partition.expiry.hides) await partition.due.reach();
-  demandViews(partition, store);
+  // The views of one that has ended may go at any time, and its order of deadlines may be unfinished.
+  partition.demandOpen();
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, means, view);
   const unstored = partition.dirty.list();
@@ -101,12 +104,6 @@ export async function openSource(
     await source.close();
     throw error;
   }
-}
-
-/** The views of a dropped partition go at once; one that is split leaves an order of deadlines unfinished. */
-function demandViews({ endedBy, expiry, number }: Partition, store: Store): void {
-  if (endedBy === undefined) return;
-  if (endedBy.code === 'OwnerNotFound' || (expiry.hides && !hasExpiryIndex(store, number))) throw endedBy;
 }
 
 class PartitionSource implements QuerySource {

@@ -243,7 +243,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
    * and needs no end if it never is.
    */
   begin(epk: EffectivePartitionKey): Transaction {
-    this.#demandOpen();
+    this.demandOpen();
     return new Transaction(this, epk);
   }
 
@@ -310,13 +310,13 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   /** Entries of other regions; see ReplicatedPartition. */
   async receive(entries: readonly Uint8Array[]): Promise<void> {
     await this.#options.room();
-    this.#demandOpen();
+    this.demandOpen();
     let durable: Promise<void> | undefined;
     let basedOn: Lsn = 0;
     for (let from = 0; from < entries.length; from += RECEIVED_AT_ONCE) {
       if (from > 0) {
         await this.#options.turn();
-        this.#demandOpen();
+        this.demandOpen();
       }
       const some = entries.slice(from, from + RECEIVED_AT_ONCE);
       const fresh = deliverable(this.#applied.vector, some);
@@ -385,21 +385,18 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.vectors?.close();
   }
 
-  get endedBy(): DatabaseError | undefined {
-    return this.#ended;
-  }
-
   get isEnded(): boolean {
     return this.#ended !== undefined;
   }
 
   /** Another write of this region may be decided now. */
   #admit(): void {
-    this.#demandOpen();
+    this.demandOpen();
     this.#options.admitWrite?.(this.number, this.#applied.vector.get(this.#options.origin));
   }
 
-  #demandOpen(): void {
+  /** @throws DatabaseError the reason why it has ended, if it has. */
+  demandOpen(): void {
     if (this.#ended !== undefined) throw this.#ended;
   }
 
