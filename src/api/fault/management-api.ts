@@ -244,8 +244,11 @@ async function quiesce({ planet, runtime }: ManagementOptions, request: HttpRequ
   }
   const deadlineMs = runtime.monotonicMs() + timeoutMs;
   await planet.faults.clear();
+  const { regions } = planet;
+  const running = await Promise.all(regions.map((region) => planet.status(region)));
+  const down = regions.filter((_, place) => running[place] === undefined);
   // Not one after the other: one can have to wait for another.
-  const starting = startAll(planet);
+  const starting = startAll(planet, down);
   const started = await Promise.race([
     starting.then(() => true),
     sleep(runtime, timeoutMs).then(() => false),
@@ -259,12 +262,9 @@ async function quiesce({ planet, runtime }: ManagementOptions, request: HttpRequ
   }
 }
 
-async function startAll(planet: Planet): Promise<void> {
-  const down = (
-    await Promise.all(planet.regions.map(async (region) => ({ region, status: await planet.status(region) })))
-  ).filter(({ status }) => status === undefined);
+async function startAll(planet: Planet, regions: readonly string[]): Promise<void> {
   await Promise.all(
-    down.map(({ region }) =>
+    regions.map((region) =>
       planet.start(region).catch((error: unknown) => {
         // Somebody else is starting it, or it is too busy to tell its status; or its disk is damaged: that is
         // told as what the regions differ by.
