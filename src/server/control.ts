@@ -24,8 +24,10 @@ export interface RegionBirth {
 }
 
 export type ControlQuestion =
-  /** Opens the region and its listener. */
+  /** Opens the region, which may take long. */
   | { readonly kind: 'open'; readonly faults: readonly ListedLinkFault[]; readonly clock: ClockError }
+  /** Takes the region's port. */
+  | { readonly kind: 'listen' }
   /** Lets clients in. */
   | { readonly kind: 'admit' }
   /** Where everybody listens now: for the other regions, and for clients. */

@@ -261,8 +261,6 @@ export class ProcessPlanet implements Planet {
     assert(this.#directoryListener !== undefined, 'the directory is served before regions start');
     const { control, address, listener } = await this.#awaitControl();
     const port = this.#ports.get(region) ?? portOf(region);
-    await this.#retired.get(port)?.close();
-    this.#retired.delete(port);
     const birth: RegionBirth = {
       ...birthOf(region, port),
       directoryAddress: this.#directoryListener.address,
@@ -279,7 +277,7 @@ export class ProcessPlanet implements Planet {
     try {
       const channel = await Promise.race([control, child.exited.then(() => undefined)]);
       if (channel === undefined) throw ended(region);
-      await this.#openIn(region, child, channel);
+      await this.#openIn(region, port, child, channel);
     } catch (error) {
       // It may hold the region's log and port, and nobody would ever ask anything of it.
       child.signal('SIGKILL');
@@ -290,16 +288,20 @@ export class ProcessPlanet implements Planet {
     }
   }
 
-  async #openIn(region: string, child: Child, channel: Channel): Promise<void> {
+  async #openIn(region: string, port: number, child: Child, channel: Channel): Promise<void> {
     const control = new Caller(this.#options.runtime, channel, () => undefined);
     const told = this.faults.listLinkFaults();
     const clock = this.faults.clockErrorOf(region);
-    const answer = await ask(control, { kind: 'open', faults: told, clock }, OPEN_TIMEOUT_MS);
-    if (answer.kind === 'damaged') {
-      this.#damages.set(region, answer.finding);
-      throw new RegionDamagedError(region, answer.finding);
+    const opened = await ask(control, { kind: 'open', faults: told, clock }, OPEN_TIMEOUT_MS);
+    if (opened.kind === 'damaged') {
+      this.#damages.set(region, opened.finding);
+      throw new RegionDamagedError(region, opened.finding);
     }
     this.#damages.delete(region);
+    // Only now: until the region can answer, somebody has to send its clients elsewhere.
+    await this.#retired.get(port)?.close();
+    this.#retired.delete(port);
+    const answer = await ask(control, { kind: 'listen' }, ORDER_TIMEOUT_MS);
     assert(answer.kind === 'place', 'an opened region tells its place');
     this.#ports.set(region, answer.place.port);
     this.#running.set(region, { child, control, place: answer.place });
@@ -410,6 +412,8 @@ export class ProcessPlanet implements Planet {
   }
 
   async collect(region: string): Promise<void> {
+    if (this.faults.isPaused(region))
+      throw new DatabaseError('Conflict', `The region '${region}' is paused.`);
     await ask(this.#runningOf(region).control, { kind: 'collect' }, ORDER_TIMEOUT_MS);
   }
 

@@ -68,7 +68,10 @@ class RegionProcess {
       case 'open':
         for (const { id, fault } of question.faults) this.#links.add(fault, id);
         this.#clocks.adjust(question.clock);
-        return { kind: 'place', place: await this.#open() };
+        await this.#open();
+        return { kind: 'done' };
+      case 'listen':
+        return { kind: 'place', place: await this.#listen() };
       case 'admit':
         this.#region?.admit();
         return { kind: 'done' };
@@ -103,8 +106,8 @@ class RegionProcess {
     }
   }
 
-  async #open(): Promise<RegionPlace> {
-    const { region, paths, directoryAddress, host, port, tls, keys, operationTimeoutMs } = this.#birth;
+  async #open(): Promise<void> {
+    const { region, paths, directoryAddress, host, keys, operationTimeoutMs } = this.#birth;
     const directory = await connectDirectory({
       runtime: this.#runtime,
       channel: await this.#tcp.connect(directoryAddress),
@@ -138,6 +141,12 @@ class RegionProcess {
     });
     await local.open();
     this.#region = local;
+  }
+
+  async #listen(): Promise<RegionPlace> {
+    const { region, host, port, tls } = this.#birth;
+    const local = this.#region;
+    assert(local !== undefined, 'a region is opened before it listens');
     const { handle, refuse } = local;
     this.#listener = await listenHttp({
       host,

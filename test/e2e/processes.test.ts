@@ -205,3 +205,30 @@ test('a process that dies by itself is told of, and started again by hand', asyn
   expect(await readiness()).toBe(200);
   expect(server.children()).toHaveLength(3);
 });
+
+test('while a region starts again its port tells clients to go elsewhere', async () => {
+  await post('/faults/kill', { region: 'One' });
+  let isStarted = false;
+  const starting = post('/faults/start', { region: 'One' }).finally(() => {
+    isStarted = true;
+  });
+  const statuses: (number | undefined)[] = [];
+  for (; !isStarted; await pause(5)) statuses.push(await statusAt(1));
+  await starting;
+  const count = (status?: number) => statuses.filter((each) => each === status).length;
+  // Nobody answers for the moment in which the port changes hands.
+  expect(count(undefined)).toBeLessThan(count(503));
+  await quiesce();
+});
+
+test('a paused region cannot collect, and that is said at once', async () => {
+  const resume = await fault({ kind: 'pause', region: 'Two' });
+  const { status } = await manage(ready, 'POST', '/faults/collect', { region: 'Two' });
+  await resume();
+  expect(status).toBe(409);
+});
+
+test('regions that are equal are so also for who has no time to wait', async () => {
+  await quiesce();
+  for (let round = 0; round < 20; round++) await post('/faults/quiesce', { timeoutMs: 0 });
+});
