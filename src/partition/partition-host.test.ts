@@ -32,6 +32,24 @@ const VECTORS = compileIndexingPolicy(POLICY, {
   ],
 });
 
+/** `expire` sets its clock forward by more than a time to live of 10 seconds. */
+async function openWithClock(indexer = EVERYTHING) {
+  let nowMs = real.nowMs();
+  const runtime = { ...real, nowMs: () => nowMs };
+  const { host, partition, store } = await PartitionNode.open({ number: 1, indexer, host: { runtime } });
+  const expire = () => {
+    nowMs += 11_000;
+  };
+  return { host, partition, store, expire };
+}
+
+/** The store has the items when this resolves. */
+async function fill({ host, partition }: Pick<PartitionNode, 'host' | 'partition'>, count: number) {
+  const ids = Array.from({ length: count }, (_, n) => `i${n}`);
+  await Promise.all(ids.map((id) => partition.write(key(id), () => put(id))));
+  await host.drain();
+}
+
 function signal() {
   let resolve = (): void => undefined;
   const promise = new Promise<void>((done) => {
@@ -123,13 +141,11 @@ test('a transaction that has written searches without them: they lack its own', 
 });
 
 test('an item that a longer time to live brings back is in the vectors', async () => {
-  let nowMs = real.nowMs();
-  const runtime = { ...real, nowMs: () => nowMs };
-  const { host, partition } = await PartitionNode.open({ number: 1, indexer: VECTORS, host: { runtime } });
+  const { host, partition, expire } = await openWithClock(VECTORS);
   await host.setDefaultTtl(partition, 10);
   await partition.write(key('a'), () => put('a', { v: [0, 0] }));
   await partition.write(key('b'), () => put('b', { v: [1, 0] }, -1));
-  nowMs += 11_000;
+  expire();
   expect(await nearest(await host.openSource(partition))).toEqual(['b']);
   await host.setDefaultTtl(partition, undefined);
   expect(await listed(await host.openSource(partition))).toEqual(['a', 'b']);
@@ -137,11 +153,7 @@ test('an item that a longer time to live brings back is in the vectors', async (
 });
 
 test('a rule that ends and begins during one batch leaves no old deadline', async () => {
-  let nowMs = real.nowMs();
-  const { host, partition, store } = await PartitionNode.open({
-    number: 1,
-    host: { runtime: { ...real, nowMs: () => nowMs } },
-  });
+  const { host, partition, store, expire } = await openWithClock();
   await host.setDefaultTtl(partition, 10);
   await partition.write(key('a'), () => put('a'));
   const held = holdNextBatch(store);
@@ -160,20 +172,15 @@ test('a rule that ends and begins during one batch leaves no old deadline', asyn
   await host.drain();
   cleared.resolve();
   await built;
-  nowMs += 11_000;
+  expire();
   expect(partition.shown(partition.lookup(key('a')))).toBeDefined();
   expect(await listed(await host.openSource(partition))).toEqual(['a']);
 });
 
 test('a query that waits for deadlines while its partition is split is sent to the heirs', async () => {
-  let nowMs = real.nowMs();
-  const { host, partition, store } = await PartitionNode.open({
-    number: 1,
-    host: { runtime: { ...real, nowMs: () => nowMs } },
-  });
-  await Promise.all(Array.from({ length: 600 }, (_, n) => partition.write(key(`i${n}`), () => put(`i${n}`))));
-  await host.drain();
-  nowMs += 11_000;
+  const { host, partition, store, expire } = await openWithClock();
+  await fill({ host, partition }, 600);
+  expire();
   const held = holdNextBatch(store);
   const built = host.setDefaultTtl(partition, 10);
   await held.reached;
@@ -186,10 +193,7 @@ test('a query that waits for deadlines while its partition is split is sent to t
 
 test('a transaction that reads while its partition is dropped breaks no invariant', async () => {
   const { host, partition, store } = await PartitionNode.open({ number: 1 });
-  await Promise.all(
-    Array.from({ length: 1_100 }, (_, n) => partition.write(key(`i${n}`), () => put(`i${n}`))),
-  );
-  await host.drain();
+  await fill({ host, partition }, 1_100);
   const transaction = partition.begin('0A');
   let thrown: unknown;
   const write = store.write.bind(store);
@@ -235,17 +239,10 @@ test('an heir that still grows when it is to succeed applies each entry once', a
 });
 
 test('collection that meets a drop breaks no invariant', async () => {
-  let nowMs = real.nowMs();
-  const { host, partition, store } = await PartitionNode.open({
-    number: 1,
-    host: { runtime: { ...real, nowMs: () => nowMs } },
-  });
+  const { host, partition, store, expire } = await openWithClock();
   await host.setDefaultTtl(partition, 10);
-  await Promise.all(
-    Array.from({ length: 1_100 }, (_, n) => partition.write(key(`i${n}`), () => put(`i${n}`))),
-  );
-  await host.drain();
-  nowMs += 11_000;
+  await fill({ host, partition }, 1_100);
+  expire();
   const [some, collected] = [signal(), signal()];
   const [write, getMany] = [store.write.bind(store), store.getMany.bind(store)];
   store.write = async (writes) => {
