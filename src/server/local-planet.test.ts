@@ -313,3 +313,9 @@ test('the global endpoint answers as the first region that serves', async () => 
   await planet.kill('One');
   expect((await planet.handleGlobal(request)).status).toBe(503);
 });
+
+test('a region whose name would be a way to other folders is refused, and nothing is deleted', async () => {
+  const before = await readdir(folder);
+  expect((await manage('POST', '/regions/add', { region: '.' })).status).toBe(400);
+  expect(await readdir(folder)).toEqual(before);
+});

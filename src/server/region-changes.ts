@@ -10,6 +10,7 @@ import {
   findRegion,
   hasAllAnswered,
   type RegionRecord,
+  regionNameProblem,
   servingRegions,
 } from '../account/index.ts';
 import type { RegionStatus } from '../api/fault/index.ts';
@@ -70,8 +71,10 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       const room = placesMax === undefined ? {} : { placesMax };
       const name = displayedRegionName(region);
+      // The directory refuses what is no name, but only afterwards: the folder of `..` holds everything.
+      const isNew = regionNameProblem(name) === undefined && findRegion(directory.state, name) === undefined;
       // Under its new origin it has an empty disk: what an earlier one left goes first.
-      if (findRegion(directory.state, name) === undefined) await hosts.clear(name);
+      if (isNew) await hosts.clear(name);
       await directory.execute({ kind: 'addRegion', region: name, ...room });
       try {
         await hosts.join(name);
