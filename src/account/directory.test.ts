@@ -1,7 +1,14 @@
 import { describe, expect, test } from 'vitest';
-import { FencedError, type Log, LogDamagedError, type Lsn, type PartitionNumber } from '../log/index.ts';
+import {
+  createMemoryLog,
+  FencedError,
+  type Log,
+  LogDamagedError,
+  type Lsn,
+  type PartitionNumber,
+} from '../log/index.ts';
 import { normalizeContainer } from '../resource/index.ts';
-import { type Channel, createLocalNetwork } from '../runtime/index.ts';
+import { type Channel, createLocalNetwork, createNodeRuntime } from '../runtime/index.ts';
 import type { Directory } from './directory.ts';
 import { DIRECTORY_PARTITION, encodeChange, encodeSnapshot, recoverState } from './directory-log.ts';
 import { openEmbeddedDirectory } from './embedded-directory.ts';
@@ -185,6 +192,19 @@ describe('embedded', () => {
     await expect(createDatabase(directory, 'x')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     expect(directory.state.revision).toBe(0);
     await directory.close();
+  });
+
+  test('a change that no entry can hold is refused, and the directory goes on', async () => {
+    const log = createMemoryLog({ runtime: createNodeRuntime() });
+    const directory = await open(log);
+    const { rid: databaseRid } = await createDatabase(directory, 'db');
+    // Spelt `1e20`, they fit into the body of a request.
+    const changeFeedPolicy = { unknown: Array.from({ length: 800_000 }, () => 1e20) };
+    const definition = normalizeContainer({ id: 'c', partitionKey: { paths: ['/k'] }, changeFeedPolicy });
+    const creation = directory.execute({ kind: 'createContainer', databaseRid, definition, timeMs: 1 });
+    await expect(creation).rejects.toMatchObject({ code: 'RequestEntityTooLarge' });
+    await createContainer(directory, databaseRid, 'c');
+    expect((await open(log)).state).toEqual(directory.state);
   });
 
   test('somebody else who appends to its log ends it', async () => {

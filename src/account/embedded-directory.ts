@@ -1,5 +1,5 @@
 import { DatabaseError } from '../errors/index.ts';
-import type { Log, Lsn } from '../log/index.ts';
+import { ENTRY_BYTES_MAX, type Log, type Lsn } from '../log/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
 import { AccountView } from './account-view.ts';
@@ -111,9 +111,12 @@ class EmbeddedDirectory extends AccountView implements Directory {
       return { refusal };
     }
     const { change, result } = decision;
+    const entry = encodeChange(change);
+    // An append that fails ends the directory, and a body can grow severalfold when it is written anew.
+    if (entry.length > ENTRY_BYTES_MAX)
+      return { refusal: new DatabaseError('RequestEntityTooLarge', 'Request size is too large') };
     const state = withChanges(this.#head.state, [change]);
     this.#head.moveTo(state, change);
-    const entry = encodeChange(change);
     this.#append([entry], () => this.moveTo(state, change));
     this.#changeBytes += entry.length;
     this.#planSnapshot();
