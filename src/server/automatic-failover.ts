@@ -71,24 +71,29 @@ export class AutomaticFailover {
 
   async #look(): Promise<void> {
     const { runtime, directory, replace, log } = this.#options;
-    const { automaticFailover, multipleWriteRegions, handover } = directory.state;
-    const isOn = automaticFailover && !multipleWriteRegions && handover === null;
-    const sights = isOn ? await this.#sights() : [];
-    const [writer] = sights;
-    if (writer === undefined || !isWriterLost(sights)) {
+    const writer = await this.#lostWriter();
+    if (writer === undefined) {
       this.#lost = undefined;
       return;
     }
     const nowMs = runtime.monotonicMs();
-    if (this.#lost?.name !== writer.name) this.#lost = { name: writer.name, sinceMs: nowMs };
+    if (this.#lost?.name !== writer) this.#lost = { name: writer, sinceMs: nowMs };
     if (nowMs - this.#lost.sinceMs < DETECTION_MS || this.#isStopped) return;
     try {
-      await replace(writer.name, async () => isWriterLost(await this.#sights()));
+      await replace(writer, async () => (await this.#lostWriter()) === writer);
       const [successor] = directory.state.regions;
-      log(`region ${writer.name} is lost and was taken offline: ${successor?.name} takes the writes`);
+      log(`region ${writer} is lost and was taken offline: ${successor?.name} takes the writes`);
     } catch {
       // If nobody can take its place yet, the next look finds it lost still.
     }
+  }
+
+  /** The write region, if it is lost and the account wants it replaced: both can change while one waits. */
+  async #lostWriter(): Promise<string | undefined> {
+    const { automaticFailover, multipleWriteRegions, handover } = this.#options.directory.state;
+    if (!automaticFailover || multipleWriteRegions || handover !== null) return undefined;
+    const sights = await this.#sights();
+    return isWriterLost(sights) ? sights[0]?.name : undefined;
   }
 
   #sights(): Promise<RegionSight[]> {

@@ -229,7 +229,13 @@ describe('the write region', () => {
     }
   });
 
-  test('is not replaced when it is back before other changes are through', async () => {
+  test.each([
+    ['it is back', () => planet.start('A')],
+    [
+      'automatic failover is turned off',
+      () => planet.until(planet.directory.execute({ kind: 'changeAutomaticFailover', isOn: false })),
+    ],
+  ])('is not replaced when %s before other changes are through', async (_, meanwhile) => {
     await begin();
     await planet.until(planet.directory.execute({ kind: 'changeAutomaticFailover', isOn: true }));
     await planet.until(planet.write('A', 'x', 1));
@@ -249,7 +255,7 @@ describe('the write region', () => {
     for (const name of planet.names) planet.cut(name, 'D');
     const adding = planet.changes.add('D');
     await planet.run(5_000);
-    await planet.start('A');
+    await meanwhile();
     planet.heal();
     await planet.until(adding);
     await planet.run(5_000);
