@@ -146,6 +146,7 @@ describe('indexing policies', () => {
     refused(spatial('Geography', box), 'bounding box');
     refused(spatial('Geometry'), 'bounding box');
     refused(spatial('Geometry', { ...box, xmax: 0 }), 'empty');
+    refused(spatial('Geometry', { ...box, xmax: JSON.parse('1e999') as number }), 'finite');
   });
 
   const composite = (count: number) => [

@@ -133,7 +133,8 @@ function checkBox(path: string, box: JsonObject | undefined): void {
     throw refuse(`The spatial index on '${path}' of a Geometry container needs a bounding box.`);
   const [xmin, ymin, xmax, ymax] = ['xmin', 'ymin', 'xmax', 'ymax'].map((name) => {
     const value = box[name];
-    if (typeof value !== 'number') throw refuse(`'${name}' of a bounding box must be a number.`);
+    // The account is kept and sent as JSON, in which an infinite one turns into null.
+    if (!Number.isFinite(value)) throw refuse(`'${name}' of a bounding box must be a finite number.`);
     return value;
   }) as [number, number, number, number];
   if (xmin >= xmax || ymin >= ymax)
