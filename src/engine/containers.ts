@@ -50,9 +50,11 @@ export class Containers {
   handle(record: ContainerRecord): ContainerHandle {
     const known = this.#handles.get(record.rid);
     if (known?.record === record) return known;
-    const handle = prepareContainer(this.database(record.databaseRid), record, {
-      hasOneWriter: !this.#directory.state.multipleWriteRegions,
-    });
+    const { databases, multipleWriteRegions } = this.#directory.state;
+    // Not as a reference: another database may have this rid for its name.
+    const database = databases[record.databaseRid];
+    if (database === undefined) throw ownerNotFound();
+    const handle = prepareContainer(database, record, { hasOneWriter: !multipleWriteRegions });
     this.#handles.set(record.rid, handle);
     return handle;
   }
