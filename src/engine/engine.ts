@@ -229,7 +229,7 @@ export interface Resources {
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
   listOffers(): JsonObject[];
   readOffer(rid: string): JsonObject;
-  replaceOffer(rid: string, body: JsonObject): Promise<JsonObject>;
+  replaceOffer(rid: string, body: JsonObject, ifMatch?: string): Promise<JsonObject>;
   /**
    * For signing and for `x-ms-content-path`: the rid of what a path names. @throws `OwnerNotFound` /
    * `NotFound`.

@@ -20,3 +20,14 @@ test('a database that is called like the rid of another is not taken for it', as
   const made = await items.create({ path, partitionKey: ['p'], body: Buffer.from('{"id":"a","pk":"p"}') });
   expect(made.containerPath).toBe('dbs/d/colls/c');
 });
+
+test('an offer is replaced only while it has the etag that the caller names', async () => {
+  const { resources } = engine();
+  await resources.createContainer('d', CONTAINER, undefined);
+  const [{ _rid: rid, _etag: etag } = {}] = resources.listOffers();
+  const replace = (offerThroughput: number) =>
+    resources.replaceOffer(String(rid), { content: { offerThroughput } }, String(etag));
+  await replace(500);
+  await expect(replace(600)).rejects.toMatchObject({ code: 'PreconditionFailed' });
+  expect(resources.readOffer(String(rid))).toMatchObject({ content: { offerThroughput: 500 } });
+});

@@ -212,7 +212,7 @@ class AccountResources implements Resources {
     return this.#offerBody(this.#offer(rid));
   }
 
-  async replaceOffer(rid: string, body: JsonObject): Promise<JsonObject> {
+  async replaceOffer(rid: string, body: JsonObject, ifMatch?: string): Promise<JsonObject> {
     const offer = this.#offer(rid);
     if (body._rid !== undefined && body._rid !== offer.rid) {
       throw new DatabaseError(
@@ -222,7 +222,8 @@ class AccountResources implements Resources {
     }
     const throughput = throughputOfOffer(body);
     const timeMs = this.#runtime.nowMs();
-    return this.#offerBody(await this.#execute({ kind: 'replaceOffer', rid: offer.rid, throughput, timeMs }));
+    const record = await this.#execute({ kind: 'replaceOffer', rid: offer.rid, throughput, ifMatch, timeMs });
+    return this.#offerBody(record);
   }
 
   #offer(rid: string): OfferRecord {

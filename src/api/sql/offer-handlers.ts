@@ -6,7 +6,7 @@ import type { Answer, Exchange } from './exchange.ts';
 import { metadataFeed } from './metadata-feed.ts';
 import { methodNotAllowed } from './method.ts';
 import { isQuery } from './query-request.ts';
-import { objectBody } from './request-headers.ts';
+import { headerOf, objectBody } from './request-headers.ts';
 import { resourceResponse } from './response.ts';
 
 export function handleOffers(exchange: Exchange): Answer {
@@ -34,7 +34,7 @@ export function handleOffer(exchange: Exchange): Answer {
     }
     case 'PUT':
       return resources
-        .replaceOffer(route.id, objectBody(request))
+        .replaceOffer(route.id, objectBody(request), headerOf(request, 'if-match'))
         .then((offer) => resourceResponse(exchange, 200, offer, offerHeaders(offer)));
     default:
       throw methodNotAllowed(request);
