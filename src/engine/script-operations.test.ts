@@ -325,6 +325,13 @@ describe('stored procedures', () => {
     await expect(run('function () { for (;;) {} }')).rejects.toEqual(refused('ScriptTimeout'));
   });
 
+  test('of two upserts of a new script at once, one makes it and the other replaces it', async () => {
+    const path = { ...PATH, kind: 'storedProcedure' } as const;
+    const upserts = ['x', 'y'].map((body) => engine().scripts.upsert(path, { id: 'p', body }));
+    expect(await Promise.all(upserts)).toMatchObject([{ isNew: true }, { isNew: false }]);
+    expect(engine().scripts.read(path, 'p')).toMatchObject({ body: 'y' });
+  });
+
   test('a container without scripts of its own knows none of another', async () => {
     await script('storedProcedure', 'p', 'function () {}');
     expect(engine().scripts.list({ ...PATH, kind: 'trigger' })).toEqual([]);

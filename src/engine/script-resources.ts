@@ -69,7 +69,13 @@ export function createScriptResources(options: {
     async upsert(path, body) {
       const { id } = normalizeScript(path.kind, body);
       const isNew = directory.findScript(ownerOf(path).rid, path.kind, id)?.definition.id !== id;
-      return { isNew, script: isNew ? await create(path, body) : await replace(path, id, body) };
+      try {
+        if (isNew) return { isNew, script: await create(path, body) };
+      } catch (error) {
+        // Somebody else made it first, which this region knows by the time that it is refused.
+        if (!(error instanceof DatabaseError) || error.code !== 'Conflict') throw error;
+      }
+      return { isNew: false, script: await replace(path, id, body) };
     },
     async delete(path, id, ifMatch) {
       demandWriteRole(directory.state, region);
