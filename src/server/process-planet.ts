@@ -167,7 +167,8 @@ export class ProcessPlanet implements Planet {
       this.#options.log(`region ${region}: it does not answer and writes no more; its process is ended`);
       await this.kill(region).catch(() => undefined);
     }
-    await this.#inTurn(region, () => this.#turnAway(region));
+    // Nobody writes meanwhile: a start that takes long, or a port that is taken, must not hold that up.
+    void this.#inTurn(region, () => this.#turnAway(region)).catch(() => undefined);
   }
 
   async #dismiss(region: string): Promise<void> {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { cp, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -313,4 +314,27 @@ test('a region makes its views anew for what an older disk led to and nobody rem
     .toMatch(/region One: write .* building the store/);
   expect(await post('/faults/quiesce', { timeoutMs: 20_000 })).toEqual({ equal: true });
   for (const { endpoint } of ready.regions) expect(await idsIn(endpoint)).toEqual(new Set(['y']));
+});
+
+test('a write region that takes long to start again is replaced without waiting for it', async () => {
+  const { server, ready } = await start('--write', 'single', '--isolation', 'process');
+  await manage(ready, 'POST', '/faults/kill', { region: 'One' });
+  const others = server.children();
+  // A pipe that nobody writes to: its store never opens.
+  const current = join(own.data, 'regions', 'One', 'store', 'CURRENT');
+  await rm(current);
+  execFileSync('mkfifo', [current]);
+  manage(ready, 'POST', '/faults/start', { region: 'One' }).catch(() => undefined);
+  await expect.poll(() => server.children(), { timeout: 10_000 }).toHaveLength(2);
+  const stuck = server.children().filter((pid) => !others.includes(pid));
+  try {
+    const offline = manage(ready, 'POST', '/regions/offline', { region: 'One' });
+    offline.catch(() => undefined);
+    const atTwo = clientOf(ready.regions[1]?.endpoint ?? '');
+    const write = async () => (await atTwo.ask('POST', '/dbs', { body: { id: 'd' } })).status;
+    await expect.poll(write, { timeout: 10_000 }).toBe(201);
+    expect((await offline).status).toBe(200);
+  } finally {
+    for (const pid of stuck) process.kill(pid, 'SIGKILL');
+  }
 });
