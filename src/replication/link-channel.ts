@@ -191,7 +191,8 @@ export class LinkChannel implements Channel {
       }
       queue.splice(0, done);
     }
-    if (!this.#isClosed) this.#wake();
+    if (this.#isClosed) this.#closeWhenSent();
+    else this.#wake();
   }
 
   #deliverOne({ frame }: Queued): void {
@@ -204,6 +205,17 @@ export class LinkChannel implements Channel {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    // A throttle may hold these for hours, and the next session asks for them again.
+    for (const { frame } of this.#heavy.splice(0)) this.#queuedBytes -= frame.length;
+    this.#closeWhenSent();
+  }
+
+  /** The end follows what is under way, as on a TCP connection: the last frame may tell why it came. */
+  #closeWhenSent(): void {
+    if (this.#light.length > 0 || this.#stray.size > 0) {
+      this.#wake();
+      return;
+    }
     this.#clear();
     // Over a cut link the other side does not even learn that we closed; it finds out by the silence.
     if (!this.#direction.condition.isCut) this.#base.close();

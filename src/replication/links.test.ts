@@ -141,6 +141,43 @@ describe('time', () => {
   });
 });
 
+describe('closing', () => {
+  test('what was sent before still arrives, in its time, and then the end', async () => {
+    const { connect, run, received, closed } = await world({ latencyMs: () => 40 });
+    const channel = await connect('A', 'B');
+    channel.send(bytes('last word'));
+    channel.close();
+    channel.send(bytes('too late'));
+    await run(39);
+    expect([received, closed]).toEqual([[], []]);
+    await run(1);
+    expect([received, closed]).toEqual([[{ text: 'last word', atMs: 40 }], ['B']]);
+  });
+
+  test('does not wait for entries that a throttle holds', async () => {
+    const { connect, links, run, received, closed } = await world();
+    const channel = await connect('A', 'B');
+    links.add({ kind: 'throttle', from: 'A', to: 'B', entriesPerSecond: 1 });
+    for (const seq of [1, 2]) channel.send(encodeEntries(seq, [{ partition: 1, entries: [bytes('e')] }]));
+    channel.close();
+    await run(0);
+    expect([received.length, closed, channel.queuedBytes]).toEqual([1, ['B'], 0]);
+  });
+
+  test('a cut swallows the last word too, and the end is heard when the link is back', async () => {
+    const { connect, links, run, received, closed } = await world({ latencyMs: () => 40 });
+    const channel = await connect('A', 'B');
+    channel.send(bytes('last word'));
+    channel.close();
+    links.add({ kind: 'isolate', region: 'A' });
+    await run(5_000);
+    expect(closed).toEqual([]);
+    links.clear();
+    await run(2_000);
+    expect([received, closed]).toEqual([[], ['B']]);
+  });
+});
+
 describe('disorder', () => {
   test('duplicates come besides the original', async () => {
     const { connect, links, run, texts } = await world();

@@ -353,6 +353,14 @@ describe('trouble', () => {
     await planet.until(() => planet.isConverged(), 3_000);
   });
 
+  test('a puller that is refused from afar is told why', async () => {
+    const planet = await Planet.start({ names: ['A', 'B'], latencyMs: 40 });
+    planet.removed.add('B');
+    planet.replication('A').membersChanged();
+    await planet.run(5_000);
+    expect(planet.replication('B').status().peers[0]?.lastError).toMatch(/is no member/);
+  });
+
   test('regions of different accounts and strangers are refused', async () => {
     const planet = await Planet.start({ names: ['A', 'B'] });
     const stranger = planet.runtime.forRegion('X');
