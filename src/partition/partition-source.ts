@@ -113,7 +113,6 @@ class PartitionSource implements QuerySource {
   /** How many batches had been begun when the snapshot was taken. */
   readonly #batches: number;
   readonly lsn: Lsn;
-  readonly hidingTtl: number | undefined;
   readonly #blocks: BlockCache;
   /** Manifests that the snapshot may have; one, unless a batch was being written when it was taken. */
   readonly #manifests: readonly [Manifest, ...Manifest[]];
@@ -123,6 +122,8 @@ class PartitionSource implements QuerySource {
   readonly #embeddings: readonly VectorEmbedding[];
   /** Dirty items that are visible, by number. */
   readonly #dirty = new Map<ItemNumber, UnstoredItem>();
+  /** Those that would be, were their time not up. */
+  readonly #expired = new Map<ItemNumber, UnstoredItem>();
   readonly #postings: MemoryPostings;
   /** Numbers under which the store shows something that is no longer so. */
   readonly #hidden: HiddenNumbers;
@@ -149,7 +150,6 @@ class PartitionSource implements QuerySource {
     const hidesExpired = partition.expiry.hides && view.withExpired !== true;
     this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
     this.#passing = { hidden: this.#hidden, turn };
-    this.hidingTtl = hidesExpired ? partition.expiry.defaultTtl : undefined;
     this.#vectors = partition.vectors;
     const { indexer } = partition;
     this.indexer = commonCoverage(this.#manifests, indexer);
@@ -171,11 +171,12 @@ class PartitionSource implements QuerySource {
       // both.
       if (stored?.visible !== undefined) this.#hidden.add(stored.visible.incarnation);
       if (feeding?.number !== undefined) this.#hidden.add(feeding.number);
-      const visible = shown(item.visible);
+      const { visible } = item;
       if (visible === undefined || this.#isLeftOut(visible)) continue;
       const isKnown = dirty.terms?.indexer === indexer;
       const terms = isKnown ? dirty.termsBy(indexer) : () => dirty.termsBy(indexer);
-      this.#dirty.set(visible.incarnation, new UnstoredItem(item.key, visible, terms));
+      const items = shown(visible) === undefined ? this.#expired : this.#dirty;
+      items.set(visible.incarnation, new UnstoredItem(item.key, visible, terms));
     }
   }
 
@@ -308,6 +309,23 @@ class PartitionSource implements QuerySource {
     const embedding = this.#embeddings.find((each) => isDeepStrictEqual(each.path, path));
     if (embedding?.dimensions !== vector.length) return undefined;
     return this.#vectors?.nearest(this, embedding, request);
+  }
+
+  *expiredNumbers(count: number): Generator<readonly ItemNumber[]> {
+    yield* this.#hidden.expired(count);
+    const unstored = [...this.#expired.keys()];
+    for (let place = 0; place < unstored.length; place += count) yield unstored.slice(place, place + count);
+  }
+
+  async loadWithExpired(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
+    const items = await this.load(numbers);
+    return numbers.map((number, place) => items[place] ?? this.#expiredItem(number));
+  }
+
+  #expiredItem(number: ItemNumber): SourceItem | undefined {
+    if (!this.#hidden.isExpired(number)) return this.#expired.get(number);
+    const value = this.#snapshot.get(documentKey(this.#number, number));
+    return value && this.#sourceItem(number, value);
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {

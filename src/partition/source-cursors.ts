@@ -29,6 +29,17 @@ export class HiddenNumbers {
     return this.#others.has(number) || this.#expired?.has(number) === true;
   }
 
+  /** Whether it is hidden for no other reason than that its time is up. */
+  isExpired(number: ItemNumber): boolean {
+    return this.has(number) && !this.#others.has(number);
+  }
+
+  /** Those of which that is so, up to `count` at a time. */
+  *expired(count: number): Generator<ItemNumber[]> {
+    const left = this.#expired?.copy();
+    while (left?.isEmpty === false) yield left.take(count).filter((number) => this.isExpired(number));
+  }
+
   add(number: ItemNumber): void {
     this.#others.add(number);
   }

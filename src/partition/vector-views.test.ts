@@ -1,8 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { PartitionNode } from '../../test/kit/partition-node.ts';
+import { HybridClock } from '../causality/index.ts';
 import { compileIndexingPolicy } from '../index/index.ts';
 import type { NearestRequest, QuerySource, SourceItem } from '../query/index.ts';
 import type { VectorEmbedding } from '../resource/index.ts';
+import { createNodeRuntime } from '../runtime/index.ts';
 import { itemKey } from './item-key.ts';
 import type { Partition } from './partition.ts';
 import type { PartitionHost } from './partition-host.ts';
@@ -31,6 +33,8 @@ function indexerOf(indexType: 'flat' | 'diskANN') {
 interface Node {
   readonly host: PartitionHost;
   readonly partition: Partition;
+  /** The wall clock, which stands unless it is set. */
+  readonly clock: { ms: number };
   put(id: string, deep: unknown): Promise<unknown>;
   remove(id: string): Promise<unknown>;
   /** Ids of the nearest, in order, as this source shows them. */
@@ -38,15 +42,23 @@ interface Node {
 }
 
 async function open(indexType: 'flat' | 'diskANN', vectorBytesMax?: number): Promise<Node> {
+  const clock = { ms: Date.UTC(2026, 0) };
+  const runtime = { ...createNodeRuntime(), nowMs: () => clock.ms };
   const { host, partition } = await PartitionNode.open({
     number: 7,
     indexer: indexerOf(indexType),
-    host: { batchItems: 8, ...(vectorBytesMax === undefined ? {} : { vectorBytesMax }) },
+    host: {
+      runtime,
+      clock: new HybridClock(runtime),
+      batchItems: 8,
+      ...(vectorBytesMax === undefined ? {} : { vectorBytesMax }),
+    },
   });
   const key = (id: string) => itemKey('AA', id);
   return {
     host,
     partition,
+    clock,
     put: (id, deep) => {
       const item = { id, deep };
       const body = Buffer.from(JSON.stringify(item));
@@ -160,6 +172,55 @@ describe.each(['flat', 'diskANN'] as const)('%s', (indexType) => {
   });
 });
 
+describe.each(['stored', 'in memory'])('an item that has expired, %s,', (where) => {
+  /** `old` has two seconds to live, `young` ten. */
+  async function expiring() {
+    const node = await open('flat');
+    await node.host.setDefaultTtl(node.partition, 10);
+    const fill = async () => {
+      await node.put('old', { v: [0, 0] });
+      node.clock.ms += 8_000;
+      await node.put('young', { v: [1, 0] });
+      if (where === 'stored') await node.host.drain();
+      expect(node.partition.dirty.list()).toHaveLength(where === 'stored' ? 0 : 2);
+    };
+    const found = async () => {
+      const source = await node.host.openSource(node.partition);
+      return node.nearest(source, {}).finally(() => source.close());
+    };
+    return { node, fill, found };
+  }
+
+  test.each(['built', 'brought forward'])('is found when the clock goes back: view %s', async (how) => {
+    const { node, fill, found } = await expiring();
+    if (how === 'brought forward') expect(await found()).toEqual([]);
+    await fill();
+    node.clock.ms += 3_000;
+    expect(await found()).toEqual(['young']);
+    node.clock.ms -= 3_000;
+    expect(await found()).toEqual(['old', 'young']);
+  });
+
+  test('is found by a query that began before', async () => {
+    const { node, fill, found } = await expiring();
+    await fill();
+    const early = await node.host.openSource(node.partition);
+    node.clock.ms += 3_000;
+    expect(await found()).toEqual(['young']);
+    expect(await node.nearest(early, {})).toEqual(['old', 'young']);
+    await early.close();
+  });
+
+  test('is found when the time to live is raised', async () => {
+    const { node, fill, found } = await expiring();
+    await fill();
+    node.clock.ms += 3_000;
+    expect(await found()).toEqual(['young']);
+    await node.host.setDefaultTtl(node.partition, 60);
+    expect(await found()).toEqual(['old', 'young']);
+  });
+});
+
 test('without room for the vectors there is no answer, and nothing is kept', async () => {
   const node = await open('flat', 1_000);
   for (let i = 0; i < 30; i++) await node.put(`i${i}`, { v: [i, 0] });
@@ -203,7 +264,8 @@ test('others have their turn while a view is built from many small items', async
       next: (count: number) => Promise.resolve(numbers.splice(0, count)),
       close: () => Promise.resolve(),
     }),
-    load: (chunk: readonly number[]) => {
+    expiredNumbers: () => [],
+    loadWithExpired: (chunk: readonly number[]) => {
       nowMs += 2;
       return Promise.resolve(chunk.map(() => ({ text }) as SourceItem));
     },

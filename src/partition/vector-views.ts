@@ -6,6 +6,9 @@
  * A query sees a fixed state of the items, and the view may be ahead of it or behind. Behind, it is brought
  * forward. Ahead, whatever changed in between is named as a candidate besides, so that no answer depends on
  * what others did meanwhile: candidates are always read, filtered and measured from the query's own state.
+ *
+ * Items that have expired are in a view until an entry takes them away. Without any change they are there for
+ * a query that began earlier, and back when a clock goes back or the time to live is raised.
  */
 import { finishInTurns, type Json } from '../base/index.ts';
 import { readVector, VectorIndex } from '../index/index.ts';
@@ -17,10 +20,12 @@ import { type Runtime, Turns } from '../runtime/index.ts';
 import { parseBody } from './dirty-item.ts';
 
 /** What views are built from: a query's source, and the moment that it shows. */
-export interface VectorSource extends Pick<QuerySource, 'scanNumbers' | 'load'> {
+export interface VectorSource extends Pick<QuerySource, 'scanNumbers'> {
   readonly lsn: Lsn;
-  /** The time to live by which it hides items: by another one they are back, without any change. */
-  readonly hidingTtl?: number | undefined;
+  /** Numbers that it hides because their time is up, `count` at a time. */
+  expiredNumbers(count: number): Iterable<readonly Incarnation[]>;
+  /** As `load`, with those items too. */
+  readonly loadWithExpired: QuerySource['load'];
 }
 
 /** Memory for the vectors of all partitions of a node. The least used views give way to others. */
@@ -89,7 +94,7 @@ export class VectorViews {
     embedding: VectorEmbedding,
     request: NearestRequest,
   ): Promise<Nearest | undefined> {
-    const name = JSON.stringify([embedding, source.hidingTtl]);
+    const name = JSON.stringify(embedding);
     let view = this.#views.get(name);
     if (view === undefined) {
       view = new VectorView(embedding, this.#changes, this.#options);
@@ -249,6 +254,7 @@ class VectorView {
         await this.#read(source, index, numbers, turn);
         if (numbers.length < CHUNK) break;
       }
+      for (const numbers of source.expiredNumbers(CHUNK)) await this.#read(source, index, numbers, turn);
     } finally {
       this.#reserved = 0;
       await cursor.close();
@@ -266,7 +272,7 @@ class VectorView {
   ): Promise<void> {
     for (let place = 0; place < numbers.length; place += CHUNK) {
       const chunk = numbers.slice(place, place + CHUNK);
-      const items = await source.load(chunk);
+      const items = await source.loadWithExpired(chunk);
       let bytes = 0;
       for (let i = 0; i < chunk.length; i++) {
         const item = items[i];
