@@ -320,6 +320,7 @@ describe('remote', () => {
     return {
       send,
       queuedBytes: 0,
+      arrivingBytes: 0,
       onFrame: (handler) => channel.onFrame(handler),
       onClose: (handler) => channel.onClose(handler),
       close: () => channel.close(),

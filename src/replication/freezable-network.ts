@@ -64,6 +64,9 @@ export class FreezableNetwork implements Network {
       get queuedBytes() {
         return base.queuedBytes;
       },
+      get arrivingBytes() {
+        return base.arrivingBytes;
+      },
       onFrame: (handler) =>
         base.onFrame((frame) => {
           if (!this.#isFrozen) handler(frame);

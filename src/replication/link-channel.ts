@@ -79,6 +79,10 @@ export class LinkChannel implements Channel {
     return this.#queuedBytes + this.#base.queuedBytes;
   }
 
+  get arrivingBytes(): number {
+    return this.#base.arrivingBytes;
+  }
+
   onFrame(handler: (frame: Buffer) => void): void {
     this.#base.onFrame((frame) => {
       if (!this.#isClosed) handler(frame);
@@ -304,6 +308,10 @@ class NamedChannel implements Channel {
 
   get queuedBytes(): number {
     return this.#base.queuedBytes;
+  }
+
+  get arrivingBytes(): number {
+    return this.#base.arrivingBytes;
   }
 
   deliver(frame: Buffer): void {

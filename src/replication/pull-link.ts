@@ -318,7 +318,7 @@ class Attempt implements EntryOwner {
 
   tick(): void {
     this.#ticks++;
-    this.act((session) => session.tick());
+    this.act((session) => session.tick(this.#channel?.arrivingBytes));
     if (this.#ticks % ASK_TICKS === 0 || this.#options.needsLease()) this.ask();
     this.#report();
   }

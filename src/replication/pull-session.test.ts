@@ -180,3 +180,11 @@ test('silence ends a live session; any frame breaks it', () => {
   for (let tick = 0; tick < 8; tick++) session.tick();
   expect(() => session.tick()).toThrow(/fell silent/);
 });
+
+test('a frame that is still growing is no silence, one that has stopped is', () => {
+  const { session, hear } = live();
+  hear({ kind: 'answer', askedAtMs: 0, wallMs: 0, clocks: [], leaseMs: 0, revision: 0, entryFrames: 1 });
+  for (let bytes = 1; bytes <= 100; bytes++) session.tick(bytes);
+  for (let tick = 1; tick < 8; tick++) session.tick(100);
+  expect(() => session.tick(100)).toThrow(/fell silent/);
+});

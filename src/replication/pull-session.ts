@@ -77,6 +77,7 @@ export class PullSession {
   #entryFramesAnnounced = 0;
   #tailTicks = 0;
   #silentTicks = 0;
+  #arrivingBytes = 0;
   #ticks = 0;
   #releasedBytes = 0;
   #receivedBytes = 0;
@@ -223,8 +224,17 @@ export class PullSession {
     }
   }
 
-  /** Call it at a steady pace. @throws ProtocolError when the source is silent or frames stay away. */
-  tick(): void {
+  /**
+   * Call it at a steady pace, with the channel's `arrivingBytes`. @throws ProtocolError when the source is
+   * silent or frames stay away.
+   */
+  tick(arrivingBytes = 0): void {
+    // Answers queue behind a long frame. Given up for that, it would be as long in every later session.
+    if (arrivingBytes > 0 && arrivingBytes !== this.#arrivingBytes) {
+      this.#silentTicks = 0;
+      this.#tailTicks = 0;
+    }
+    this.#arrivingBytes = arrivingBytes;
     this.#ticks++;
     this.#silentTicks++;
     if (this.#isLive && this.#silentTicks > SILENCE_TICKS) throw new ProtocolError('the source fell silent');

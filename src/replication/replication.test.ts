@@ -236,6 +236,23 @@ describe('bounds', () => {
     expect(planet.replication('B').lag(1).get('A')).toEqual({ operations: 0, ms: 0 });
   });
 
+  test.each([500_000, 50_000])(
+    'items of 2 MB cross a network of %i bytes a second',
+    async (bytesPerSecond) => {
+      const planet = await Planet.start({ names: ABC, latencyMs: 20, bytesPerSecond });
+      await planet.run(1_000);
+      for (let n = 0; n < 2; n++) planet.write('A', 1, 2_000_000);
+      await planet.until(() => planet.isEqual(), (4_000_000 / bytesPerSecond) * 1_000 + 1_000);
+    },
+  );
+
+  test('and a throttle that holds each for longer than a session waits', async () => {
+    const planet = await Planet.start({ names: ['A', 'B'] });
+    planet.links.add({ kind: 'throttle', from: 'A', to: 'B', entriesPerSecond: 0.05 });
+    for (let n = 0; n < 3; n++) planet.write('A', 1, 2_000_000);
+    await planet.until(() => planet.isEqual(), 43_000);
+  });
+
   test('a region that cannot keep up holds no more than a window in memory', async () => {
     const planet = await Planet.start({ names: ['A', 'B'] });
     for (let n = 0; n < 1_000; n++) planet.write('A', 1, 1_000);

@@ -48,6 +48,7 @@ class LocalNetworkError extends Error {
 }
 
 class LocalChannel implements Channel {
+  readonly arrivingBytes = 0;
   readonly #runtime: Pick<Runtime, 'soon'>;
   #peer: LocalChannel | undefined;
   #inbox: Uint8Array[] = [];

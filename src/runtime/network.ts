@@ -20,6 +20,8 @@ export interface Channel {
   send(frame: Uint8Array): void;
   /** Bytes accepted by `send` and not yet handed to the other side's machine; senders pause on it. */
   readonly queuedBytes: number;
+  /** Bytes that are here of a frame that is not whole yet: on a slow network, the only sign of life. */
+  readonly arrivingBytes: number;
   /** Set once by the owner, before the next event; frames that arrive earlier wait. */
   onFrame(handler: (frame: Buffer) => void): void;
   onClose(handler: () => void): void;

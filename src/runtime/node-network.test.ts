@@ -68,6 +68,20 @@ describe('frames', () => {
     expect(got).toEqual(['hello', '', 'world']);
   });
 
+  test('that are not whole yet are counted as arriving', async () => {
+    let far: Channel | undefined;
+    const { address } = await listen((channel) => {
+      far = channel;
+      channel.onFrame(() => undefined);
+    });
+    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1').setNoDelay(true);
+    opened.push({ close: () => socket.destroy() });
+    socket.write('\0\0\0\x05hel');
+    await until(() => far?.arrivingBytes === 3);
+    socket.write('lo');
+    await until(() => far?.arrivingBytes === 0);
+  });
+
   test('that come before there is a handler wait for it', async () => {
     const { near, far } = await pair();
     near.send(Buffer.from('early'));

@@ -94,6 +94,10 @@ class TcpChannel implements Channel {
     return this.#socket.writableLength;
   }
 
+  get arrivingBytes(): number {
+    return this.#frames.bytes;
+  }
+
   send(frame: Uint8Array): void {
     assert(frame.length <= FRAME_BYTES_MAX, 'frames are at most 64 MiB');
     if (this.#isClosed || this.#socket.destroyed) return;
@@ -149,6 +153,11 @@ class FrameReader {
   #bytes = 0;
   /** Length of the frame under way; undefined while its header is incomplete. */
   #length: number | undefined;
+
+  /** Received and not given out yet. */
+  get bytes(): number {
+    return this.#bytes;
+  }
 
   /** Whether the frame under way may not be accepted: there is no way on from here. */
   get isTooLong(): boolean {

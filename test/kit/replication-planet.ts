@@ -18,6 +18,7 @@ import { SeededRandom } from '../simulation/seeded-random.ts';
 import { type LinkQuality, SimulatedNetwork } from '../simulation/simulated-network.ts';
 import { type SimulatedMachine, SimulatedRuntime } from '../simulation/simulated-runtime.ts';
 import { Trace } from '../simulation/trace.ts';
+import { narrowNetwork } from './narrow-network.ts';
 import { undemanding } from './undemanding-levels.ts';
 
 // --- a region's partitions over plain arrays -------------------------------------------------------------
@@ -223,6 +224,8 @@ interface PlanetOptions {
   readonly partitions?: number;
   readonly latencyMs?: number;
   readonly diskMs?: number;
+  /** Of each channel beneath the product's own links; no limit unless given. */
+  readonly bytesPerSecond?: number;
   /** Uses the simulated network, which can lose frames, instead of the product's own links. */
   readonly lossy?: LinkQuality;
 }
@@ -247,7 +250,9 @@ export class Planet {
     this.random = new SeededRandom(options.seed ?? 1);
     this.runtime = new SimulatedRuntime({ random: this.random.split('runtime'), trace: new Trace() });
     this.#wire = this.runtime.forRegion('wire');
-    this.#local = createLocalNetwork(this.#wire);
+    const local = createLocalNetwork(this.#wire);
+    const { bytesPerSecond } = options;
+    this.#local = bytesPerSecond === undefined ? local : narrowNetwork(local, this.#wire, bytesPerSecond);
     this.simulated = new SimulatedNetwork({ runtime: this.runtime, random: this.random.split('network') });
     if (options.lossy !== undefined) this.simulated.setAllLinks(options.lossy);
     const latencyMs = options.latencyMs ?? 1;
@@ -319,6 +324,9 @@ export class Planet {
       },
       get queuedBytes() {
         return channel.queuedBytes;
+      },
+      get arrivingBytes() {
+        return channel.arrivingBytes;
       },
       onFrame: (handler) => channel.onFrame(handler),
       onClose: (handler) => channel.onClose(handler),

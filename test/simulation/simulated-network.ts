@@ -226,6 +226,7 @@ class ConnectError extends Error {
 }
 
 class ChannelEnd implements Channel {
+  readonly arrivingBytes = 0;
   readonly machine: SimulatedMachine;
   readonly #network: SimulatedNetwork;
   readonly #number: number;
