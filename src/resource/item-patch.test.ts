@@ -78,6 +78,22 @@ describe('what an operation does', () => {
     expect(item).toEqual({ a: [1], n: 1 });
   });
 
+  test('the operations stay as they were, so a patch that is decided again does the same', () => {
+    const { operations } = parsePatch(
+      [
+        { op: 'set', path: '/a', value: { n: 1, list: [] } },
+        { op: 'incr', path: '/a/n', value: 1 },
+        { op: 'add', path: '/a/list/-', value: 'x' },
+        { op: 'replace', path: '/b', value: { gone: true } },
+        { op: 'remove', path: '/b/gone' },
+      ],
+      KEYS,
+    );
+    const first = structuredClone(applyPatch({ b: 0 }, operations));
+    expect(first.item).toEqual({ a: { n: 2, list: ['x'] }, b: {} });
+    expect(applyPatch({ b: 0 }, operations)).toEqual(first);
+  });
+
   test('__proto__ is a name like any other', () => {
     const after = patched({}, { op: 'set', path: '/__proto__', value: { polluted: true } });
     expect(Object.hasOwn(after, '__proto__')).toBe(true);

@@ -113,7 +113,7 @@ function checkTarget(path: readonly string[], keyPaths: readonly (readonly strin
 }
 
 /**
- * A changed copy of `item`, and what was done to it; `item` stays as it is.
+ * A changed copy of `item`, and what was done to it; `item` and `operations` stay as they are.
  * @throws DatabaseError `BadRequest` when an operation does not fit the item.
  */
 export function applyPatch(
@@ -127,7 +127,9 @@ export function applyPatch(
 }
 
 function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]): void {
-  const { op, path, value } = operation;
+  const { op, path } = operation;
+  // A copy, since later operations change what is inside, and a patch may be decided more than once.
+  const value = structuredClone(operation.value);
   switch (op) {
     case 'add':
     case 'set':
