@@ -48,7 +48,10 @@ export function collect(state: ItemState, isStable: IsStable, mayGiveWay = false
     (marked.withdrawn ?? []).every((head) => isWithdrawnEverywhere(head, isStable)) &&
     (state.settled ?? []).every(({ settles }) => settles.every(isStable));
   const decided = withoutLosers(marked, isStable, isAgreed);
-  const staysApart = decided.siblings[0]?.keeps === true && (mayGiveWay || !isAgreed);
+  // A conflict may be all that tells of a rival which still wins elsewhere: what covered it has left no mark
+  // if it was a patch of a deleted item. Whoever sees the patches lose may settle one of them alone.
+  const mayLose = mayGiveWay || !isAgreed || state.conflicts !== undefined;
+  const staysApart = decided.siblings[0]?.keeps === true && mayLose;
   const writes = withoutDoneEdits(asOneWrite(decided, isStable, staysApart), isStable);
   const left = isSameWrites(state, writes) ? state : writesOf(writes);
   const next = hasConflictBook(state) ? collectConflicts(state, left, isStable) : left;

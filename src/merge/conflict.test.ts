@@ -333,6 +333,33 @@ test('merged patches of an item that may lose its unique values stay the losers 
   expect(collect(b.state, () => true)?.siblings, 'one write where that cannot be').toHaveLength(1);
 });
 
+test('merged patches stay apart while a region may see them lose against what a deleted item covered', () => {
+  const [a, b, c, d] = [new Copy(1), new Copy(2), new Copy(3), new Copy(4)];
+  c.apply(a.put('{"_rid":"r","_self":"s","v":"deleted"}'));
+  a.delete();
+  a.apply(b.put('{"_rid":"r","_self":"s","v":"stays"}'));
+  deliver(a, d);
+  const [best, other] = [a.patch(0) as Put, d.patch(1) as Put];
+  a.apply(other);
+  d.apply(best);
+  const stable = a.applied.clone();
+  // Later than both, and merges with neither: it has not seen the first create.
+  for (let round = 0; round < 2; round++) b.patch(2);
+  // Later still, so that the last patch is of the deleted item, and covers that rival.
+  for (let round = 0; round < 4; round++) c.patch(2);
+  deliver(b, c);
+  c.patch(2);
+  for (const copy of [b, c]) deliver(a, copy);
+
+  c.state = collect(c.state, (dot) => stable.covers(dot)) ?? EMPTY_ITEM;
+  expect(b.settle(0)?.conflicts).toEqual([best.dot]);
+  deliver(b, c);
+  deliver(c, b);
+  const [there, here] = [b, c].map(({ state }) => visiblePut(state)?.body.toString());
+  expect(there).toContain('"m1":1');
+  expect(here).toBe(there);
+});
+
 describe('patches that did something to one place', () => {
   type Edits = Patch['edits'];
   const set = (name: string, value: number): Edits => [{ kind: 'set', path: [name], value }];
