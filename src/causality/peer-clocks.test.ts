@@ -180,3 +180,10 @@ test('without others, or after they left, the wall clock is all there is', () =>
   clocks.note(2, Number.NaN);
   expect(errorMs()).toBe(HOUR);
 });
+
+test('a clock is not doubted when its only neighbour leaves, and another is known from hearsay', () => {
+  const { clocks } = open([]);
+  clocks.note(2, START, [{ origin: 3, wallMs: START }]);
+  clocks.retain(new Set([3]));
+  expect(clocks.change()).toBeUndefined();
+});

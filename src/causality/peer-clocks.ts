@@ -189,7 +189,8 @@ export class PeerClocks {
     const slack = this.#standing === 'right' ? 0 : DEVIATION_MS_MAX - RETURN_MS_MAX;
     const isWrong = offset > this.#ceiling - slack || offset < this.#floor + slack;
     // Of more than two, most agree, or the others are further from each other than this one from them.
-    const isAlone = this.#knownCount === 1;
+    // Hearsay alone is not compared with.
+    const isAlone = this.#knownCount === 1 && this.#offsets.size === 1;
     const isDoubted = isAlone && Math.abs(offset - this.#lowestOther) > DEVIATION_MS_MAX - slack;
     const standing = isWrong ? 'wrong' : isDoubted ? 'doubted' : 'right';
     if (standing === this.#standing) return undefined;
