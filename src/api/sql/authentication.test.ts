@@ -1,8 +1,10 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import type { HttpRequest } from '../../runtime/index.ts';
+import type { Engine } from '../../engine/index.ts';
+import { createNodeRuntime, type HttpRequest } from '../../runtime/index.ts';
 import { type AccountKeys, Authentication } from './authentication.ts';
 import { routeOf } from './route.ts';
+import { createSqlApi } from './sql-api.ts';
 
 const KEY = Buffer.from('0123456789abcdef0123456789abcdef').toString('base64');
 const OTHER = Buffer.from('another key').toString('base64');
@@ -175,5 +177,49 @@ describe('refused with a reason', () => {
   test('tokens that carry no date', () => {
     const headers = { authorization: 'type%3Dresource%26ver%3D1.0%26sig%3Dabc' };
     expect(() => check({ headers })).toThrow(/Resource tokens are not accepted/);
+  });
+});
+
+describe('a read-only key', () => {
+  const QUERY = { 'x-ms-documentdb-isquery': 'true' };
+  const PLAN = { 'x-ms-cosmos-is-query-plan-request': 'true' };
+  const BATCH = { 'x-ms-cosmos-is-batch-request': 'true' };
+  const CONTAINER = '/dbs/d/colls/c';
+
+  /** Whatever is let through fails otherwise, for there is no engine. */
+  async function isForbidden(target: string, claims: HttpRequest['headers']): Promise<boolean> {
+    const { handler } = createSqlApi({
+      engine: {} as Engine,
+      runtime: { ...createNodeRuntime(), nowMs: () => NOW },
+      keys: () => ({ primary: KEY, primaryReadOnly: OTHER }),
+      endpoints: () => [],
+      onFault: () => undefined,
+    });
+    const [request, { type, link }] = requestOf('POST', target, {});
+    const authorization = token(`post\n${type}\n${link}\n${DATE.toLowerCase()}\n\n`, OTHER);
+    const headers = { authorization, 'x-ms-date': DATE, ...claims };
+    return (await handler({ ...request, headers })).status === 403;
+  }
+
+  test.each([
+    [`${CONTAINER}/docs`, { ...QUERY, ...BATCH }],
+    [`${CONTAINER}/operations/partitionkeydelete`, QUERY],
+    [`${CONTAINER}/operations/partitionkeydelete`, PLAN],
+    [`${CONTAINER}/sprocs/s`, QUERY],
+    [`${CONTAINER}/sprocs`, PLAN],
+    ['/dbs/d/colls', PLAN],
+    ['/dbs', PLAN],
+  ])('does not write to %s by saying %j', async (target, claims) => {
+    expect(await isForbidden(target, claims)).toBe(true);
+  });
+
+  test.each([
+    [`${CONTAINER}/docs`, QUERY],
+    [`${CONTAINER}/docs`, PLAN],
+    [`${CONTAINER}/sprocs`, QUERY],
+    ['/dbs', QUERY],
+    ['/offers', QUERY],
+  ])('may ask %s with %j', async (target, claims) => {
+    expect(await isForbidden(target, claims)).toBe(false);
   });
 });

@@ -3,7 +3,7 @@ import { joinSessionTokens } from '../../causality/index.ts';
 import type { AnswerHead, BatchResult, ItemAnswer, ItemTarget, ItemWrite } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../resource/index.ts';
-import { type HttpResponse, Turns } from '../../runtime/index.ts';
+import { type HttpRequest, type HttpResponse, Turns } from '../../runtime/index.ts';
 import { handleAtomicBatch } from './atomic-batch-handler.ts';
 import { type BatchOperation, parseBatch } from './batch-body.ts';
 import { addResult, FAILURE_CHARGE } from './batch-results.ts';
@@ -32,6 +32,10 @@ type Outcome =
   | { readonly error: DatabaseError }
   /** Not tried, since an earlier operation failed. */
   | 'skipped';
+
+export function isBatch(request: HttpRequest): boolean {
+  return isSet(request, 'x-ms-cosmos-is-batch-request');
+}
 
 export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
   const { request } = exchange;

@@ -1,7 +1,7 @@
 import type { FeedScope, ItemTarget, ItemWrite, TriggerNames } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest } from '../../runtime/index.ts';
-import { handleBatch } from './batch-handler.ts';
+import { handleBatch, isBatch } from './batch-handler.ts';
 import { handleChangeFeed } from './change-feed-handler.ts';
 import type { Answer, Exchange } from './exchange.ts';
 import { methodNotAllowed } from './method.ts';
@@ -27,7 +27,7 @@ export function handleItems(exchange: Exchange): Answer {
   if (request.method === 'GET' || request.method === 'HEAD') return listItems(exchange);
   if (request.method !== 'POST') throw methodNotAllowed(request);
   if (isQueryPlan(request)) return handleQueryPlan(exchange);
-  if (isSet(request, 'x-ms-cosmos-is-batch-request')) return handleBatch(exchange);
+  if (isBatch(request)) return handleBatch(exchange);
   if (isQuery(request)) return handleItemQuery(exchange);
   return writeItem(exchange);
 }

@@ -6,6 +6,7 @@ import { handleAbsentFeed, handleAbsentMember } from './absent-handlers.ts';
 import { readAccount } from './account-handler.ts';
 import { ActivityIds } from './activity-ids.ts';
 import { type AccountKeys, Authentication } from './authentication.ts';
+import { isBatch } from './batch-handler.ts';
 import { handleConflict, handleConflicts } from './conflict-handlers.ts';
 import { handleContainer, handleContainers } from './container-handlers.ts';
 import { handleDatabase, handleDatabases } from './database-handlers.ts';
@@ -16,7 +17,7 @@ import { methodNotAllowed } from './method.ts';
 import { handleOffer, handleOffers } from './offer-handlers.ts';
 import { isQuery, isQueryPlan } from './query-request.ts';
 import { handleRanges } from './range-handlers.ts';
-import { routeOf } from './route.ts';
+import { type Route, routeOf } from './route.ts';
 import { handleScript, handleScripts } from './script-handlers.ts';
 
 export interface SqlApiOptions {
@@ -56,7 +57,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       const route = routeOf(request.target);
       if (route === undefined) throw unknownRoute(request);
       const grant = authentication.check(request, route);
-      if (grant === 'read' && changesAnything(request)) throw readOnly();
+      if (grant === 'read' && changesAnything(request, route)) throw readOnly();
       const answer = dispatch({ service, request, route, activityId, startedMs });
       if (!(answer instanceof Promise)) return answer;
       return answer.catch((error: unknown) => fail(request, activityId, error));
@@ -108,8 +109,11 @@ function dispatch(exchange: Exchange): Answer {
   }
 }
 
-function changesAnything(request: HttpRequest): boolean {
-  return request.method !== 'GET' && request.method !== 'HEAD' && !isQuery(request) && !isQueryPlan(request);
+/** Any request can say that it is a query or asks for a plan: that counts only where a handler heeds it. */
+function changesAnything(request: HttpRequest, { kind }: Route): boolean {
+  if (request.method === 'GET' || request.method === 'HEAD') return false;
+  if (kind === 'items') return !isQueryPlan(request) && (isBatch(request) || !isQuery(request));
+  return kind === 'script' || kind === 'key-delete' || !isQuery(request);
 }
 
 /** Without a route nothing can have been signed, but a client without any sign-in must hear that first. */
