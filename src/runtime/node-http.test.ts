@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { Agent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { connect, type Socket } from 'node:net';
@@ -440,6 +441,29 @@ describe('closing', () => {
     },
   );
 
+  test.each([
+    ['was made', 100_000, 0],
+    ['had its turn', 0, 100_000],
+  ])('a client that left before a large answer %s does not hold it up', async (_name, first, second) => {
+    const arrived = deferred();
+    const left = deferred();
+    const answer = (bytes: number) => ({ status: 200, headers: [], body: Buffer.alloc(bytes) });
+    const listener = await listen(({ target }) => {
+      if (target === '/first') return left.promise.then(() => answer(first));
+      arrived.resolve();
+      return answer(second);
+    });
+    const accepted = nextAccepted();
+    const socket = connect({ port: listener.port, host: '127.0.0.1' });
+    socket.write('GET /first HTTP/1.1\r\n\r\nGET /second HTTP/1.1\r\n\r\n');
+    await arrived.promise;
+    socket.resetAndDestroy();
+    await closeOf(await accepted);
+    left.resolve();
+    await new Promise((done) => setImmediate(done));
+    await open.pop()?.close();
+  });
+
   test('kept connections do not hold it up', async () => {
     const listener = await listen();
     const agent = new Agent({ keepAlive: true });
@@ -453,6 +477,20 @@ describe('closing', () => {
     expect(performance.now() - startMs).toBeLessThan(5_000);
   });
 });
+
+/** The server's end of the next connection. */
+function nextAccepted(): Promise<Socket> {
+  return new Promise((resolve) => {
+    subscribe('net.server.socket', function take(message) {
+      unsubscribe('net.server.socket', take);
+      resolve((message as { socket: Socket }).socket);
+    });
+  });
+}
+
+function closeOf(socket: Socket): Promise<unknown> {
+  return new Promise((done) => socket.once('close', done));
+}
 
 function deferred(): { promise: Promise<void>; resolve: () => void } {
   let resolve: () => void = () => undefined;

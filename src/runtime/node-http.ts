@@ -42,7 +42,8 @@ class NodeHttpListener {
   readonly #plain: PlainConnections;
   /** Connections that nobody serves yet: before their first byte, or shaking hands. By peer. */
   readonly #greeting = new Map<string, Socket>();
-  readonly #flushing = new Set<ServerResponse>();
+  /** Large answers on their way out, by open connection: not every answer hears of that one's end. */
+  readonly #flushing = new Map<Socket, Set<ServerResponse>>();
   #closing: Promise<void> | undefined;
 
   constructor(options: HttpListenOptions) {
@@ -65,6 +66,8 @@ class NodeHttpListener {
     );
     const [accept] = this.#server.listeners('connection');
     const handOver = (socket: Socket) => {
+      this.#flushing.set(socket, new Set());
+      socket.once('close', () => this.#flushing.delete(socket));
       accept?.call(this.#server, socket);
       // A listener makes node:http read through the stream. From the handle, it loses records of TLS that are
       // decrypted while it pauses a client that pipelines.
@@ -107,7 +110,9 @@ class NodeHttpListener {
       this.#server.closeAllConnections();
     }, GRACE_MS);
     await Promise.all(
-      [...this.#flushing].map((response) => new Promise((done) => response.once('close', done))),
+      [...this.#flushing].map(([socket, responses]) =>
+        Promise.race([closeOf(socket), Promise.all([...responses].map(closeOf))]),
+      ),
     );
     await new Promise<void>((done) => this.#server.close(() => done()));
     clearTimeout(cut);
@@ -215,8 +220,9 @@ class NodeHttpListener {
     if (ends) headers.push('connection', 'close');
     response.writeHead(status, headers);
     if (length > FLUSH_BYTES) {
-      this.#flushing.add(response);
-      response.once('close', () => this.#flushing.delete(response));
+      const flushing = this.#flushing.get(response.req.socket);
+      flushing?.add(response);
+      response.once('close', () => flushing?.delete(response));
     }
     response.end(body, answer.onSent);
   }
@@ -247,6 +253,10 @@ function plainRefusal(status: HttpRefusal): HttpResponse {
   const phrase = STATUS_CODES[status] ?? 'Error';
   const body = JSON.stringify({ code: phrase.replaceAll(' ', ''), message: phrase });
   return { status, headers: ['content-type', 'application/json'], body };
+}
+
+function closeOf(stream: Socket | ServerResponse): Promise<unknown> {
+  return new Promise((done) => stream.once('close', done));
 }
 
 function peerOf(socket: Socket): string {
