@@ -1,7 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
 import { Agent, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
-import { connect, type Socket } from 'node:net';
+import { connect, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as tlsConnect } from 'node:tls';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -333,6 +334,28 @@ describe('limits', () => {
       /^HTTP\/1.1 400 .*\r\n\r\n\{"refused":400\}$/s,
     );
     expect(await raw(port, 'FROB / HTTP/1.1\r\n\r\n', secure)).toContain('{"refused":400}');
+  });
+
+  test('a request that was answered with a refusal is not carried out', async () => {
+    const { seen, port } = await bodiesSeen();
+    const received = await raw(port, 'POST / HTTP/1.1\r\ncontent-length: 1\r\n\r\nxnonsense\r\n\r\n');
+    expect(received).toMatch(/^HTTP\/1.1 400 /);
+    expect(seen).toEqual([]);
+  });
+
+  test('who was too slow loses the connection, whether they end it or not', async () => {
+    const { port } = await listen();
+    const accepted = nextAccepted();
+    const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true });
+    socket.write('HEAD / HTTP/1.1\r\n\r\nPOST / HTTP/1.1\r\n');
+    await once(socket, 'data');
+    const own = (await accepted) as Socket & { server: Server };
+    const closed = closeOf(own);
+    // As node:http does after a minute, and only once.
+    own.server.emit('clientError', { code: 'ERR_HTTP_REQUEST_TIMEOUT' }, own);
+    expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 408 /);
+    await closed;
+    socket.destroy();
   });
 
   test('headers of 64 KB pass, 200 KB do not', async () => {

@@ -191,6 +191,8 @@ class NodeHttpListener {
   }
 
   #handle(message: IncomingMessage, response: ServerResponse, body: Buffer): void {
+    // After a refusal it cannot be answered any more, and so must not be done.
+    if (!message.socket.writable) return;
     const request: HttpRequest = {
       method: message.method ?? 'GET',
       target: message.url ?? '/',
@@ -240,6 +242,8 @@ class NodeHttpListener {
     const refusal = this.#refusal(REFUSALS[error.code ?? ''] ?? 400);
     const body = Buffer.from(refusal.body ?? '');
     socket.end(new AnswerWriter().write(refusal, body.length, true, body), 'latin1');
+    // Other refused connections are ended by this time-out at the latest; it does not come twice.
+    if (refusal.status === 408) socket.destroySoon();
   }
 }
 
