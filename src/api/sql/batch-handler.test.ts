@@ -79,3 +79,24 @@ test('others have their turn while large items of a bulk request are taken in', 
   expect(together, 'items before the first turn of others').toBeLessThan(5);
   expect(moments.at(-1)).toBeGreaterThan(5);
 });
+
+test.each([
+  ['["é"]', '["\\u00e9"]'],
+  ['[1]', '[ 1.0 ]'],
+  ['[{}]', '[]'],
+  ['["p"]', undefined],
+])('operations on one item keep their order when its key is given as %s and as %s', async (one, other) => {
+  const written: number[] = [];
+  const upsert = async ({ body }: { readonly body: Buffer }) => {
+    written.push(JSON.parse(String(body)).place);
+    throw new DatabaseError('Conflict', '');
+  };
+  const operations = [one, one, other].map((partitionKey, place) => ({
+    operationType: 'Upsert',
+    partitionKey,
+    resourceBody: { id: 'x', place },
+  }));
+  const runtime = { monotonicMs: () => 0 };
+  await handleBatch(bulkOf(operations, { items: { upsert }, runtime, startedMs: 0 }));
+  expect(written).toEqual([0, 1, 2]);
+});

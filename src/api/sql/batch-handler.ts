@@ -71,8 +71,9 @@ async function runTogether(
   const last = new Map<string, Promise<Outcome>>();
   const outcomes: Promise<Outcome>[] = [];
   let bytes = 0;
-  for (const operation of operations) {
-    const item = operation.id === undefined ? undefined : `${operation.partitionKey}\n${operation.id}`;
+  const items = itemNames(operations);
+  for (const [place, operation] of operations.entries()) {
+    const item = items[place];
     const before = item === undefined ? undefined : last.get(item);
     const outcome =
       before === undefined ? run(exchange, operation) : before.then(() => run(exchange, operation));
@@ -86,6 +87,24 @@ async function runTogether(
     await turn();
   }
   return await Promise.all(outcomes);
+}
+
+/** Alike for all operations that may mean one item. Where one does not tell its key, ids alone count. */
+function itemNames(operations: readonly BatchOperation[]): (string | undefined)[] {
+  const keys = operations.map(keyName);
+  const areTold = !keys.includes(undefined);
+  return operations.map(({ id }, place) => (areTold && id !== undefined ? `${keys[place]}\n${id}` : id));
+}
+
+/** One key has many spellings in JSON, and what `[]` stands for is known to the container. */
+function keyName(operation: BatchOperation): string | undefined {
+  try {
+    const key = keyOf(operation);
+    return key === undefined || key.length === 0 ? undefined : JSON.stringify(key);
+  } catch {
+    // The operation will be refused for it.
+    return operation.partitionKey;
+  }
 }
 
 async function runUntilFailure(
