@@ -27,3 +27,7 @@ describe('a part of a range of effective partition keys', () => {
     expect(() => scopeOf({ 'x-ms-start-epk': start, 'x-ms-end-epk': 'FF' })).toThrow('x-ms-start-epk');
   });
 });
+
+test.each(['constructor', '__proto__'])('%s is no consistency level', (level) => {
+  expect(() => scopeOf({ 'x-ms-consistency-level': level })).toThrow('x-ms-consistency-level');
+});

@@ -37,13 +37,13 @@ export function containerPath(route: Route): ContainerPath {
   return { database: route.database, container: route.container };
 }
 
-const LEVELS: Readonly<Record<string, ConsistencyLevel>> = {
-  strong: 'Strong',
-  boundedstaleness: 'BoundedStaleness',
-  session: 'Session',
-  consistentprefix: 'ConsistentPrefix',
-  eventual: 'Eventual',
-};
+const LEVELS: ReadonlyMap<string, ConsistencyLevel> = new Map([
+  ['strong', 'Strong'],
+  ['boundedstaleness', 'BoundedStaleness'],
+  ['session', 'Session'],
+  ['consistentprefix', 'ConsistentPrefix'],
+  ['eventual', 'Eventual'],
+]);
 
 /** Adds session token, consistency level and intended container, where given. */
 export function addContext(request: HttpRequest, context: Mutable<RequestContext>): void {
@@ -57,7 +57,7 @@ export function addContext(request: HttpRequest, context: Mutable<RequestContext
 }
 
 function consistencyLevel(text: string): ConsistencyLevel {
-  const level = LEVELS[text.toLowerCase()];
+  const level = LEVELS.get(text.toLowerCase());
   if (level !== undefined) return level;
   throw new DatabaseError(
     'BadRequest',
