@@ -6,8 +6,11 @@
  * Failures reject with the platform's error (`code` such as ENOENT, ENOSPC, EIO).
  */
 export interface Disk {
-  /** `create` fails when the file exists, `write` and `read` when it does not. */
-  open(path: string, mode: 'read' | 'write' | 'create'): Promise<DiskFile>;
+  /**
+   * `create` fails when the file exists, `write` and `read` when it does not. `readers`: who on this machine
+   * may read a file that is created; all unless given.
+   */
+  open(path: string, mode: 'read' | 'write' | 'create', readers?: Readers): Promise<DiskFile>;
   /** Names (not paths) in the folder, sorted; empty when there is no such folder. */
   list(directory: string): Promise<string[]>;
   /** Makes the folder and its parents, durably; no error when it exists. */
@@ -24,6 +27,8 @@ export interface Disk {
    */
   lock(path: string): Promise<(() => Promise<void>) | undefined>;
 }
+
+export type Readers = 'all' | 'owner';
 
 export interface DiskFile {
   /** Up to `length` bytes from `position`; shorter only at the end of the file. */

@@ -2,7 +2,7 @@
 export { type AdjustableClocks, createAdjustableClocks } from './adjustable-clocks.ts';
 export { answerCalls, Caller, NoAnswerError } from './calls.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './child-process.ts';
-export type { Disk, DiskFile } from './disk.ts';
+export type { Disk, DiskFile, Readers } from './disk.ts';
 export { GradualDeletion } from './gradual-deletion.ts';
 export type {
   HttpHandler,

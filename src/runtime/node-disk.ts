@@ -5,12 +5,13 @@ import type { Disk, DiskFile } from './disk.ts';
 import { lockFile } from './file-lock.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
+const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
 
 /** The disks of this machine. Files opened to write or create can be read as well. */
 export function createNodeDisk(): Disk {
   return {
-    open: async (path, mode) =>
-      new NodeFile(await call<number>((done) => fs.open(path, FLAGS[mode], 0o644, done))),
+    open: async (path, mode, readers = 'all') =>
+      new NodeFile(await call<number>((done) => fs.open(path, FLAGS[mode], PERMISSIONS[readers], done))),
     list: async (directory) => {
       try {
         return (await fs.promises.readdir(directory)).sort();

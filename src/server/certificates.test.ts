@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -29,6 +29,13 @@ test('is made once and kept', async () => {
   const first = await load();
   expect(await isSound(first)).toBe(true);
   expect(await load()).toEqual(first);
+});
+
+test.skipIf(process.platform === 'win32')('its keys are for their owner alone', async () => {
+  await load();
+  for (const name of ['ca-key.pem', 'server-key.pem']) {
+    expect((await stat(join(folder, name))).mode & 0o077, name).toBe(0);
+  }
 });
 
 test('is renewed for another host and before it runs out, by the same authority', async () => {

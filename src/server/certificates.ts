@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { createDevelopmentCertificates, type Disk } from '../runtime/index.ts';
+import { createDevelopmentCertificates, type Disk, type Readers } from '../runtime/index.ts';
 
 /** PEM texts for a listener. */
 export interface ServerCertificate {
@@ -37,10 +37,11 @@ export async function loadCertificate(
     nowMs,
     ...(authority === undefined ? {} : { authority }),
   });
-  await writeText(disk, `${directory}/ca.pem`, made.authority.cert);
-  await writeText(disk, `${directory}/ca-key.pem`, made.authority.key);
-  await writeText(disk, `${directory}/server.pem`, made.cert);
-  await writeText(disk, `${directory}/server-key.pem`, made.key);
+  await writeText(disk, `${directory}/ca.pem`, made.authority.cert, 'all');
+  // Whoever reads this key can be any host to all who trust the authority.
+  await writeText(disk, `${directory}/ca-key.pem`, made.authority.key, 'owner');
+  await writeText(disk, `${directory}/server.pem`, made.cert, 'all');
+  await writeText(disk, `${directory}/server-key.pem`, made.key, 'owner');
   await disk.syncDirectory(directory);
   return { key: made.key, cert: made.cert };
 }
@@ -81,10 +82,10 @@ async function readText(disk: Disk, path: string): Promise<string> {
 }
 
 /** Whole or not at all: a start that is cut short must not leave half a key behind. */
-async function writeText(disk: Disk, path: string, text: string): Promise<void> {
+async function writeText(disk: Disk, path: string, text: string, readers: Readers): Promise<void> {
   const fresh = `${path}.new`;
   await disk.remove(fresh);
-  const file = await disk.open(fresh, 'create');
+  const file = await disk.open(fresh, 'create', readers);
   await file.write(0, [Buffer.from(text)]);
   await file.sync();
   await file.close();
