@@ -6,6 +6,15 @@ export { ByteSlabs } from './byte-slabs.ts';
 export { asBuffer, compareBytes, copyBytes, prefixEnd, writeShortAscii } from './bytes.ts';
 export { Histogram, type HistogramSnapshot } from './histogram.ts';
 export { isJsonObject, type Json, type JsonObject } from './json.ts';
+export {
+  behindSpace,
+  endOfScalar,
+  endOfString,
+  endOfValue,
+  isNestedAt,
+  spells,
+  valueIn,
+} from './json-text.ts';
 export { fmix32, type Hash128, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
 export { Slots } from './slots.ts';
 export { sortInTurns, sortNumbersInTurns, sortSteps } from './sorting.ts';

@@ -11,6 +11,8 @@ import {
   searchPolicies,
   selfLink,
   splitPath,
+  type WantedMembers,
+  wantedMembers,
 } from '../resource/index.ts';
 
 /**
@@ -25,6 +27,8 @@ export interface ContainerHandle {
   readonly keyPaths: readonly (readonly string[])[];
   /** Where the number stands that decides between concurrent writes; undefined for the hybrid time. */
   readonly priorityPath: readonly string[] | undefined;
+  /** What a write has to know of its item. */
+  readonly wanted: WantedMembers;
   /** Set when concurrent writes that lose are conflicts for somebody to decide. */
   readonly keepsConflicts: true | undefined;
   /** Set when writes that a concurrent delete ends are conflicts too. */
@@ -67,12 +71,15 @@ export function prepareContainer(
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
     definition.conflictResolutionPolicy;
+  const keyPaths = definition.partitionKey.paths.map(splitPath);
+  const priorityPath = priority === '' || priority === '/_ts' ? undefined : splitPath(priority);
   return {
     record,
     path: `dbs/${database.id}/colls/${definition.id}`,
     selfLink: selfLink(record.rid),
-    keyPaths: definition.partitionKey.paths.map(splitPath),
-    priorityPath: priority === '' || priority === '/_ts' ? undefined : splitPath(priority),
+    keyPaths,
+    priorityPath,
+    wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
     // Where one region writes, conflicts come only of a failover that left writes behind: no policy was
     // chosen for those, and none of them may vanish without a trace.
     keepsConflicts: hasOneWriter || definition.conflictResolutionPolicy.mode === 'Custom' ? true : undefined,

@@ -139,7 +139,7 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
       const item = readOwn(handle, partitionKey, operation.body);
       const decide =
         operation.kind === 'create' ? decideCreate(handle, item, {}) : decideUpsert(handle, item, operation);
-      return { kind: 'write', id: idOf(item.object), decide };
+      return { kind: 'write', id: idOf(item.members), decide };
     }
     case 'replace': {
       const { id, body } = operation;
@@ -158,8 +158,8 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
 }
 
 function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buffer): ReadItem {
-  const item = readItem(body);
-  matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.object });
+  const item = readItem(body, handle.wanted);
+  matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
   return item;
 }
 

@@ -79,7 +79,7 @@ export function decidePatch(
     const item = parseJson(asBuffer(current.body)) as JsonObject;
     condition?.require(item, etagOf(current));
     const { item: changed, edits } = applyPatch(item, patch.operations);
-    const read = readItem(Buffer.from(JSON.stringify(changed)));
+    const read = readItem(Buffer.from(JSON.stringify(changed)), handle.wanted);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
     return { status: 200, intent: { ...putIntent(handle, read, conditions, ttlOf), edits } };
@@ -102,15 +102,15 @@ export function readReplacement(
   body: Buffer,
   target: { readonly id: string; readonly partitionKey: PartitionKey | undefined },
 ): ReadItem {
-  const item = readItem(body);
-  if (item.object.id !== target.id) {
+  const item = readItem(body, handle.wanted);
+  if (item.members.id !== target.id) {
     throw new DatabaseError(
       'BadRequest',
       'The id in the body of the item does not match the id in the path.',
     );
   }
   const definition = handle.record.definition.partitionKey;
-  matchPartitionKey(definition, { named: target.partitionKey, item: item.object });
+  matchPartitionKey(definition, { named: target.partitionKey, item: item.members });
   return item;
 }
 
@@ -124,27 +124,24 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
 
 function putIntent(
   handle: ContainerHandle,
-  { object, text }: ReadItem,
+  { members, text }: ReadItem,
   choice: IndexingChoice,
   ttlOf = itemTtl,
 ): Intent {
   const { rid } = handle.record;
   return {
     kind: 'put',
-    priority: priorityOf(handle, object),
+    priority: priorityOf(handle, members),
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
     // Without the rule it is a property like any other; but the container may get the rule later.
-    ttl: handle.record.definition.defaultTtl === undefined ? ownTtl(object) : ttlOf(object),
+    ttl: handle.record.definition.defaultTtl === undefined ? ownTtl(members) : ttlOf(members),
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
     render: (stamp: Stamp) => {
       const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);
       const ts = Math.floor(unixMs(stamp.time) / 1000);
       const self = childSelfLink('document', handle.selfLink, itemRid);
-      const body = withSystemProperties(text, { rid: itemRid, self, etag: formatEtag(stamp), ts });
-      // The parsed item is at hand here; whoever indexes it would have to parse the text again.
-      object._ts = ts;
-      return { body, parsed: object };
+      return withSystemProperties(text, { rid: itemRid, self, etag: formatEtag(stamp), ts });
     },
   };
 }

@@ -242,12 +242,12 @@ export class ItemOperations {
   ): Promise<ItemAnswer> {
     try {
       const handle = this.owner(write.path, write);
-      const item = readItem(write.body);
+      const item = readItem(write.body, handle.wanted);
       const definition = handle.record.definition.partitionKey;
-      const key = matchPartitionKey(definition, { named: write.partitionKey, item: item.object });
+      const key = matchPartitionKey(definition, { named: write.partitionKey, item: item.members });
       const epk = effectivePartitionKey(definition, key);
       const record = partitionFor(handle, epk);
-      const opened = this.openForWrite(handle, record, itemKey(epk, idOf(item.object)), write);
+      const opened = this.openForWrite(handle, record, itemKey(epk, idOf(item.members)), write);
       const decision = decide(handle, item);
       if (opened instanceof Promise) return opened.then((place) => this.#commit(place, decision));
       return this.#commit(opened, decision);

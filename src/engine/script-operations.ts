@@ -284,11 +284,16 @@ function contentOf(
 ): { readonly key: PartitionKey | undefined; readonly body: JsonObject | undefined } {
   if (triggered.op === 'delete') return { key: triggered.target.partitionKey, body: undefined };
   if (triggered.op === 'replace') {
-    return { key: triggered.target.partitionKey, body: readItem(triggered.body).object };
+    return { key: triggered.target.partitionKey, body: objectOf(triggered.body) };
   }
-  const { object } = readItem(triggered.write.body);
+  const object = objectOf(triggered.write.body);
   const named = triggered.write.partitionKey;
   return { key: named ?? extractPartitionKey(handle.record.definition.partitionKey, object), body: object };
+}
+
+/** Without system properties. */
+function objectOf(body: Buffer): JsonObject {
+  return JSON.parse(readItem(body).text.toString()) as JsonObject;
 }
 
 interface Performed {

@@ -213,14 +213,14 @@ export class ScriptTransaction {
   }
 
   #item(body: JsonObject): { readonly item: ReadItem; readonly key: ItemKey } {
-    const item = readItem(Buffer.from(JSON.stringify(body)));
     const { handle, key, epk } = this.#scope;
-    matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.object });
+    const item = readItem(Buffer.from(JSON.stringify(body)), handle.wanted);
+    matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
     this.#writtenBytes += item.text.length;
     if (this.#writtenBytes > WRITTEN_BYTES_MAX) {
       throw new DatabaseError('RequestEntityTooLarge', 'The script writes more than a transaction holds.');
     }
-    return { item, key: itemKey(epk, idOf(item.object)) };
+    return { item, key: itemKey(epk, idOf(item.members)) };
   }
 
   #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {

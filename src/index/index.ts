@@ -8,8 +8,8 @@ export {
   placesOf,
   toldLength,
 } from './composite.ts';
-export { type Coverage, compileIndexingPolicy, compileIndexRules, type Indexer } from './indexer.ts';
-export { findTerms, NO_TERMS, type PackedTerms, unpackTerms } from './packed-terms.ts';
+export { compileIndexingPolicy, compileIndexRules, type Indexer } from './indexer.ts';
+export { findTerms, NO_TERMS, type PackedTerms, packTerms, unpackTerms } from './packed-terms.ts';
 export {
   ARRAY_ELEMENT,
   GEOMETRY_CELLS,
@@ -20,6 +20,7 @@ export {
   TEXT_REPEATS,
   TEXT_WORDS,
 } from './path-id.ts';
+export type { Coverage } from './path-tree.ts';
 export { PostingBlock, type TermText } from './postings/posting-block.ts';
 export { PostingGatherer } from './postings/posting-gatherer.ts';
 export { PostingMerge, type TermPart } from './postings/posting-merge.ts';
@@ -33,6 +34,7 @@ export {
   soleFence,
 } from './postings/posting-run.ts';
 export { type PostingRange, RunCursor } from './postings/run-cursor.ts';
+export { RunMerger } from './postings/run-merger.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';
 export { PLANE } from './spatial/plane.ts';

@@ -28,7 +28,8 @@ const item = {
 };
 
 describe('index terms of a 1 KB item', () => {
-  bench(`${indexer.terms(item).length} terms`, () => {
-    indexer.terms(item);
+  const text = Buffer.from(JSON.stringify(item));
+  bench(`${indexer.termsOf(text).count} terms`, () => {
+    indexer.termsOf(text);
   });
 });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { itemTerms } from '../../test/kit/item-terms.ts';
 import type { Json, JsonObject } from '../base/index.ts';
 import type { IndexingPolicy } from '../resource/index.ts';
 import { compileIndexingPolicy, compileIndexRules } from './indexer.ts';
@@ -35,8 +36,7 @@ function expectTerms(
   entries: readonly Entry[],
 ): void {
   expect(
-    indexer
-      .terms(item)
+    itemTerms(indexer, item)
       .map((term) => hexOf(term))
       .sort(),
   ).toEqual(hex(entries));
@@ -73,9 +73,9 @@ describe('terms', () => {
 
   test('entries stay as they are when the next item is indexed', () => {
     const indexer = indexerOf(['/*']);
-    const first = indexer.terms({ a: 'one' });
+    const first = itemTerms(indexer, { a: 'one' });
     const before = first.map((term) => hexOf(term));
-    indexer.terms({ a: 'two', b: 'x'.repeat(1000) });
+    itemTerms(indexer, { a: 'two', b: 'x'.repeat(1000) });
     expect(first.map((term) => hexOf(term))).toEqual(before);
   });
 
@@ -124,7 +124,7 @@ describe('terms', () => {
 
   test('mode none indexes nothing', () => {
     const indexer = indexerOf([], [], 'none');
-    expect(indexer.terms({ id: 'a', b: 1 })).toEqual([]);
+    expect(itemTerms(indexer, { id: 'a', b: 1 })).toEqual([]);
     expect(indexer.coverage(['id'])).toEqual({ indexed: false, explicit: false });
   });
 
@@ -169,7 +169,7 @@ describe('terms', () => {
     const indexer = indexerOf(['/*', '/always/?']);
     for (let round = 0; round < 30; round++) {
       const item = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`p${round}-${i}`, i]));
-      const terms = new Set(indexer.terms(item).map((term) => hexOf(term)));
+      const terms = new Set(itemTerms(indexer, item).map((term) => hexOf(term)));
       expect(terms.size).toBe(1001);
       for (const i of [0, 500, 999]) expect(terms).toContain(hex([[[`p${round}-${i}`], i]])[0]);
       expect(terms).toContain(hex([[['always'], undefined]])[0]);
@@ -179,7 +179,7 @@ describe('terms', () => {
 
   test('a large item grows the room for its terms', () => {
     const item = { a: Array.from({ length: 3000 }, (_, i) => `${i} ${'y'.repeat(i % 250)}`) };
-    expect(indexerOf(['/*']).terms(item).length).toBe(3001);
+    expect(itemTerms(indexerOf(['/*']), item).length).toBe(3001);
   });
 });
 
@@ -239,7 +239,7 @@ describe('which rule wins', () => {
       if (name.endsWith('.*'))
         for (const path of all.keys()) if (path.startsWith(name.slice(0, -1))) wanted.add(path);
     }
-    const found = indexer.terms(item).map((term) => hexOf(term.slice(0, 8)));
+    const found = itemTerms(indexer, item).map((term) => hexOf(term.slice(0, 8)));
     for (const [name, path] of all) {
       const isWanted = wanted.has(name);
       expect(found.includes(pathId(path).toString('hex')), name).toBe(isWanted);
@@ -313,8 +313,7 @@ describe('words of texts', () => {
   const textPaths = [{ path: ['t'], language: 'de' as const }];
   const indexer = compileIndexingPolicy(policy, { textPaths });
   const wordsAt = (item: JsonObject, path: readonly string[]) =>
-    indexer
-      .terms(item)
+    itemTerms(indexer, item)
       .filter((term) => term.startsWith(pathId([...path, TEXT_WORDS]).toString('latin1')))
       .map((term) => decodeIndexValue(Buffer.from(term.slice(8), 'latin1')));
 
@@ -322,7 +321,7 @@ describe('words of texts', () => {
     expect(wordsAt({ t: 'die Häuser, das Haus am See' }, ['t'])).toEqual(['haus', 'see']);
     expect(wordsAt({ deep: { 'a b': 'swimming in lakes' } }, ['deep', 'a b'])).toEqual(['swim', 'lake']);
     expect(
-      indexer.terms({ t: 'Haus' }).some((term) => term.startsWith(pathId(['t']).toString('latin1'))),
+      itemTerms(indexer, { t: 'Haus' }).some((term) => term.startsWith(pathId(['t']).toString('latin1'))),
     ).toBe(false);
     expect(wordsAt({ t: 3 }, ['t'])).toEqual([]);
     expect(wordsAt({ t: ['Haus'] }, ['t'])).toEqual([]);
@@ -337,7 +336,7 @@ describe('words of texts', () => {
 
   test('rules bring them back, and tell languages apart', () => {
     const item = { t: 'die Häuser', deep: { 'a b': 'lakes' }, n: 1 };
-    expect(compileIndexRules(indexer.rules).terms(item)).toEqual(indexer.terms(item));
+    expect(itemTerms(compileIndexRules(indexer.rules), item)).toEqual(itemTerms(indexer, item));
     expect(compileIndexingPolicy(policy).rules).not.toBe(indexer.rules);
   });
 });
@@ -353,9 +352,9 @@ describe('cells of geometries', () => {
   /** By the rules of versions that looked whether rings cross before they gave a geometry cells. */
   const earlier = compileIndexRules(indexer.rules.replace(String.raw`,\"without checks\"`, ''));
   const cellsIn = (from: typeof indexer, ring: Json) =>
-    from
-      .terms({ at: { type: 'Polygon', coordinates: [ring] } })
-      .filter((term) => term.startsWith(pathId(['at', GEOMETRY_CELLS]).toString('latin1')));
+    itemTerms(from, { at: { type: 'Polygon', coordinates: [ring] } }).filter((term) =>
+      term.startsWith(pathId(['at', GEOMETRY_CELLS]).toString('latin1')),
+    );
   const corners = [
     [0, 0],
     [1, 0],

@@ -1,18 +1,9 @@
 import { expect, test } from 'vitest';
+import { itemTerms } from '../../test/kit/item-terms.ts';
 import type { JsonObject } from '../base/index.ts';
 import { compileIndexingPolicy } from './indexer.ts';
 import { NO_TERMS, packTerms, unpackTerms } from './packed-terms.ts';
-
-function pack(terms: readonly string[], roomBytes: number): string {
-  const bytes = Buffer.alloc(roomBytes);
-  const ends: number[] = [];
-  let length = 0;
-  for (const term of terms) {
-    length += bytes.write(term, length, 'latin1');
-    ends.push(length);
-  }
-  return packTerms({ bytes, length }, ends);
-}
+import { TermList } from './term-list.ts';
 
 test.each([
   [[]],
@@ -21,8 +12,10 @@ test.each([
   [['\0\xff', 'x'.repeat(255), 'y'.repeat(256), 'z'.repeat(60_000)]],
   [Array.from({ length: 1_000 }, (_, i) => `term ${i}`)],
 ])('what is packed comes back', (terms) => {
-  const bytes = terms.join('').length;
-  for (const room of [bytes, 2 * bytes + 10_000]) expect(unpackTerms(pack(terms, room))).toEqual(terms);
+  const list = new TermList();
+  for (const term of terms) list.addText(term);
+  expect(unpackTerms(packTerms(list))).toEqual(terms);
+  expect(list.texts()).toEqual(terms);
 });
 
 test('an indexer packs the terms that it gives, those of large items too', () => {
@@ -39,6 +32,7 @@ test('an indexer packs the terms that it gives, those of large items too', () =>
     // More than two bytes can count.
     { id: 'c', many: Array.from({ length: 150_000 }, (_, i) => i) },
   ];
-  for (const item of items) expect(unpackTerms(indexer.packedTerms(item))).toEqual(indexer.terms(item));
-  expect(indexer.packedTerms({})).toBe(NO_TERMS);
+  const packed = (item: JsonObject) => packTerms(indexer.termsOf(Buffer.from(JSON.stringify(item))));
+  for (const item of items) expect(unpackTerms(packed(item))).toEqual(itemTerms(indexer, item));
+  expect(packed({})).toBe(NO_TERMS);
 });

@@ -1,6 +1,6 @@
 import { assert } from '../base/index.ts';
 import { TERM_LENGTH_MAX, type TermText } from './postings/posting-block.ts';
-import type { ByteSink } from './value-encoding.ts';
+import type { TermList } from './term-list.ts';
 
 /**
  * All terms of an item as one text, a character for each byte: the terms one after the other, the length of
@@ -15,24 +15,21 @@ const LENGTH_CHARACTERS = 2;
 /** An item can have some hundred thousand elements in its arrays. */
 const COUNT_CHARACTERS = 4;
 
-/** `ends`: where each term ends in the sink, which takes what is added to them. */
-export function packTerms(sink: ByteSink, ends: readonly number[]): PackedTerms {
-  if (ends.length === 0) return NO_TERMS;
-  const room = sink.length + LENGTH_CHARACTERS * ends.length + COUNT_CHARACTERS;
-  if (room > sink.bytes.length) sink.bytes = Buffer.concat([sink.bytes], 2 * room);
-  const { bytes } = sink;
-  let at = sink.length;
-  let start = 0;
-  for (const end of ends) {
-    at = bytes.writeUInt16BE(end - start, at);
-    start = end;
-  }
-  at = bytes.writeUInt32BE(ends.length, at);
+/** The list stays what it is. */
+export function packTerms(terms: TermList): PackedTerms {
+  const { count } = terms;
+  if (count === 0) return NO_TERMS;
+  terms.reserve(LENGTH_CHARACTERS * count + COUNT_CHARACTERS);
+  const { bytes } = terms;
+  let at = terms.length;
+  for (let place = 0; place < count; place++)
+    at = bytes.writeUInt16BE(terms.startOf(place + 1) - terms.startOf(place), at);
+  at = bytes.writeUInt32BE(count, at);
   return bytes.toString('latin1', 0, at);
 }
 
 /** Tells where each term stands in the text, from left to right. */
-export function visitTerms(packed: PackedTerms, visit: (from: number, length: number) => void): void {
+function visitTerms(packed: PackedTerms, visit: (from: number, length: number) => void): void {
   if (packed === NO_TERMS) return;
   const countAt = packed.length - COUNT_CHARACTERS;
   const count = numberAt(packed, countAt) * 65_536 + numberAt(packed, countAt + 2);

@@ -11,7 +11,7 @@
  * The order of strings is that of code points. Lone surrogates, which JSON text may hold as escapes, are
  * encoded like other code points, so they keep their place and come back.
  */
-import { asBuffer, assert, copyBytes, type Json } from '../base/index.ts';
+import { asBuffer, assert, copyBytes, type Json, valueIn } from '../base/index.ts';
 
 export const TAG_UNDEFINED = 0x10;
 export const TAG_NULL = 0x20;
@@ -29,6 +29,8 @@ const PAYLOAD_MAX = 200;
 const STRING_END = 0x00;
 const STRING_CUT = 0xff;
 const ESCAPE = 0x01;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
 
 /** No value needs more room while it is written: tag, payload, and the rest of a character that is cut. */
 export const VALUE_BYTES_MAX = 1 + PAYLOAD_MAX + 4;
@@ -70,6 +72,35 @@ export function writeIndexValue(sink: ByteSink, value: Json | undefined): void {
   if (typeof value === 'string') writeString(sink, value);
   else if (typeof value === 'number') writeNumber(sink, value);
   else sink.bytes[sink.length++] = bareTag(value);
+}
+
+/** The same of the value that stands in JSON text from `from` to `to`, which is no array or object. */
+export function writeIndexText(sink: ByteSink, text: Buffer, from: number, to: number): void {
+  if (text[from] !== QUOTE || !copyPayload(sink, text, from + 1, to - 1))
+    writeIndexValue(sink, valueIn(text, from, to));
+}
+
+/** Without escapes, the bytes of a string in JSON are its payload. False, and nothing is added, with one. */
+function copyPayload(sink: ByteSink, text: Buffer, from: number, to: number): boolean {
+  const { bytes } = sink;
+  const end = Math.min(to, from + PAYLOAD_MAX);
+  let at = sink.length;
+  bytes[at++] = TAG_STRING;
+  if (end - from > BY_HAND_MAX) {
+    const payload = text.subarray(from, end);
+    if (payload.includes(BACKSLASH)) return false;
+    bytes.set(payload, at);
+    at += payload.length;
+  } else {
+    for (let place = from; place < end; place++) {
+      const byte = text[place] as number;
+      if (byte === BACKSLASH) return false;
+      bytes[at++] = byte;
+    }
+  }
+  bytes[at++] = end === to ? STRING_END : STRING_CUT;
+  sink.length = at;
+  return true;
 }
 
 function bareTag(value: Exclude<Json, number | string> | undefined): number {

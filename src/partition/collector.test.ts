@@ -8,7 +8,7 @@ const NUMBER = 4;
 const put: Intent = {
   kind: 'put',
   priority: undefined,
-  render: () => ({ body: Buffer.from('{"id":"i"}') }),
+  render: () => Buffer.from('{"id":"i"}'),
 };
 const everything = () => true;
 

@@ -39,7 +39,7 @@ test('lists and batches keep what was so then, while its memory is used again', 
           const item = version(what, lsn);
           const before = dirty.get(item.key) ?? cache.get(item.key) ?? stored.get(item.key);
           expect(textOf(before)).toBe(textOf(newest.get(item.key)));
-          dirty.replace(before, item, undefined);
+          dirty.replace(before, item);
           newest.set(item.key, item);
         }
       });
@@ -54,7 +54,7 @@ test('versions that were replaced or fed give their memory back', () => {
   for (let lsn = 1; lsn < 1_000; lsn++) {
     const batch = lsn % 3 === 0 ? dirty.feed() : [];
     if (lsn % 7 === 0) dirty.list();
-    dirty.replace(undefined, version(lsn % 2, lsn), undefined);
+    dirty.replace(undefined, version(lsn % 2, lsn));
     for (const item of batch) dirty.fed(item);
   }
   expect([2_048, 4_096]).toContain(cache.waiting.bytes);
@@ -66,7 +66,7 @@ test('what the cache had of an item does not outlast its being made anew', () =>
   const item = version(0, 1);
   // The filter of stored keys knows nothing of one that is gone, so nobody finds this.
   cache.set({ ...item, state: { siblings: [], dead: [] }, visible: undefined });
-  dirty.replace(undefined, item, undefined);
+  dirty.replace(undefined, item);
   for (const given of dirty.feed()) dirty.fed(given);
   expect(cache.get(item.key)).toBeUndefined();
 });

@@ -1,5 +1,5 @@
 import { asBuffer, assert, type Json, type JsonObject } from '../base/index.ts';
-import { type Indexer, NO_TERMS, type PackedTerms } from '../index/index.ts';
+import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../index/index.ts';
 import type { Incarnation, StoredPut } from '../merge/index.ts';
 import { type HeldItem, numberOf, type PartitionCache } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
@@ -85,7 +85,7 @@ export class DirtyItem {
 }
 
 /** Index terms, and by whose rules. */
-export interface KnownTerms {
+interface KnownTerms {
   readonly indexer: Indexer;
   readonly packed: PackedTerms;
 }
@@ -134,14 +134,13 @@ export class DirtyItems {
 
   /**
    * `after` takes the place of `before`. True when it did not wait for the store already; one that is being
-   * fed is on its way, and now will have to be fed once more. `terms`: those of `after`, if they are known.
+   * fed is on its way, and now will have to be fed once more.
    */
-  replace(before: HeldItem | undefined, after: HeldItem, terms: KnownTerms | undefined): boolean {
+  replace(before: HeldItem | undefined, after: HeldItem): boolean {
     const old = this.#items.get(after.key);
     if (old === undefined) this.#cache.delete(after.key);
     const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored);
     dirty.feeding = old?.feeding;
-    dirty.terms = terms;
     if (old === undefined || old.feeding === old) return true;
     this.#leave(old);
     return false;
@@ -179,7 +178,7 @@ export class DirtyItems {
 
 export function termsOf(put: StoredPut | undefined, indexer: Indexer): PackedTerms {
   if (put === undefined || put.isUnindexed === true) return NO_TERMS;
-  return indexer.packedTerms(parseBody(put.body));
+  return packTerms(indexer.termsOf(asBuffer(put.body)));
 }
 
 /** Bodies were checked to be JSON objects before they entered any log. */

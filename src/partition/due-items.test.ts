@@ -16,7 +16,7 @@ const put = (id: string, ttl?: number): Intent => ({
   kind: 'put',
   priority: undefined,
   ttl,
-  render: () => ({ body: Buffer.from(JSON.stringify({ id })) }),
+  render: () => Buffer.from(JSON.stringify({ id })),
 });
 
 /** A node whose items live for ten seconds, and whose clock is set by the test. */

@@ -12,7 +12,7 @@ const KEY = itemKey('0A', 'i');
 const put = (text: string): Intent => ({
   kind: 'put',
   priority: undefined,
-  render: () => ({ body: Buffer.from(`{"id":"i","v":"${text}"}`) }),
+  render: () => Buffer.from(`{"id":"i","v":"${text}"}`),
 });
 
 /** A store in which something happens once after documents were read. */

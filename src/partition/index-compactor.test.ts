@@ -42,7 +42,7 @@ async function compareIndex({ host, partition }: PartitionNode): Promise<number>
   await cursor.close();
   await source.close();
   const expected = items.flatMap((item) => {
-    const terms = item === undefined ? [] : EVERYTHING.terms(JSON.parse(item.text.toString()));
+    const terms = item === undefined ? [] : EVERYTHING.termsOf(item.text).texts();
     const own = terms.filter((term) => term.startsWith(pathId(['v']).toString('latin1')));
     return own.map((term) => `${Buffer.from(term.slice(8), 'latin1').toString('hex')}/${item?.number}`);
   });
@@ -92,7 +92,7 @@ describe('the runs of an index', () => {
           node.partition.write(key, () => ({
             kind: 'put',
             priority: undefined,
-            render: () => ({ body }),
+            render: () => body,
           })),
         );
       }
@@ -132,7 +132,7 @@ describe('the runs of an index', () => {
     })();
     const { host, partition } = await PartitionNode.open({ number: NUMBER, host: { spareTime } });
     const body = Buffer.from(JSON.stringify({ v: [...Array(500).keys()] }));
-    const intent = { kind: 'put' as const, priority: undefined, render: () => ({ body }) };
+    const intent = { kind: 'put' as const, priority: undefined, render: () => body };
     for (let run = 0; run < 8; run++) {
       await partition.write(itemKey('0A', `i${run}`), () => intent);
       await host.drain();
@@ -151,7 +151,7 @@ describe('the runs of an index', () => {
     const key = itemKey('AA', 'a');
     for (let i = 0; i < 12; i++) {
       const body = Buffer.from(JSON.stringify({ id: 'a', v: i }));
-      await node.partition.write(key, () => ({ kind: 'put', priority: undefined, render: () => ({ body }) }));
+      await node.partition.write(key, () => ({ kind: 'put', priority: undefined, render: () => body }));
       await node.host.drain();
     }
     await node.host.drop(NUMBER);

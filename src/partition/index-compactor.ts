@@ -6,11 +6,11 @@
  * A merger is written under an id that no manifest names, a piece at a time; it counts from the feeder's next
  * batch on, whose manifest names it in place of what it was made from.
  */
-import { assert, WeightedCache } from '../base/index.ts';
-import { encodeFences, RunBuilder } from '../index/index.ts';
+import { assert } from '../base/index.ts';
+import { encodeFences, RunBuilder, RunMerger } from '../index/index.ts';
+import type { PartitionNumber } from '../log/index.ts';
 import { CLAIM_AWAITED, type SpareTime } from '../runtime/index.ts';
 import type { Store, StoreBatch } from '../store/index.ts';
-import { IndexReader } from './index-reader.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
 import type { Partition } from './partition.ts';
 import { blockKey, fencesKey } from './store-key.ts';
@@ -19,16 +19,15 @@ import { blockKey, fencesKey } from './store-key.ts';
 const FAN_IN = 8;
 /** Runs up to this size are in the lowest tier. */
 const SMALLEST_TIER_BYTES = 16_384;
-/** Postings merged before a merger asks whether it may go on; a term counts as much as some of them. */
+/** Postings merged before a merger asks whether it may go on. */
 const PIECE_POSTINGS = 512;
 /** With so many runs queries suffer as much as writes would: a merger claims half of a busy event loop. */
 const RUNS_URGENT = 64;
-const POSTINGS_PER_TERM = 16;
 const BATCH_BYTES = 1 << 20;
 /** Blocks deleted in one batch. */
 const CLEARED_AT_ONCE = 512;
-/** Blocks read ahead, of all runs of a merger. */
-const READ_AHEAD_BYTES = 4 << 20;
+/** Blocks of one run that are read at a time. */
+const BLOCKS_AHEAD = 16;
 
 export interface IndexCompactorOptions {
   readonly spareTime: SpareTime;
@@ -156,27 +155,18 @@ export class IndexCompactor {
     if (replaced === undefined) return;
     index.isMerging = true;
     const isOldest = replaced[0] === index.committed.runs[0];
-    const reader = new IndexReader(number, store, { runs: replaced }, new WeightedCache(READ_AHEAD_BYTES));
-    const id = index.takeId();
-    const writer = new RunWriter(partition, id, store);
-    const scan = reader.scan({ from: '', to: LAST });
-    let work = 0;
-    let asked = 0;
+    const writer = new RunWriter(partition, index.takeId(), store);
+    const blockCounts = replaced.map(({ blockCount }) => blockCount);
+    const merger = new RunMerger(blockCounts, writer.builder, isOldest);
+    const sources = replaced.map((run) => blocksOf(store, number, run));
     const turn = spareTime.begin(() => this.#claim(partition));
-    for (;;) {
-      const part = scan.next(true);
-      if (part !== undefined) {
-        const [first = 0] = part.numbers;
-        assert(!isOldest || first >= 0, 'nothing is taken away that was never given');
-        if (part.numbers.length > 0) writer.builder.add(part.term, part.numbers);
-        work += POSTINGS_PER_TERM + part.numbers.length;
-      } else if (scan.pending === undefined) break;
-      else await scan.pending;
-      if (writer.isFull) await writer.flush();
-      if (work + scan.summed - asked >= PIECE_POSTINGS) {
-        asked = work + scan.summed;
+    while (!merger.isDone) {
+      const { lacks } = merger;
+      if (lacks === undefined) {
+        merger.work(PIECE_POSTINGS);
+        if (writer.isFull) await writer.flush();
         await turn();
-      }
+      } else merger.supply((await sources[lacks]?.next())?.value as Buffer);
       if (this.#isOver(partition)) return await writer.abandon();
     }
     const by = await writer.finish();
@@ -186,8 +176,17 @@ export class IndexCompactor {
   }
 }
 
-/** After every term. */
-const LAST = '\xff'.repeat(9);
+/** The blocks of a run in their order, read some at a time. */
+async function* blocksOf(store: Store, partition: PartitionNumber, run: IndexRun): AsyncGenerator<Buffer> {
+  for (let from = 0; from < run.blockCount; from += BLOCKS_AHEAD) {
+    const length = Math.min(BLOCKS_AHEAD, run.blockCount - from);
+    const keys = Array.from({ length }, (_, place) => blockKey(partition, run.id, from + place));
+    for (const block of await store.getMany(keys)) {
+      assert(block !== undefined, 'a run has the blocks that its manifest tells of');
+      yield block;
+    }
+  }
+}
 
 /** A merger on its way into the store, some blocks at a time. */
 class RunWriter {

@@ -38,7 +38,7 @@ function put(node: PartitionNode, id: string, item: Record<string, unknown>): Pr
   return node.partition.write(itemKey('AA', id), () => ({
     kind: 'put',
     priority: undefined,
-    render: () => ({ body }),
+    render: () => body,
   }));
 }
 
@@ -95,7 +95,7 @@ async function checkWholeIndex({ host, store, partition }: PartitionNode): Promi
   const indexer = compileIndexRules(partition.indexer.rules);
   const expected = items.flatMap((item) => {
     if (item === undefined) return [];
-    const terms = [ALL_TERM, keyTerm(item.epk), ...indexer.terms(parseBody(item.text))];
+    const terms = [ALL_TERM, keyTerm(item.epk), ...indexer.termsOf(item.text).texts()];
     return terms.map((term) => `${term}/${item.number}`);
   });
   expect(found.sort()).toEqual(expected.sort());

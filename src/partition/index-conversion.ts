@@ -6,6 +6,7 @@
  *
  * Meanwhile queries use the paths that old and new rules treat alike: those are complete all the time.
  */
+import { asBuffer } from '../base/index.ts';
 import {
   type Coverage,
   compileIndexRules,
@@ -14,7 +15,6 @@ import {
   type PostingGatherer,
 } from '../index/index.ts';
 import type { Store } from '../store/index.ts';
-import { parseBody } from './dirty-item.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
 import type { Partition } from './partition.ts';
 import { decodeDocument } from './record.ts';
@@ -80,8 +80,8 @@ export async function convertSome(
         upTo = trailingNumber(key);
         const { put } = decodeDocument(value, upTo);
         if (put.isUnindexed === true) continue;
-        const item = parseBody(put.body);
-        const [gone, fresh] = differingTerms(from.terms(item), to.terms(item));
+        const text = asBuffer(put.body);
+        const [gone, fresh] = differingTerms(from.termsOf(text).texts(), to.termsOf(text).texts());
         for (const term of gone) postings.remove(term, upTo);
         for (const term of fresh) postings.add(term, upTo);
       }

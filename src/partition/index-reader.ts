@@ -169,16 +169,11 @@ export class PostingScan {
     this.#supply = supply;
   }
 
-  /** See PostingMerge. */
-  get summed(): number {
-    return this.#merge.summed;
-  }
-
   /** As PostingMerge's; undefined also while blocks are on their way (see `pending`). */
-  next(withEmpty = false): TermPart | undefined {
+  next(): TermPart | undefined {
     this.pending = undefined;
     for (;;) {
-      const part = this.#merge.next(withEmpty);
+      const part = this.#merge.next();
       if (part !== undefined || this.#merge.lacking.length === 0) return part;
       const ahead = this.#ahead;
       this.#ahead = Math.min(AHEAD_MAX, ahead * 2);

@@ -107,7 +107,7 @@ test('a source shows the items of its moment, whatever others have read since', 
       await world.partition.write(keyOf(id), () => ({
         kind: 'put',
         priority: undefined,
-        render: () => ({ body }),
+        render: () => body,
       }));
     }
     await world.host.drain();

@@ -1,4 +1,3 @@
-import type { JsonObject } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Incarnation, StoredPut } from '../merge/index.ts';
@@ -16,8 +15,8 @@ export interface Stamp {
 
 export interface PutIntent {
   readonly kind: 'put';
-  /** The complete item as JSON text, and as it would be parsed if that is at hand. */
-  readonly render: (stamp: Stamp) => { readonly body: Buffer; readonly parsed?: JsonObject };
+  /** The complete item as JSON text. */
+  readonly render: (stamp: Stamp) => Buffer;
   /** See merge's Put. */
   readonly priority: number | undefined;
   /** See merge's Put. */

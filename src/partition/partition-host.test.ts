@@ -18,7 +18,7 @@ const put = (id: string, more: object = {}, ttl?: number): Intent => ({
   kind: 'put',
   priority: undefined,
   ttl,
-  render: () => ({ body: Buffer.from(JSON.stringify({ id, ...more })) }),
+  render: () => Buffer.from(JSON.stringify({ id, ...more })),
 });
 const POLICY = {
   indexingMode: 'consistent' as const,

@@ -1,4 +1,4 @@
-import { assert, type JsonObject } from '../base/index.ts';
+import { assert } from '../base/index.ts';
 import type { Dot, VersionVector } from '../causality/index.ts';
 import {
   applyOperation,
@@ -10,7 +10,7 @@ import {
   type StoredPut,
   visiblePut,
 } from '../merge/index.ts';
-import { type DirtyItem, DirtyItems, type KnownTerms } from './dirty-item.ts';
+import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import { candidateOf, type HeldItem, isSuppressed } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
 import { loadItem } from './item-loader.ts';
@@ -31,8 +31,6 @@ export interface PartitionItemsOptions
   extends Pick<PartitionOptions, 'number' | 'store' | 'cache' | 'uniqueKeys'> {
   /** Where memory is; what items count is kept in it. */
   readonly applied: Counts;
-  /** Index terms by the present policy. */
-  readonly termsOf: (item: JsonObject) => KnownTerms;
   /** Called for each change of an item; `isNew`: it was not waiting for the store already. */
   readonly onReplaced: (old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean) => void;
 }
@@ -85,12 +83,7 @@ export class PartitionItems {
   }
 
   /** One change of the entry at the applied LSN; the write itself when it is among the siblings then. */
-  apply(
-    key: ItemKey,
-    before: HeldItem | undefined,
-    operation: ItemOperation,
-    parsed: JsonObject | undefined,
-  ): StoredPut | undefined {
+  apply(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
     const state = applyOperation(before?.state ?? EMPTY_ITEM, operation);
     const { dot } = operation;
     let put: StoredPut | undefined;
@@ -99,11 +92,7 @@ export class PartitionItems {
     const visible = visiblePut(state);
     if (this.unique !== undefined) this.unique.note(key, candidateOf(before), visible);
     const { lsn } = this.#options.applied;
-    // What is new will be fed once, most likely, so its terms are made while it is at hand as parsed. What is
-    // replaced may be replaced again before that.
-    const isNew = before === undefined && visible === put && put?.isUnindexed !== true;
-    const terms = isNew && parsed !== undefined ? this.#options.termsOf(parsed) : undefined;
-    this.#replace(before, { key, state, visible, lsn }, terms);
+    this.#replace(before, { key, state, visible, lsn });
     return put;
   }
 
@@ -118,11 +107,11 @@ export class PartitionItems {
       assert(item !== undefined, 'what claims a unique value is there');
       if (isSuppressed(item) === isLosing) continue;
       const visible = isLosing ? undefined : visiblePut(item.state);
-      this.#replace(item, { ...item, visible, lsn }, undefined);
+      this.#replace(item, { ...item, visible, lsn });
     }
   }
 
-  #replace(before: HeldItem | undefined, after: HeldItem, terms: KnownTerms | undefined): void {
+  #replace(before: HeldItem | undefined, after: HeldItem): void {
     const { applied, onReplaced } = this.#options;
     const old = before?.visible;
     const now = after.visible;
@@ -130,7 +119,7 @@ export class PartitionItems {
     applied.itemBytes += (now?.body.length ?? 0) - (old?.body.length ?? 0);
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
-    onReplaced(old, now, this.dirty.replace(before, after, terms));
+    onReplaced(old, now, this.dirty.replace(before, after));
   }
 
   /** The store now holds `item` as it was given. */
@@ -161,7 +150,7 @@ export class PartitionItems {
     const [was, is] = [candidateOf(before), visiblePut(state)];
     assert((was && etagOf(was)) === (is && etagOf(is)), 'collection never changes what is visible');
     const visible = isSuppressed(before) ? undefined : is;
-    this.#replace(before, { key, state, visible, lsn: before.lsn }, undefined);
+    this.#replace(before, { key, state, visible, lsn: before.lsn });
     return true;
   }
 }

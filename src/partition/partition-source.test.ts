@@ -7,9 +7,8 @@ import { itemKey } from './item-key.ts';
 import type { Partition } from './partition.ts';
 
 function rewrite(partition: Partition, id: string, group = 'another') {
-  const parsed = { id, group };
-  const body = Buffer.from(JSON.stringify(parsed));
-  const intent = { kind: 'put' as const, priority: undefined, render: () => ({ body, parsed }) };
+  const body = Buffer.from(JSON.stringify({ id, group }));
+  const intent = { kind: 'put' as const, priority: undefined, render: () => body };
   return partition.write(itemKey('AA', id), () => intent);
 }
 
@@ -31,8 +30,6 @@ test('a query finds what was just written while others have their turn', async (
   };
   const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
   await write(partition, 800);
-  // As of items that came from other regions, or in a batch.
-  for (const dirty of partition.dirty.list()) dirty.terms = undefined;
   const source = await host.openSource(partition);
   turns = 0;
   expect(await source.count({ pathId: pathId(['id']), range: prefixRange('i7') })).toBe(111);

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asBuffer } from '../base/index.ts';
-import { type Indexer, NO_TERMS, type TermText } from '../index/index.ts';
+import type { Indexer, TermText } from '../index/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { StoredPut } from '../merge/index.ts';
 import type {
@@ -22,7 +22,7 @@ import type {
 } from '../query/index.ts';
 import type { EpkRange, VectorEmbedding } from '../resource/index.ts';
 import type { Store, StoreSnapshot } from '../store/index.ts';
-import { type DirtyItem, parseBody } from './dirty-item.ts';
+import { type DirtyItem, termsOf } from './dirty-item.ts';
 import { commonCoverage } from './index-conversion.ts';
 import { type BlockCache, IndexReader } from './index-reader.ts';
 import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from './index-runs.ts';
@@ -187,10 +187,9 @@ class PartitionSource implements QuerySource {
       this.#hidden.add(number);
       this.#dirty.delete(number);
     }
-    for (const { key, put, parsed } of shown) {
+    for (const { key, put } of shown) {
       if (this.#isLeftOut(put)) continue;
-      const terms = () =>
-        put.isUnindexed === true ? NO_TERMS : indexer.packedTerms(parsed ?? parseBody(put.body));
+      const terms = () => termsOf(put, indexer);
       this.#dirty.set(put.incarnation, new UnstoredItem(key, put, terms));
     }
   }

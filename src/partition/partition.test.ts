@@ -155,7 +155,7 @@ function key(id: string): string {
 }
 
 function put(item: Record<string, unknown>): Intent {
-  return { kind: 'put', priority: undefined, render: () => ({ body: Buffer.from(JSON.stringify(item)) }) };
+  return { kind: 'put', priority: undefined, render: () => Buffer.from(JSON.stringify(item)) };
 }
 
 test('what a dropped partition had waiting for the store takes no room from the others', async () => {

@@ -7,7 +7,7 @@
  * could still vanish in a crash is ever shown. The store follows behind (see view-feeder.ts): until it has
  * an item, the item stays *dirty* in memory and hides what the store says of it.
  */
-import { assert, type JsonObject } from '../base/index.ts';
+import { assert } from '../base/index.ts';
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
 import type { Indexer } from '../index/index.ts';
@@ -34,13 +34,7 @@ import { PartitionItems } from './partition-items.ts';
 import type { PartitionLog } from './partition-log.ts';
 import type { PartitionOptions } from './partition-options.ts';
 import type { Positions } from './positions.ts';
-import {
-  type DraftedOperation,
-  draftedChanges,
-  type EntryStamp,
-  expiryChanges,
-  intendedOperation,
-} from './put-operation.ts';
+import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './put-operation.ts';
 import { decodePosition, type Position, START } from './record.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { manifestKey, positionKey } from './store-key.ts';
@@ -100,7 +94,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#items = new PartitionItems({
       ...options,
       applied: this.#applied,
-      termsOf: (item) => ({ indexer: this.#indexer, packed: this.#indexer.packedTerms(item) }),
       onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
     });
     this.#durable = new DurableLog(this.#fed);
@@ -215,13 +208,13 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     } catch (error) {
       return this.#refuse(error, before?.lsn ?? 0);
     }
-    const { operation, parsed } = this.#stamp(before, intent);
+    const operation = this.#stamp(before, intent);
     // First, so that memory stays as it is when no entry can be made.
     const entry = encodeEntry(recorded([{ itemKey: key, operation }], this));
     if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), before?.lsn ?? 0);
     const expectedTail = this.#applied.lsn;
     this.#advance(operation);
-    const put = this.#apply(key, before, operation, parsed);
+    const put = this.#apply(key, before, operation);
     return this.#append(expectedTail, [entry], { lsn: this.#applied.lsn, put });
   }
 
@@ -269,9 +262,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), this.#applied.lsn);
     const expectedTail = this.#applied.lsn;
     this.#advance(head);
-    for (const { itemKey, operation, parsed } of changes) {
-      this.#apply(itemKey, this.lookup(itemKey), operation, parsed);
-    }
+    for (const { itemKey, operation } of changes) this.#apply(itemKey, this.lookup(itemKey), operation);
     this.#items.judge();
     return this.#append(expectedTail, [entry], this.#applied.lsn);
   }
@@ -281,7 +272,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     throw error;
   }
 
-  #stamp(before: HeldItem | undefined, intent: Intent): DraftedOperation {
+  #stamp(before: HeldItem | undefined, intent: Intent): ItemOperation {
     const { origin, n, time, partition } = this.standpoint().stamp;
     const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
     const stamp = { origin, n, time, partition, incarnation };
@@ -347,7 +338,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     for (const { itemKey, operation } of changes) {
       // An ancestor wrote it before the split; the item is in another of its descendants.
       if (descent !== undefined && !holds(descent.range, itemKey)) this.#applied.noteItem(operation);
-      else this.#apply(itemKey, this.lookup(itemKey), operation, undefined);
+      else this.#apply(itemKey, this.lookup(itemKey), operation);
     }
     this.#items.judge();
   }
@@ -406,15 +397,10 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#durable.begin(this.#applied.lsn, operation.dot);
   }
 
-  #apply(
-    key: ItemKey,
-    before: HeldItem | undefined,
-    operation: ItemOperation,
-    parsed: JsonObject | undefined,
-  ): StoredPut | undefined {
+  #apply(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
     this.#applied.noteItem(operation);
     this.watches.note(key);
-    return this.#items.apply(key, before, operation, parsed);
+    return this.#items.apply(key, before, operation);
   }
 
   #noteChange(old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean): void {

@@ -1,4 +1,4 @@
-import { assert, type JsonObject } from '../base/index.ts';
+import { assert } from '../base/index.ts';
 import type { ItemOperation, Loser, Patch, Put, PutMarks } from '../merge/index.ts';
 import {
   applyOperation,
@@ -15,12 +15,6 @@ import type { Intent, Stamp } from './intent.ts';
 import { type HeldItem, isSuppressed } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
 import type { ItemDraft } from './transaction.ts';
-
-/** An operation, and the item as parsed if that is at hand. */
-export interface DraftedOperation {
-  readonly operation: ItemOperation;
-  readonly parsed?: JsonObject | undefined;
-}
 
 /** What the operations of one entry share. */
 export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
@@ -80,15 +74,15 @@ export function intendedOperation(
   head: EntryStamp,
   { before, intent }: { readonly before: HeldItem | undefined; readonly intent: Intent },
   stamp: Stamp,
-): DraftedOperation {
+): ItemOperation {
   if (intent.kind === 'delete') {
     assert(before !== undefined, 'a delete is decided only on an item that is there');
-    return { operation: deleteOperation(head, before) };
+    return deleteOperation(head, before);
   }
   const { incarnation } = stamp;
-  const { body, parsed } = intent.render(stamp);
+  const body = intent.render(stamp);
   const patch = patchOf(before, intent.edits);
-  return { operation: putOperation(head, intent, { incarnation, body }, patch, before), parsed };
+  return putOperation(head, intent, { incarnation, body }, patch, before);
 }
 
 /**
@@ -97,24 +91,22 @@ export function intendedOperation(
  */
 function draftedOperations(
   head: EntryStamp,
-  { endsOld, put, edits, parsed, verdict }: ItemDraft,
+  { endsOld, put, edits, verdict }: ItemDraft,
   covered: HeldItem | undefined,
-): DraftedOperation[] {
-  const operations: DraftedOperation[] = [];
+): ItemOperation[] {
+  const operations: ItemOperation[] = [];
   let present = covered;
   if (endsOld) {
     assert(present !== undefined, 'only what was there ends');
     const deletion = deleteOperation(head, present);
-    operations.push({ operation: deletion });
+    operations.push(deletion);
     if (put !== undefined) {
       const state = applyOperation(present.state, deletion);
       present = { ...present, state, visible: visiblePut(state) };
     }
   }
-  if (put !== undefined) {
-    operations.push({ operation: putOperation(head, put, put, patchOf(present, edits), present), parsed });
-  }
-  if (verdict !== undefined) operations.push({ operation: { ...head, ...verdict } });
+  if (put !== undefined) operations.push(putOperation(head, put, put, patchOf(present, edits), present));
+  if (verdict !== undefined) operations.push({ ...head, ...verdict });
   return operations;
 }
 
@@ -124,23 +116,15 @@ interface Items {
 }
 
 /** A transaction's effect, as changes of one entry. */
-export function draftedChanges(
-  head: EntryStamp,
-  drafts: readonly ItemDraft[],
-  items: Items,
-): (Change & DraftedOperation)[] {
+export function draftedChanges(head: EntryStamp, drafts: readonly ItemDraft[], items: Items): Change[] {
   return drafts.flatMap((draft) => {
     const operations = draftedOperations(head, draft, items.lookup(draft.key));
-    return operations.map((drafted) => ({ itemKey: draft.key, ...drafted }));
+    return operations.map((operation) => ({ itemKey: draft.key, operation }));
   });
 }
 
 /** These items are taken away, as changes of one entry. */
-export function expiryChanges(
-  head: EntryStamp,
-  keys: Iterable<ItemKey>,
-  items: Items,
-): (Change & DraftedOperation)[] {
+export function expiryChanges(head: EntryStamp, keys: Iterable<ItemKey>, items: Items): Change[] {
   return [...keys].map((itemKey) => ({
     itemKey,
     operation: expiryOperation(head, items.lookup(itemKey)),

@@ -13,7 +13,7 @@ function put(item: Record<string, unknown>): Intent {
   return {
     kind: 'put',
     priority: undefined,
-    render: ({ n, incarnation }) => ({ body: Buffer.from(JSON.stringify({ ...item, n, incarnation })) }),
+    render: ({ n, incarnation }) => Buffer.from(JSON.stringify({ ...item, n, incarnation })),
   };
 }
 

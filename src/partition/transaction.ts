@@ -6,7 +6,7 @@
  * a transaction that read what has changed or expired since is refused when it commits, and can be run again.
  * One that is begun, filled and committed in one synchronous step is never refused.
  */
-import { assert, type JsonObject } from '../base/index.ts';
+import { assert } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../log/index.ts';
@@ -43,7 +43,6 @@ export interface ItemDraft {
   readonly put: StoredPut | undefined;
   /** The put as a patch of what was there; undefined when it is a whole item. */
   readonly edits: readonly PathEdit[] | undefined;
-  readonly parsed: JsonObject | undefined;
   /** What is decided of conflicts of the item; undefined for nothing. */
   readonly verdict: Verdict | undefined;
 }
@@ -72,7 +71,6 @@ export interface TransactionOverlay {
   readonly shown: readonly {
     readonly key: ItemKey;
     readonly put: StoredPut;
-    readonly parsed: JsonObject | undefined;
   }[];
 }
 
@@ -87,14 +85,7 @@ interface Touched {
   created: Incarnation | undefined;
   intent: PutIntent | undefined;
   edits: readonly PathEdit[] | undefined;
-  parsed: JsonObject | undefined;
   verdict: Verdict | undefined;
-}
-
-/** A write as the transaction sees it from now on. */
-interface Rendered {
-  readonly put: StoredPut;
-  readonly parsed: JsonObject | undefined;
 }
 
 export interface TransactionOutcome {
@@ -149,10 +140,10 @@ export class Transaction {
     }
     const isCreation = touched.shown === undefined;
     const created = isCreation ? this.#host.takeNumber() : touched.created;
-    const rendered = this.#render(touched, created, intent);
-    const bytes = this.#writtenBytes + rendered.put.body.length - writtenBytes(touched);
+    const put = this.#render(touched, created, intent);
+    const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);
     if (bytes > ENTRY_BYTES_MAX) throw tooLarge();
-    this.#takeValues(key, rendered, touched);
+    this.#takeValues(key, put, touched);
     this.#writtenBytes = bytes;
     // Patches of one item add up; with a whole write among them they are part of a whole write.
     const isPatch = intent.edits !== undefined && touched.created === undefined && !isCreation;
@@ -161,9 +152,8 @@ export class Transaction {
     touched.created = created;
     touched.edits = joins ? joinedEdits(touched.edits, intent.edits) : undefined;
     touched.intent = intent;
-    touched.shown = rendered.put;
-    touched.parsed = rendered.parsed;
-    return rendered.put;
+    touched.shown = put;
+    return put;
   }
 
   /**
@@ -174,12 +164,12 @@ export class Transaction {
     this.#watch ??= this.#host.watches.begin(this.epk);
     this.#shownToQueries ??= this.#host.expiry.asOfNow();
     const hidden: Incarnation[] = [];
-    const shown: { key: ItemKey; put: StoredPut; parsed: JsonObject | undefined }[] = [];
+    const shown: { key: ItemKey; put: StoredPut }[] = [];
     for (const [key, touched] of this.#touched) {
       if (touched.intent === undefined && !touched.endsOld) continue;
       if (touched.initial !== undefined) hidden.push(touched.initial.incarnation);
       const put = touched.shown;
-      if (put !== undefined) shown.push({ key, put, parsed: touched.parsed });
+      if (put !== undefined) shown.push({ key, put });
     }
     return { hidden, shown };
   }
@@ -208,7 +198,6 @@ export class Transaction {
         created: undefined,
         intent: undefined,
         edits: undefined,
-        parsed: undefined,
         verdict: undefined,
       };
       this.#touched.set(key, touched);
@@ -216,15 +205,15 @@ export class Transaction {
     return touched;
   }
 
-  #render({ initial }: Touched, created: Incarnation | undefined, intent: PutIntent): Rendered {
+  #render({ initial }: Touched, created: Incarnation | undefined, intent: PutIntent): StoredPut {
     const { stamp } = this.#standpoint;
     const incarnation = created ?? initial?.incarnation;
     assert(incarnation !== undefined, 'an item that is not created was there');
-    const { body, parsed } = intent.render({ ...stamp, incarnation });
+    const body = intent.render({ ...stamp, incarnation });
     const { priority, ttl } = intent;
     const dot = { origin: stamp.origin, n: stamp.n };
     const put = { dot, time: stamp.time, incarnation, priority, ttl, body };
-    return { put: isUnmarked(intent) ? put : Object.assign(put, marksOf(intent)), parsed };
+    return isUnmarked(intent) ? put : Object.assign(put, marksOf(intent));
   }
 
   /**
@@ -232,10 +221,10 @@ export class Transaction {
    * transaction.
    * @throws DatabaseError `Conflict` when another item has one of them, and then nothing changes.
    */
-  #takeValues(key: ItemKey, { put, parsed }: Rendered, { intent }: Touched): void {
+  #takeValues(key: ItemKey, put: StoredPut, { intent }: Touched): void {
     const { unique } = this.#host;
     if (unique === undefined) return;
-    const values = unique.valuesOf(key, put.body, parsed);
+    const values = unique.valuesOf(key, put.body);
     for (const value of values) {
       if ((this.#holderOf(value, unique) ?? key) === key) continue;
       throw new DatabaseError('Conflict', 'Unique index constraint violation.');
@@ -276,9 +265,9 @@ export class Transaction {
     }
     const drafts: ItemDraft[] = [];
     const puts = new Map<ItemKey, StoredPut | undefined>();
-    for (const [key, { before, endsOld, intent, shown, edits, parsed, verdict }] of this.#touched) {
+    for (const [key, { before, endsOld, intent, shown, edits, verdict }] of this.#touched) {
       if (intent === undefined && !endsOld && verdict === undefined) continue;
-      drafts.push({ key, before, endsOld, put: intent && shown, edits, parsed, verdict });
+      drafts.push({ key, before, endsOld, put: intent && shown, edits, verdict });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#standpoint.lsn, puts }));
@@ -313,11 +302,9 @@ export class Transaction {
   #renderAgain(): boolean {
     for (const [key, touched] of this.#touched) {
       if (touched.intent === undefined) continue;
-      const rendered = this.#render(touched, touched.created, touched.intent);
-      touched.shown = rendered.put;
-      touched.parsed = rendered.parsed;
+      touched.shown = this.#render(touched, touched.created, touched.intent);
       const { unique } = this.#host;
-      const values = unique?.valuesOf(key, rendered.put.body, rendered.parsed) ?? [];
+      const values = unique?.valuesOf(key, touched.shown.body) ?? [];
       if (unique !== undefined && values.some((value) => this.#isTaken(value, unique))) return false;
     }
     return true;

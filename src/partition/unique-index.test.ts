@@ -139,7 +139,7 @@ class Node {
       priority: more.priority,
       ttl: more.ttl,
       ...this.#world.marks,
-      render: ({ n }) => ({ body: Buffer.from(JSON.stringify({ id, ...shape(values), n })) }),
+      render: ({ n }) => Buffer.from(JSON.stringify({ id, ...shape(values), n })),
     };
   }
 
@@ -154,7 +154,7 @@ class Node {
           priority: visible.priority,
           ...this.#world.marks,
           edits: [{ kind: 'set', path: [name], value }],
-          render: () => ({ body: Buffer.from(JSON.stringify(item)) }),
+          render: () => Buffer.from(JSON.stringify(item)),
         };
       })
       .catch(isNotFound);
@@ -380,7 +380,7 @@ async function swap({ partition }: Node, one: string, other: string): Promise<vo
     priority: put.priority,
     keeps: put.keeps,
     contestsDeletes: put.contestsDeletes,
-    render: () => ({ body: Buffer.from(JSON.stringify({ ...parseBody(put.body), id: name })) }),
+    render: () => Buffer.from(JSON.stringify({ ...parseBody(put.body), id: name })),
   });
   transaction.write(key(one), { kind: 'delete' });
   transaction.write(key(other), intent(other, a));

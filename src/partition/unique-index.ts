@@ -6,7 +6,7 @@
  * (see unique-claims.ts); here the claims that bear on a change are found, without a scan. Like items, claims
  * are in memory until the store has them.
  */
-import { ByteReader, ByteWriter, type JsonObject } from '../base/index.ts';
+import { ByteReader, ByteWriter } from '../base/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import { type Claim, losingClaims, type StoredPut } from '../merge/index.ts';
 import { type UniqueKeys, uniqueTexts } from '../resource/index.ts';
@@ -39,12 +39,12 @@ export class UniqueIndex {
     this.#partition = partition;
   }
 
-  /** The values of an item. `parsed`: its body as parsed, if that is at hand. */
-  valuesOf(key: ItemKey, body: Uint8Array, parsed?: JsonObject): readonly UniqueValue[] {
+  /** The values of an item. */
+  valuesOf(key: ItemKey, body: Uint8Array): readonly UniqueValue[] {
     let values = this.#known.get(body);
     if (values === undefined) {
       const epk = epkOf(key);
-      values = uniqueTexts(this.#keys, parsed ?? parseBody(body)).map((text) => `${epk}/${text}`);
+      values = uniqueTexts(this.#keys, parseBody(body)).map((text) => `${epk}/${text}`);
       this.#known.set(body, values);
     }
     return values;

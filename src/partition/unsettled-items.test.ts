@@ -58,7 +58,7 @@ test.each(['this', 'an earlier'])('what %s program stored is known after a resta
     kind: 'put',
     priority: undefined,
     keeps: true,
-    render: () => ({ body: Buffer.from(JSON.stringify({ by })) }),
+    render: () => Buffer.from(JSON.stringify({ by })),
   });
   const west = { number: NUMBER, folder: await makeFolder(), state: new MemoryStoreState() };
   const [before, east] = [

@@ -65,7 +65,7 @@ async function open(indexType: 'flat' | 'diskANN', vectorBytesMax?: number): Pro
       const intent = {
         kind: 'put' as const,
         priority: undefined,
-        render: () => ({ body, parsed: item as never }),
+        render: () => body,
       };
       return partition.write(key(id), () => intent);
     },

@@ -28,10 +28,9 @@ async function openBusy(item = {}) {
   };
   const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
   const writes = Array.from({ length: ITEMS }, (_, i) => {
-    const parsed = { id: `i${i}`, ...item };
-    const body = Buffer.from(JSON.stringify(parsed));
-    const intent = { kind: 'put' as const, priority: undefined, render: () => ({ body, parsed }) };
-    return partition.write(itemKey('AA', parsed.id), () => intent);
+    const body = Buffer.from(JSON.stringify({ id: `i${i}`, ...item }));
+    const intent = { kind: 'put' as const, priority: undefined, render: () => body };
+    return partition.write(itemKey('AA', `i${i}`), () => intent);
   });
   await Promise.all(writes);
   return { host, partition, turns: () => turns, begin: () => begin() };
@@ -58,10 +57,10 @@ test('items with thousands of terms go one by one', async () => {
   });
   const seen = new Set<number>();
   for (const dirty of partition.dirty.list()) {
-    const termsBy = dirty.termsBy.bind(dirty);
-    dirty.termsBy = (indexer) => {
+    const view = dirty.view.bind(dirty);
+    dirty.view = () => {
       seen.add(turns());
-      return termsBy(indexer);
+      return view();
     };
   }
   await host.drain();
@@ -74,7 +73,7 @@ test('new items are fed in small batches while they come slowly; replaced ones w
   const { partition } = await PartitionNode.open({ number: 1, host: { runtime, batchItems: 40 } });
   const write = async (from: number, to: number) => {
     for (let id = from; id < to; id++) {
-      const render = () => ({ body: Buffer.from(`{"id":"${id}"}`) });
+      const render = () => Buffer.from(`{"id":"${id}"}`);
       await partition.write(itemKey('00', `${id}`), () => ({ kind: 'put', priority: undefined, render }));
     }
   };

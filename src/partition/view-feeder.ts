@@ -85,6 +85,8 @@ interface Feed {
 export class ViewFeeder {
   readonly #options: ViewFeederOptions;
   readonly #recentTerms = new WeightedCache<string, PackedTerms>(RECENT_TERMS);
+  /** Empty between the runs. */
+  readonly #postings = new PostingGatherer();
   #waiting = new Map<Partition, Backlog>();
   /** Partitions whose index is being converted: each batch takes them a step on. */
   readonly #converting = new Set<Partition>();
@@ -306,16 +308,14 @@ export class ViewFeeder {
     const rules = await this.#convert(partition, indexer, added, batch, turn);
     const indexerOf = indexersByNumber(rules, indexer);
     const { isIndexed: keepsExpiry } = partition.expiry;
-    let postings = new PostingGatherer();
+    const postings = this.#postings;
     let [itemsBefore, postingsBefore] = [0, 0];
     for (let place = 0; place < changes.length; place++) {
       const change = changes[place] as DirtyItem;
-      const terms = (by: Indexer) => change.termsBy(by);
       const indexing = { indexerOf, recent: this.#recentTerms, keepsExpiry, postings };
-      writeViews(number, { before: change.stored, after: change.view(), terms }, indexing, batch);
+      writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
         added.push(await this.#writeRun(partition, postings, batch, turn));
-        postings = new PostingGatherer();
         postingsBefore = 0;
       }
       const items = place + 1 - itemsBefore;
@@ -348,7 +348,7 @@ export class ViewFeeder {
     if (known !== undefined && known.conversion === undefined && known.rules === indexer.rules) return known;
     // Terms that were remembered are those of other rules.
     this.#recentTerms.clear();
-    const postings = new PostingGatherer();
+    const postings = this.#postings;
     const rules = await convertSome(partition, indexer, this.#options.store, postings, turn);
     if (!postings.isEmpty) added.push(await this.#writeRun(partition, postings, batch, turn));
     return rules;

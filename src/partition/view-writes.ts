@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { WeightedCache } from '../base/index.ts';
+import { asBuffer, type WeightedCache } from '../base/index.ts';
 import {
   type Indexer,
   NO_TERMS,
@@ -24,8 +24,6 @@ import { documentKey, stateKey, unsettledKey } from './store-key.ts';
 export interface ItemChange {
   readonly before: HeldItem | undefined;
   readonly after: HeldItem;
-  /** Index terms of `after`. */
-  readonly terms: (indexer: Indexer) => PackedTerms;
 }
 
 /** How items become index terms. */
@@ -33,7 +31,7 @@ export interface Indexing {
   /** By which an item with this number has its terms. */
   readonly indexerOf: (number: Incarnation) => Indexer;
   /**
-   * Terms of writes that were fed not long ago, by the writes' names: what is replaced often is parsed once
+   * Terms of writes that were fed not long ago, by the writes' names: what is replaced often is read once
    * for each version, not twice.
    */
   readonly recent: WeightedCache<string, PackedTerms>;
@@ -116,11 +114,12 @@ function writePostings(
 ): void {
   const old = change.before?.visible;
   const now = change.after.visible;
-  const packed = now === undefined ? NO_TERMS : change.terms(indexerOf(now.incarnation));
   if (old === undefined) {
-    if (now !== undefined) postings.addAll(packed, now.incarnation);
+    if (now === undefined || !isIndexed(now)) return;
+    postings.addAll(indexerOf(now.incarnation).termsOf(asBuffer(now.body)), now.incarnation);
     return;
   }
+  const packed = now === undefined ? NO_TERMS : termsOf(now, indexerOf(now.incarnation));
   const oldName = nameOf(partition, old);
   let gone = unpackTerms(recent.get(oldName) ?? termsOf(old, indexerOf(old.incarnation)));
   let fresh = unpackTerms(packed);

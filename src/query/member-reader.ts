@@ -2,11 +2,20 @@
  * Some members of a JSON text, read from its bytes: all others are passed by without becoming strings and
  * objects. That takes a third of the time of `JSON.parse` and less, unless most of the text is wanted.
  */
-import { finish, type Json, type JsonObject, type Steps } from '../base/index.ts';
+import {
+  behindSpace,
+  endOfScalar,
+  endOfString,
+  finish,
+  isNestedAt,
+  type JsonObject,
+  type Steps,
+  spells,
+  valueIn,
+} from '../base/index.ts';
 import { type DocumentPath, isSamePath } from './document-path.ts';
 import { parseSteps, textSteps } from './long-json.ts';
 
-const SPACE = 0x20;
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
@@ -14,15 +23,9 @@ const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 /** The bit in which brackets differ from braces. */
 const BRACE_BIT = 0x20;
-const ZERO = 0x30;
 
 /** Bytes gone through before others are asked whether they have waited: a fraction of a millisecond. */
 const PIECE = 65_536;
-
-/** Bytes of a string looked at one by one before its end is searched for, which costs as much to begin. */
-const NEAR = 32;
-/** Digits that are read here without a double losing any. */
-const DIGITS_MAX = 15;
 
 interface WantedMember {
   readonly name: string;
@@ -106,8 +109,7 @@ export class MemberReader {
   /** Returns the place behind the value at `from`; while `#depth` is above 0, that is farther on. */
   #pass(text: Buffer, from: number): number {
     this.#depth = 0;
-    const isNested = ((text[from] as number) | BRACE_BIT) === OPENING_BRACE;
-    return isNested ? this.#passNested(text, from) : endOfScalar(text, from);
+    return isNestedAt(text, from) ? this.#passNested(text, from) : endOfScalar(text, from);
   }
 
   /** Goes on through an array or object, for a piece or until it ends, which makes `#depth` 0. */
@@ -155,11 +157,7 @@ function findMember(
 ): WantedMember | undefined {
   const length = to - from - 2;
   for (const member of wanted) {
-    const { bytes } = member;
-    if (bytes.length !== length) continue;
-    let same = 0;
-    while (same < length && bytes[same] === text[from + 1 + same]) same++;
-    if (same === length) return member;
+    if (member.bytes.length === length && spells(text, from + 1, member.bytes)) return member;
   }
   for (let at = from + 1; at < to; at++) {
     if (text[at] !== BACKSLASH) continue;
@@ -167,58 +165,4 @@ function findMember(
     return wanted.find((member) => member.name === name);
   }
   return undefined;
-}
-
-function behindSpace(text: Buffer, from: number): number {
-  let at = from;
-  while ((text[at] as number) <= SPACE) at++;
-  return at;
-}
-
-/** Behind the quoted string that begins at `from`. */
-function endOfString(text: Buffer, from: number): number {
-  let at = from + 1;
-  for (const near = at + NEAR; at < near; at++) {
-    const byte = text[at];
-    if (byte === QUOTE) return at + 1;
-    if (byte === BACKSLASH) at++;
-  }
-  const far = at;
-  for (;;) {
-    at = text.indexOf(QUOTE, at);
-    if (at < 0) throw new SyntaxError(`a string without an end at ${from}`);
-    let before = at - 1;
-    while (before >= far && text[before] === BACKSLASH) before--;
-    at++;
-    if ((at - before) % 2 === 0) return at;
-  }
-}
-
-/** Behind the string, number or name that begins at `from`. */
-function endOfScalar(text: Buffer, from: number): number {
-  let at = from;
-  if (text[at] === QUOTE) return endOfString(text, at);
-  for (let byte = text[at] as number; byte > SPACE && byte !== COMMA; byte = text[at] as number) {
-    if ((byte | BRACE_BIT) === CLOSING_BRACE) break;
-    at++;
-  }
-  return at;
-}
-
-function valueIn(text: Buffer, from: number, to: number): Json {
-  if (text[from] === QUOTE) {
-    const value = text.toString('utf8', from + 1, to - 1);
-    if (!value.includes('\\')) return value;
-  }
-  if (to - from <= DIGITS_MAX) {
-    let value = 0;
-    let at = from;
-    for (; at < to; at++) {
-      const digit = (text[at] as number) - ZERO;
-      if (digit < 0 || digit > 9) break;
-      value = value * 10 + digit;
-    }
-    if (at === to) return value;
-  }
-  return JSON.parse(text.toString('utf8', from, to)) as Json;
 }

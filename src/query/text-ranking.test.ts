@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ArraySource, DEFAULT_POLICY, page, pages, randomSource, rows } from '../../test/kit/array-source.ts';
+import { itemTerms } from '../../test/kit/item-terms.ts';
 import { seeds } from '../../test/kit/properties.ts';
 import type { JsonObject } from '../base/index.ts';
 import {
@@ -65,7 +66,7 @@ describe('statistics of texts', () => {
     );
     for (const object of objects) {
       const isCount = (term: string) => ids.some((id) => term.startsWith(id));
-      expect(earlier.terms(object)).toEqual(now.terms(object).filter((term) => !isCount(term)));
+      expect(itemTerms(earlier, object)).toEqual(itemTerms(now, object).filter((term) => !isCount(term)));
     }
   });
 });
@@ -74,9 +75,9 @@ test('an index with more words of English, as earlier versions made it, is asked
   const now = compileIndexingPolicy(POLICY);
   const earlier = compileIndexRules(now.rules.replaceAll(/,\\?"SMART\\?"/g, ''));
   const words = (rules: string) =>
-    compileIndexRules(rules)
-      .terms({ t: 'the first known bicycle' })
-      .filter((term) => term.startsWith(pathId(['t', TEXT_WORDS]).toString('latin1')));
+    itemTerms(compileIndexRules(rules), { t: 'the first known bicycle' }).filter((term) =>
+      term.startsWith(pathId(['t', TEXT_WORDS]).toString('latin1')),
+    );
   expect(words(earlier.rules)).toHaveLength(3);
   expect(words(now.rules)).toHaveLength(1);
   for (const end of [TEXT_WORDS, TEXT_LENGTH, TEXT_REPEATS] as const) {

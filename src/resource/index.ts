@@ -19,16 +19,17 @@ export { formatEtag } from './etag.ts';
 export type { FullTextLanguage } from './full-text-language.ts';
 export { applyPatch, type Patch, parsePatch } from './item-patch.ts';
 export {
-  checkNesting,
   etagWithin,
   itemTtl,
-  NESTING_MAX,
   ownTtl,
   type ReadItem,
   readItem,
   SYSTEM_PROPERTIES,
+  type WantedMembers,
+  wantedMembers,
   withSystemProperties,
 } from './item-text.ts';
+export { checkJson, NESTING_MAX } from './json-check.ts';
 export {
   completeKey,
   extractPartitionKey,

@@ -4,7 +4,7 @@
  */
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { NESTING_MAX } from './item-text.ts';
+import { NESTING_MAX } from './json-check.ts';
 import { appendEdit, defineMember, type PathEdit, valueAt } from './path-edit.ts';
 import { isWellFormed } from './resource-id.ts';
 

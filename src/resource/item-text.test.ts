@@ -7,6 +7,7 @@ import {
   itemTtl,
   readItem,
   SYSTEM_PROPERTIES,
+  wantedMembers,
   withSystemProperties,
 } from './item-text.ts';
 
@@ -52,7 +53,8 @@ describe('reading', () => {
       fc.property(fc.array(member, { maxLength: 8 }), space, fc.nat(8), (members, around, idAt) => {
         members.splice(idAt, 0, ['', { name: 'id', text: '"id"' }, '', '"x"', '']);
         const received = `${around}${spell(members)}${around}`;
-        const { object, text } = read(received);
+        const names = members.map(([, { name }]) => [name]);
+        const { members: object, text } = readItem(Buffer.from(received), wantedMembers(names));
         const isSystem = (name: string) => (SYSTEM_PROPERTIES as readonly string[]).includes(name);
         const kept = members.filter(([, { name }]) => !isSystem(name));
         expect(text.toString()).toBe(spell(kept));
@@ -63,6 +65,12 @@ describe('reading', () => {
       }),
       { numRuns: runs(250) },
     );
+  });
+
+  test('makes values of the members that are wanted, and of no others', () => {
+    const text = '{"id":"a","p":1,"q":{"id":2},"\\u0070":{"k":[3]},"\\u0072":4,"_x":5,"ttl":6}';
+    const { members } = readItem(Buffer.from(text), wantedMembers([['p', 'k'], ['absent'], []]));
+    expect(members).toEqual({ id: 'a', p: { k: [3] }, ttl: 6 });
   });
 
   test('gives a view of what was received when nothing is to be cut', () => {
@@ -103,11 +111,11 @@ describe('reading', () => {
 
   test('refuses more than 128 levels, brackets in strings not counted', () => {
     const nested = (levels: number) => `{"id":"a","x":${'['.repeat(levels - 1)}${']'.repeat(levels - 1)}}`;
-    expect(read(nested(128)).object.id).toBe('a');
+    expect(read(nested(128)).members.id).toBe('a');
     expect(() => read(nested(129))).toThrow('nested');
     expect(() => read(nested(900_000))).toThrow('nested');
-    expect(read(`{"id":"a","x":"${'[\\"'.repeat(200)}"}`).object.id).toBe('a');
-    expect(read(`{"id":"a","x":[${'[],{},'.repeat(200)}1]}`).object.id).toBe('a');
+    expect(read(`{"id":"a","x":"${'[\\"'.repeat(200)}"}`).members.id).toBe('a');
+    expect(read(`{"id":"a","x":[${'[],{},'.repeat(200)}1]}`).members.id).toBe('a');
   });
 });
 

@@ -52,7 +52,7 @@ export class ArraySource implements QuerySource {
       const number = 3 + index * 2;
       const epk = String(object.pk ?? '');
       this.items.set(number, { number, epk, object, text: Buffer.from(JSON.stringify(object)) });
-      for (const term of this.indexer.terms(object)) {
+      for (const term of this.indexer.termsOf(Buffer.from(JSON.stringify(object))).texts()) {
         const key = term.slice(0, 8);
         const list = this.#postings.get(key) ?? [];
         this.#postings.set(key, list);

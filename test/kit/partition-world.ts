@@ -94,7 +94,7 @@ export class PartitionWorld {
       kind: 'put',
       priority: undefined,
       isUnindexed,
-      render: () => ({ body: bytes }),
+      render: () => bytes,
     }));
   }
 

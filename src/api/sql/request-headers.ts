@@ -9,7 +9,7 @@ import type {
 } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
-  checkNesting,
+  checkJson,
   type PartitionKey,
   parsePartitionKeyHeader,
   parseThroughput,
@@ -144,7 +144,7 @@ export function isMinimal(request: HttpRequest): boolean {
 /** The body as a JSON object. One that nests too deep would be too much for what copies and writes it. */
 export function objectBody(request: HttpRequest): JsonObject {
   const body = parseJson(request.body.toString());
-  checkNesting(request.body);
+  checkJson(request.body);
   if (isJsonObject(body)) return body;
   throw new DatabaseError(
     'BadRequest',

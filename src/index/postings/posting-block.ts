@@ -31,6 +31,38 @@ export type TermText = string;
 /** No term is longer. */
 export const TERM_LENGTH_MAX = 1_024;
 
+/** A term where it stands in memory. */
+export interface TermBytes {
+  readonly view: DataView;
+  from: number;
+  length: number;
+}
+
+/** Memory for one term after the other. */
+export function termRoom(): TermBytes {
+  const bytes = Buffer.allocUnsafe(TERM_LENGTH_MAX);
+  return { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), from: 0, length: 0 };
+}
+
+/** `room`: from `termRoom`, and known to hold the first `shared` bytes already. */
+export function copyTerm({ view, from, length }: TermBytes, room: TermBytes, shared = 0): void {
+  let at = shared;
+  for (; at + 4 <= length; at += 4) room.view.setInt32(at, view.getInt32(from + at, true), true);
+  for (; at < length; at++) room.view.setUint8(at, view.getUint8(from + at));
+  room.length = length;
+}
+
+/** Negative, zero or positive as `a` sorts before, with or after `b`. */
+export function compareTerms(a: TermBytes, b: TermBytes): number {
+  const shared = sharedLength(a, b);
+  if (shared === a.length || shared === b.length) return a.length - b.length;
+  return a.view.getUint8(a.from + shared) - b.view.getUint8(b.from + shared);
+}
+
+export function termText({ view, from, length }: TermBytes): TermText {
+  return Buffer.from(view.buffer, view.byteOffset + from, length).toString('latin1');
+}
+
 /** Entries from one place where reading can begin to the next. */
 const GROUP_ENTRIES = 16;
 /** Both lengths of a term, and the two numbers before a list. */
@@ -42,7 +74,7 @@ export class BlockBuilder {
   readonly #list: ByteRoom = { bytes: Buffer.allocUnsafe(256), length: 0 };
   #groups: number[] = [];
   #entries = 0;
-  #lastTerm: TermText = '';
+  readonly #lastTerm = termRoom();
 
   get bytes(): number {
     return this.#room.length;
@@ -52,25 +84,16 @@ export class BlockBuilder {
     return this.#entries === 0;
   }
 
+  /** Whether this is the term of its last entry. */
+  endsWith(term: TermBytes): boolean {
+    return !this.isEmpty && term.length === this.#lastTerm.length && compareTerms(this.#lastTerm, term) === 0;
+  }
+
   /** Terms rise strictly; `list[from..to)` is not empty. */
-  add(term: TermText, list: readonly SignedNumber[], from: number, to: number): void {
+  add(term: TermBytes, list: readonly SignedNumber[], from: number, to: number): void {
     const room = this.#room;
     const withRemovals = hasRemovals(list, from, to);
-    reserve(room, ENTRY_HEAD_BYTES_MAX + term.length + NUMBER_BYTES_MAX);
-    let shared = 0;
-    if (this.#entries++ % GROUP_ENTRIES === 0) {
-      assert(room.length < 0x1_0000, 'a block is smaller than 64 KB');
-      this.#groups.push(room.length);
-    } else {
-      shared = sharedLength(this.#lastTerm, term);
-    }
-    this.#lastTerm = term;
-    writeVarint(room, shared);
-    writeVarint(room, term.length - shared);
-    const { bytes } = room;
-    let at = room.length;
-    for (let i = shared; i < term.length; i++) bytes[at++] = term.charCodeAt(i);
-    room.length = at;
+    this.#addTerm(term);
     const count = to - from;
     writeVarint(room, count * 2 + (withRemovals ? 1 : 0));
     if (count === 1) {
@@ -85,6 +108,27 @@ export class BlockBuilder {
     append(room, part);
   }
 
+  #addTerm(term: TermBytes): void {
+    const room = this.#room;
+    const last = this.#lastTerm;
+    const { view, from, length } = term;
+    reserve(room, ENTRY_HEAD_BYTES_MAX + length + NUMBER_BYTES_MAX);
+    let shared = 0;
+    if (this.#entries++ % GROUP_ENTRIES === 0) {
+      assert(room.length < 0x1_0000, 'a block is smaller than 64 KB');
+      this.#groups.push(room.length);
+    } else {
+      shared = sharedLength(last, term);
+    }
+    writeVarint(room, shared);
+    writeVarint(room, length - shared);
+    const { bytes } = room;
+    let at = room.length;
+    for (let i = shared; i < length; i++) bytes[at++] = view.getUint8(from + i);
+    room.length = at;
+    copyTerm(term, last, shared);
+  }
+
   /** The block, in memory of its own; the builder is empty again. */
   finish(): Buffer {
     const room = this.#room;
@@ -97,7 +141,6 @@ export class BlockBuilder {
     room.length = 0;
     this.#groups = [];
     this.#entries = 0;
-    this.#lastTerm = '';
     return block;
   }
 }
@@ -110,11 +153,52 @@ function append(room: ByteRoom, { bytes, length }: ByteRoom): void {
   room.length = start + length;
 }
 
-function sharedLength(a: TermText, b: TermText): number {
+function sharedLength(a: TermBytes, b: TermBytes): number {
   const least = Math.min(a.length, b.length);
   let shared = 0;
-  while (shared < least && a.charCodeAt(shared) === b.charCodeAt(shared)) shared++;
+  while (
+    shared + 4 <= least &&
+    a.view.getInt32(a.from + shared, true) === b.view.getInt32(b.from + shared, true)
+  )
+    shared += 4;
+  while (shared < least && a.view.getUint8(a.from + shared) === b.view.getUint8(b.from + shared)) shared++;
   return shared;
+}
+
+/** Reads all entries of a block in their order, each into the memory of the one before. */
+export class EntryReader {
+  readonly term = termRoom();
+  /** The first `count` are the entry's. */
+  readonly numbers: SignedNumber[] = [];
+  count = 0;
+  #place: BytePlace = { bytes: scratch, at: 0 };
+  #end = 0;
+
+  /** It stands before the first entry. */
+  open(block: Buffer): void {
+    this.#place = { bytes: block, at: 0 };
+    this.#end = entriesEnd(block);
+  }
+
+  /** False behind the last entry. */
+  next(): boolean {
+    const place = this.#place;
+    if (place.at >= this.#end) return false;
+    const { term } = this;
+    const shared = readVarint(place);
+    term.length = shared + readVarint(place);
+    for (let i = shared; i < term.length; i++) term.view.setUint8(i, place.bytes[place.at++] as number);
+    const head = readVarint(place);
+    this.count = Math.floor(head / 2);
+    if (this.count > 1) readVarint(place);
+    readNumbers(place, this.count, head % 2 === 1, this.numbers);
+    return true;
+  }
+}
+
+/** Where the entries of a block end and the list of its groups begins. */
+function entriesEnd(block: Buffer): number {
+  return block.length - 2 - 2 * block.readUInt16LE(block.length - 2);
 }
 
 /** One group of a block: its entries' terms, and where their lists are. */
@@ -130,13 +214,12 @@ const scratch = Buffer.alloc(TERM_LENGTH_MAX);
 export class PostingBlock {
   readonly #bytes: Buffer;
   readonly #groups: number;
-  /** Where the entries end and the list of groups begins. */
   readonly #end: number;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
     this.#groups = bytes.readUInt16LE(bytes.length - 2);
-    this.#end = bytes.length - 2 - 2 * this.#groups;
+    this.#end = entriesEnd(bytes);
     assert(this.#groups > 0 && this.#end > 0, 'a block has entries');
   }
 

@@ -1,19 +1,35 @@
 import { sortInTurns } from '../../base/index.ts';
-import { type PackedTerms, visitTerms } from '../packed-terms.ts';
 import { PATH_ID_BYTES } from '../path-id.ts';
+import { TermList } from '../term-list.ts';
 import type { TermText } from './posting-block.ts';
 import { type Fences, RunBuilder } from './posting-run.ts';
 import { compareSigned, type SignedNumber } from './signed-numbers.ts';
 import { TermTable } from './term-table.ts';
 
-/** Collects what a batch of changes means for an index, and makes a run of it. */
-export class PostingGatherer {
-  readonly #table = new TermTable();
-  /** By the numbers of their terms in the table. */
-  readonly #lists: SignedNumber[][] = [];
+/** Postings put into blocks before others are asked whether they have waited. */
+const POSTINGS_PER_TURN = 512;
+/** Terms of one path that are sorted at one go. */
+const SORTED_AT_ONCE = 4_096;
 
+/**
+ * Collects what a batch of changes means for an index, and makes a run of it. A batch lives long enough for
+ * its objects to grow old, so neither a term nor a posting is one: they are places in a few lists, which are
+ * used again for the next run.
+ */
+export class PostingGatherer {
   /** How many postings were collected. */
   size = 0;
+  readonly #table = new TermTable();
+  readonly #paths = new TermTable();
+  /** Of each term, by its number in the table: how many postings it has, and the last of them. */
+  readonly #counts: number[] = [];
+  readonly #lasts: number[] = [];
+  /** Of each posting: its item, and the posting of the same term before it. */
+  readonly #numbers: SignedNumber[] = [];
+  readonly #formers: number[] = [];
+  #list: SignedNumber[] = [];
+  /** For a term that comes as a text. */
+  readonly #single = new TermList();
 
   get isEmpty(): boolean {
     return this.size === 0;
@@ -21,14 +37,22 @@ export class PostingGatherer {
 
   /** The item `number` now has `term`. */
   add(term: TermText, number: number): void {
-    this.#table.look(term);
-    this.#push(0, term.length, number);
+    this.#single.clear();
+    this.#single.addText(term);
+    this.addAll(this.#single, number);
   }
 
   /** The item `number` now has all these. */
-  addAll(terms: PackedTerms, number: number): void {
-    this.#table.look(terms);
-    visitTerms(terms, (from, length) => this.#push(from, length, number));
+  addAll(terms: TermList, number: number): void {
+    for (let place = 0; place < terms.count; place++) {
+      const known = this.#table.terms.count;
+      const term = this.#table.numberOf(terms, terms.startOf(place), terms.startOf(place + 1));
+      const isNew = term === known;
+      this.#numbers[this.size] = number;
+      this.#formers[this.size] = isNew ? -1 : (this.#lasts[term] as number);
+      this.#counts[term] = isNew ? 1 : (this.#counts[term] as number) + 1;
+      this.#lasts[term] = this.size++;
+    }
   }
 
   /** The item `number`, which had `term`, no longer has it. */
@@ -36,66 +60,62 @@ export class PostingGatherer {
     this.add(term, -1 - number);
   }
 
-  #push(from: number, length: number, signed: SignedNumber): void {
-    this.size++;
-    const term = this.#table.numberOf(from, length);
-    if (term === this.#lists.length) this.#lists.push([signed]);
-    else this.#lists[term]?.push(signed);
-  }
-
-  /** All of it as a run; `emit` gets the blocks in order. `turn` lets others run. */
+  /** All of it as a run, after which it is empty; `emit` gets the blocks in order. `turn` lets others run. */
   async build(
     emit: (place: number, block: Buffer) => void,
     turn: () => Promise<void>,
   ): Promise<{ fences: Fences; bytes: number }> {
     const builder = new RunBuilder(emit);
+    const { terms } = this.#table;
+    const compare = (a: number, b: number) => terms.compare(a, b);
     let sinceTurn = 0;
-    for (const terms of await this.#sortedTerms(turn)) {
-      for (const term of terms) {
-        const list = this.#lists[term] as SignedNumber[];
-        if (!isRising(list)) list.sort(compareSigned);
-        builder.add(this.#table.terms[term] as TermText, list);
-        sinceTurn += list.length;
+    for (const some of this.#termsByPath()) {
+      await turn();
+      const sorted =
+        some.length > SORTED_AT_ONCE ? await sortInTurns(some, compare, turn) : some.sort(compare);
+      for (let place = 0; place < sorted.length; place++) {
+        const term = sorted[place] as number;
+        const count = this.#listNumbers(term);
+        builder.add(terms.bytesOf(term), this.#list, count);
+        sinceTurn += count;
         if (sinceTurn < POSTINGS_PER_TURN) continue;
         sinceTurn = 0;
         await turn();
       }
     }
+    this.size = 0;
+    this.#table.clear();
+    this.#paths.clear();
     const fences = builder.finish();
     return { fences, bytes: builder.bytes };
   }
 
-  /** Numbers of terms, path by path: those of one path are fewer, and have often come in their order. */
-  async #sortedTerms(turn: () => Promise<void>): Promise<readonly number[][]> {
-    const texts = this.#table.terms;
-    const byPath = new Map<TermText, number[]>();
-    texts.forEach((text, term) => {
-      const path = text.slice(0, PATH_ID_BYTES);
-      const terms = byPath.get(path);
-      if (terms === undefined) byPath.set(path, [term]);
-      else terms.push(term);
-    });
-    const compare = (a: number, b: number) => ((texts[a] as TermText) < (texts[b] as TermText) ? -1 : 1);
-    const sorted: number[][] = [];
-    for (const path of [...byPath.keys()].sort()) {
-      const terms = byPath.get(path) as number[];
-      sorted.push(
-        terms.length > SORTED_AT_ONCE ? await sortInTurns(terms, compare, turn) : terms.sort(compare),
-      );
-      await turn();
+  /** Numbers of terms, by rising paths: those of one path are fewer, and have often come in their order. */
+  #termsByPath(): number[][] {
+    const { terms } = this.#table;
+    const byPath: number[][] = [];
+    for (let term = 0; term < terms.count; term++) {
+      const from = terms.startOf(term);
+      const path = this.#paths.numberOf(terms, from, Math.min(from + PATH_ID_BYTES, terms.startOf(term + 1)));
+      if (path === byPath.length) byPath.push([term]);
+      else byPath[path]?.push(term);
     }
-    return sorted;
+    return byPath.sort((a, b) => terms.compare(a[0] as number, b[0] as number));
   }
-}
 
-/** Postings put into blocks before others are asked whether they have waited. */
-const POSTINGS_PER_TURN = 512;
-/** Terms of one path that are sorted at one go. */
-const SORTED_AT_ONCE = 4_096;
-
-function isRising(list: readonly SignedNumber[]): boolean {
-  for (let i = 1; i < list.length; i++) {
-    if (compareSigned(list[i - 1] as number, list[i] as number) > 0) return false;
+  /** Leaves the numbers of a term, rising, at the beginning of `#list`; returns how many they are. */
+  #listNumbers(term: number): number {
+    const list = this.#list;
+    const count = this.#counts[term] as number;
+    while (list.length < count) list.push(0);
+    let isRising = true;
+    for (let place = count - 1, posting = this.#lasts[term] as number; place >= 0; place--) {
+      const signed = this.#numbers[posting] as number;
+      list[place] = signed;
+      if (place + 1 < count && compareSigned(signed, list[place + 1] as number) > 0) isRising = false;
+      posting = this.#formers[posting] as number;
+    }
+    if (!isRising) this.#list = list.slice(0, count).sort(compareSigned);
+    return count;
   }
-  return true;
 }

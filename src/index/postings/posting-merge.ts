@@ -6,7 +6,7 @@ import { compareSigned, numberIn, type SignedNumber, sumEqual } from './signed-n
 /** Numbers of one term; a term with many comes in several parts, one after the other. */
 export interface TermPart {
   readonly term: TermText;
-  /** In the order of reading; not empty, unless that was asked for. */
+  /** In the order of reading; not empty. */
   readonly numbers: readonly SignedNumber[];
 }
 
@@ -19,8 +19,6 @@ export class PostingMerge {
   /** Cursors with a head, by their terms. */
   readonly #front: RunCursor[] = [];
   #lacking: RunCursor[] = [];
-  /** How many postings were summed so far, those that took each other away included. */
-  summed = 0;
 
   constructor(cursors: readonly RunCursor[], reverse: boolean) {
     this.#reverse = reverse;
@@ -41,11 +39,8 @@ export class PostingMerge {
     }
   }
 
-  /**
-   * The next part; undefined at the end, and when a cursor lacks its block (see `lacking`). `withEmpty`: also
-   * one of which nothing is left, for whoever has to let others work: there may be any number in a row.
-   */
-  next(withEmpty = false): TermPart | undefined {
+  /** The next part; undefined at the end, and when a cursor lacks its block (see `lacking`). */
+  next(): TermPart | undefined {
     const front = this.#front;
     while (this.#lacking.length === 0) {
       const first = front[0];
@@ -59,7 +54,7 @@ export class PostingMerge {
         if (cursor.place >= cursor.numbers.length) cursor.advance();
         this.#sink(at);
       }
-      if (withEmpty || numbers.length > 0) return { term, numbers };
+      if (numbers.length > 0) return { term, numbers };
     }
     return undefined;
   }
@@ -94,7 +89,6 @@ export class PostingMerge {
       cursor.place = place;
     }
     if (isPlain) return all;
-    this.summed += all.length;
     all.sort((a, b) => sign * compareSigned(a, b));
     return sumEqual(all);
   }

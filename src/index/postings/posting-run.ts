@@ -4,7 +4,7 @@
  * it adds, so a reader opens only the blocks it needs, and counts those in the middle of a range unread.
  */
 import { assert } from '../../base/index.ts';
-import { BlockBuilder, type TermText } from './posting-block.ts';
+import { BlockBuilder, type TermBytes, type TermText, termText } from './posting-block.ts';
 import {
   type BytePlace,
   type ByteRoom,
@@ -39,7 +39,6 @@ export class RunBuilder {
   readonly #terms: TermText[] = [];
   readonly #numbers: number[] = [];
   readonly #sums: number[] = [];
-  #lastTerm: TermText | undefined;
   #bytes = 0;
 
   /** `emit` is called for each block when it is complete; smaller limits are for tests. */
@@ -61,22 +60,21 @@ export class RunBuilder {
     return this.#terms.length;
   }
 
-  /** Terms rise; a term that comes again goes on with higher numbers. `list` is not empty. */
-  add(term: TermText, list: readonly SignedNumber[]): void {
-    for (let from = 0; from < list.length; from += this.#partNumbers) {
-      const to = Math.min(list.length, from + this.#partNumbers);
+  /** Terms rise; a term that comes again goes on with higher numbers. Of `list` the first `count`, not 0. */
+  add(term: TermBytes, list: readonly SignedNumber[], count = list.length): void {
+    for (let from = 0; from < count; from += this.#partNumbers) {
+      const to = Math.min(count, from + this.#partNumbers);
       this.#addPart(term, list, from, to);
       // A term stands in a block once, so one that goes on begins another.
-      if (to < list.length) this.#cut();
+      if (to < count) this.#cut();
     }
     if (this.#block.bytes >= this.#blockBytes) this.#cut();
   }
 
-  #addPart(term: TermText, list: readonly SignedNumber[], from: number, to: number): void {
-    if (term === this.#lastTerm && !this.#block.isEmpty) this.#cut();
-    this.#lastTerm = term;
+  #addPart(term: TermBytes, list: readonly SignedNumber[], from: number, to: number): void {
+    if (this.#block.endsWith(term)) this.#cut();
     if (this.#block.isEmpty) {
-      this.#terms.push(term);
+      this.#terms.push(termText(term));
       this.#numbers.push(numberIn(list[from] as number));
       this.#sums.push(0);
     }

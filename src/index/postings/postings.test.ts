@@ -1,10 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
+import { TermList } from '../term-list.ts';
+import type { TermBytes } from './posting-block.ts';
 import { PostingGatherer } from './posting-gatherer.ts';
 import { PostingMerge } from './posting-merge.ts';
 import { decodeFences, encodeFences, type Fences, RunBuilder, soleFence } from './posting-run.ts';
 import { type PostingRange, RunCursor } from './run-cursor.ts';
+import { RunMerger } from './run-merger.ts';
 
 /** A run as a store would hold it. */
 interface Stored {
@@ -15,6 +18,8 @@ interface Stored {
 type Posting = readonly [term: string, number: number];
 
 const ALL: PostingRange = { from: '', to: '\xff'.repeat(9) };
+
+const LIMITS = { blockBytes: 8_192, partNumbers: 2_048 };
 
 /** Numbers that a run adds, less those it takes away. */
 function sumOf(fences: Fences): number {
@@ -27,11 +32,19 @@ function store(fences: Fences, blocks: readonly Buffer[]): Stored {
   return { fences: blocks.length === 1 ? soleFence(sumOf(fences)) : fences, blocks };
 }
 
+function bytesOf(term: string): TermBytes {
+  const list = new TermList();
+  list.addText(term);
+  return list.bytesOf(0);
+}
+
+/** One for all runs, as the feeder has it. */
+const gatherer = new PostingGatherer();
+
 async function runOf(
   changes: readonly { term: string; number: number; isRemoved: boolean }[],
   turn = () => Promise.resolve(),
 ): Promise<Stored | undefined> {
-  const gatherer = new PostingGatherer();
   for (const { term, number, isRemoved } of changes) {
     if (isRemoved) gatherer.remove(term, number);
     else gatherer.add(term, number);
@@ -71,7 +84,16 @@ function compact(
 ): Stored | undefined {
   const blocks: Buffer[] = [];
   const builder = new RunBuilder((_place, block) => void blocks.push(block), limits);
-  for (const { term, numbers } of partsOf(runs, ALL)) builder.add(term, numbers);
+  const left = runs.map((run) => [...run.blocks]);
+  const merger = new RunMerger(
+    left.map(({ length }) => length),
+    builder,
+    false,
+  );
+  while (!merger.isDone) {
+    if (merger.lacks === undefined) merger.work(20);
+    else merger.supply(left[merger.lacks]?.shift() as Buffer);
+  }
   const fences = builder.finish();
   return blocks.length === 0 ? undefined : store(fences, blocks);
 }
@@ -83,8 +105,8 @@ describe('a run', () => {
     const blocks: Buffer[] = [];
     const run = new RunBuilder((_place, block) => void blocks.push(block));
     const long = Array.from({ length: 50_000 }, (_, i) => i * 1024 + (i % 3));
-    run.add('a', long);
-    for (let i = 0; i < 5_000; i++) run.add(`b${String(i).padStart(5, '0')}`, [i * 7]);
+    run.add(bytesOf('a'), long);
+    for (let i = 0; i < 5_000; i++) run.add(bytesOf(`b${String(i).padStart(5, '0')}`), [i * 7]);
     const stored = store(run.finish(), blocks);
     const found = read([stored], ALL);
     expect(found.length).toBe(55_000);
@@ -100,9 +122,9 @@ describe('a run', () => {
     const removed = numbers.map((number) => -1 - number);
     const builder: Buffer[] = [];
     const run = new RunBuilder((_place, block) => void builder.push(block));
-    run.add('a', numbers);
-    run.add('b', removed);
-    run.add('c', [numbers[6] as number]);
+    run.add(bytesOf('a'), numbers);
+    run.add(bytesOf('b'), removed);
+    run.add(bytesOf('c'), [numbers[6] as number]);
     const stored = store(run.finish(), builder);
     expect([...partsOf([stored], ALL)]).toEqual([
       { term: 'a', numbers },
@@ -187,6 +209,16 @@ describe('the sum of runs', () => {
     if (given === undefined || taken === undefined) throw new Error('runs have postings');
     expect(read([given, taken], ALL)).toEqual([]);
     expect(() => read([taken, taken], ALL)).toThrow('taken away once');
+    expect(() => compact([taken, taken], LIMITS)).toThrow('taken away once');
+  });
+
+  test('lists of many blocks that reach into each other are merged, and cancel where they must', async () => {
+    const numbers = Array.from({ length: 30_000 }, (_, i) => i * 1024);
+    const every = (step: number, isRemoved: boolean) =>
+      runOf(numbers.filter((_, i) => i % step === 0).map((number) => ({ term: 'a', number, isRemoved })));
+    const all = [await every(1, false), await every(2, true), await every(6, false)] as Stored[];
+    const expected = numbers.filter((_, i) => i % 2 === 1 || i % 6 === 0).map((number) => ['a', number]);
+    expect(read([compact(all, LIMITS) as Stored], ALL)).toEqual(expected);
   });
 });
 

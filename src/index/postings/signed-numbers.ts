@@ -107,9 +107,13 @@ export function writeNumbers(
   }
 }
 
-/** Reads `count` numbers that `writeNumbers` wrote. */
-export function readNumbers(place: BytePlace, count: number, withRemovals: boolean): SignedNumber[] {
-  const list: SignedNumber[] = new Array(count);
+/** Reads `count` numbers that `writeNumbers` wrote, into the beginning of `list`. */
+export function readNumbers(
+  place: BytePlace,
+  count: number,
+  withRemovals: boolean,
+  list: SignedNumber[] = new Array(count),
+): SignedNumber[] {
   let sequence = 0;
   let origin = 0;
   for (let i = 0; i < count; i++) {

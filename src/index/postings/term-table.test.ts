@@ -1,20 +1,20 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { TermList } from '../term-list.ts';
 import { TermTable } from './term-table.ts';
 
+/** One for all tests: nothing may be left of the terms before. */
+const table = new TermTable();
+
 function check(texts: readonly (readonly string[])[]): void {
-  const table = new TermTable();
-  const numbers: number[] = [];
-  for (const terms of texts) {
-    table.look(terms.join(''));
-    let from = 0;
-    for (const { length } of terms) {
-      numbers.push(table.numberOf(from, length));
-      from += length;
-    }
-  }
-  expect(table.terms).toEqual([...new Set(texts.flat())]);
-  expect(numbers.map((number) => table.terms[number])).toEqual(texts.flat());
+  table.clear();
+  const numbers = texts.flatMap((terms) => {
+    const list = new TermList();
+    for (const term of terms) list.addText(term);
+    return terms.map((_, place) => table.numberOf(list, list.startOf(place), list.startOf(place + 1)));
+  });
+  expect(table.terms.texts()).toEqual([...new Set(texts.flat())]);
+  expect(numbers.map((number) => table.terms.textOf(number))).toEqual(texts.flat());
 }
 
 test('equal terms have one number, and no others', () => {

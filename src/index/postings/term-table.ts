@@ -1,4 +1,5 @@
 import { assert, fmix32 } from '../../base/index.ts';
+import { TermList } from '../term-list.ts';
 import { TERM_LENGTH_MAX, type TermText } from './posting-block.ts';
 
 /** Numbers in a slot: the term's hash, and its number plus one; 0 in a free slot. */
@@ -7,56 +8,41 @@ const SLOT = 2;
 const PROBES_MAX = 32;
 
 /**
- * Numbers terms in the order in which they first come. They are parts of longer texts, and mostly known
- * already: to find that out a Map needs a string of each, and calls into the runtime to hash and compare it.
+ * Numbers terms in the order in which they first come. They are bytes, and mostly known already: to find that
+ * out a Map needs a string of each, and calls into the runtime to hash and compare it.
  */
 export class TermTable {
   /** By their numbers. */
-  readonly terms: TermText[] = [];
-  readonly #starts: number[] = [0];
-  /** All terms, one after the other; behind them the text that is being looked at. */
-  #bytes = Buffer.allocUnsafe(1_024);
-  #view = viewOf(this.#bytes);
-  #textStart = 0;
+  readonly terms = new TermList();
   #slots = new Int32Array(SLOT * 8);
   readonly #crowded = new Map<TermText, number>();
 
-  /** The text, a character for each byte, of which `numberOf` is asked from here on. */
-  look(text: string): void {
-    this.#textStart = this.#starts[this.terms.length] as number;
-    if (this.#textStart + text.length > this.#bytes.length) {
-      this.#bytes = Buffer.concat([this.#bytes], 2 * (this.#textStart + text.length));
-      this.#view = viewOf(this.#bytes);
-    }
-    this.#bytes.write(text, this.#textStart, 'latin1');
+  /** Forgets all terms, and keeps its memory. */
+  clear(): void {
+    // Few terms must not pay for wiping what many have needed.
+    if (16 * SLOT * this.terms.count < this.#slots.length) this.#slots = new Int32Array(SLOT * 8);
+    else this.#slots.fill(0);
+    this.terms.clear();
+    this.#crowded.clear();
   }
 
-  /** Of the term that stands there in the text. Terms are asked for from left to right. */
-  numberOf(from: number, length: number): number {
-    if (2 * SLOT * this.terms.length >= this.#slots.length) this.#grow();
-    const start = this.#textStart + from;
-    const hash = this.#hash(start, length);
+  /** Of the term that is these bytes of the list. */
+  numberOf(list: TermList, from: number, to: number): number {
+    if (2 * SLOT * this.terms.count >= this.#slots.length) this.#grow();
+    const hash = hashOf(list.view, from, to);
     const slots = this.#slots;
     for (let probe = 0; probe < PROBES_MAX; probe++) {
       const at = ((hash + probe) * SLOT) & (slots.length - 1);
       const number = (slots[at + 1] as number) - 1;
-      if (number < 0) return this.#enter(start, length, hash);
-      if (slots[at] === hash && this.#equals(number, start, length)) return number;
+      if (number < 0) break;
+      if (slots[at] === hash && this.#equals(number, list.view, from, to)) return number;
     }
-    return this.#enter(start, length, hash);
-  }
-
-  /** For a term that has no slot. */
-  #enter(start: number, length: number, hash: number): number {
-    assert(length <= TERM_LENGTH_MAX, 'blocks are read by terms of 1,024 bytes at the most');
-    const bytes = this.#bytes;
-    const term = bytes.toString('latin1', start, start + length);
-    const known = this.#crowded.size === 0 ? undefined : this.#crowded.get(term);
+    const known =
+      this.#crowded.size === 0 ? undefined : this.#crowded.get(list.bytes.toString('latin1', from, to));
     if (known !== undefined) return known;
-    const number = this.terms.push(term) - 1;
-    const end = this.#starts[number] as number;
-    for (let i = 0; i < length; i++) bytes[end + i] = bytes[start + i] as number;
-    this.#starts.push(end + length);
+    assert(to - from <= TERM_LENGTH_MAX, 'blocks are read by terms of 1,024 bytes at the most');
+    const number = this.terms.count;
+    this.terms.addBytes(list.bytes, from, to);
     this.#place(hash, number);
     return number;
   }
@@ -70,7 +56,7 @@ export class TermTable {
       slots[at + 1] = number + 1;
       return;
     }
-    this.#crowded.set(this.terms[number] as TermText, number);
+    this.#crowded.set(this.terms.textOf(number), number);
   }
 
   #grow(): void {
@@ -81,31 +67,27 @@ export class TermTable {
     }
   }
 
-  #hash(start: number, length: number): number {
-    const view = this.#view;
-    let hash = length;
+  #equals(number: number, view: DataView, from: number, to: number): boolean {
+    const own = this.terms.view;
+    const start = this.terms.startOf(number);
+    const length = to - from;
+    if (this.terms.startOf(number + 1) - start !== length) return false;
     let i = 0;
-    for (; i + 4 <= length; i += 4) hash = stir(hash ^ view.getInt32(start + i, true));
-    for (; i < length; i++) hash = stir(hash ^ view.getUint8(start + i));
-    return fmix32(hash);
-  }
-
-  #equals(number: number, start: number, length: number): boolean {
-    const view = this.#view;
-    const other = this.#starts[number] as number;
-    if ((this.#starts[number + 1] as number) - other !== length) return false;
-    let i = 0;
-    while (i + 4 <= length && view.getInt32(start + i, true) === view.getInt32(other + i, true)) i += 4;
-    while (i < length && view.getUint8(start + i) === view.getUint8(other + i)) i++;
+    while (i + 4 <= length && view.getInt32(from + i, true) === own.getInt32(start + i, true)) i += 4;
+    while (i < length && view.getUint8(from + i) === own.getUint8(start + i)) i++;
     return i === length;
   }
+}
+
+function hashOf(view: DataView, from: number, to: number): number {
+  let hash = to - from;
+  let at = from;
+  for (; at + 4 <= to; at += 4) hash = stir(hash ^ view.getInt32(at, true));
+  for (; at < to; at++) hash = stir(hash ^ view.getUint8(at));
+  return fmix32(hash);
 }
 
 function stir(hash: number): number {
   const product = Math.imul(hash, 0x9e3779b1);
   return product ^ (product >>> 15);
-}
-
-function viewOf(bytes: Buffer): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }

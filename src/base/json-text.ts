@@ -1,0 +1,117 @@
+/**
+ * Ways through JSON text in its bytes, for those who want little of it and would pay `JSON.parse` for all.
+ * Nothing is checked: the text must be JSON in UTF-8. Places are offsets, and ends are exclusive.
+ */
+import type { Json } from './json.ts';
+
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const MINUS = 0x2d;
+const POINT = 0x2e;
+const ZERO = 0x30;
+const BACKSLASH = 0x5c;
+const OPENING_BRACE = 0x7b;
+const CLOSING_BRACE = 0x7d;
+/** The bit in which brackets differ from braces. */
+const BRACE_BIT = 0x20;
+
+/** Bytes of a string looked at one by one before its end is searched for, which costs as much to begin. */
+const NEAR = 48;
+/** Digits that are read here without a double losing any. */
+const DIGITS_MAX = 15;
+
+/** The first place from `from` on that holds no white space. */
+export function behindSpace(text: Buffer, from: number): number {
+  let at = from;
+  while (at < text.length && (text[at] as number) <= SPACE) at++;
+  return at;
+}
+
+/** Whether an array or object begins there. */
+export function isNestedAt(text: Buffer, at: number): boolean {
+  return ((text[at] as number) | BRACE_BIT) === OPENING_BRACE;
+}
+
+/** Of the quoted string that begins at `from`. */
+export function endOfString(text: Buffer, from: number): number {
+  let at = from + 1;
+  for (const near = at + NEAR; at < near; at++) {
+    const byte = text[at];
+    if (byte === QUOTE) return at + 1;
+    if (byte === BACKSLASH) at++;
+  }
+  const far = at;
+  for (;;) {
+    at = text.indexOf(QUOTE, at);
+    if (at < 0) throw new SyntaxError(`a string without an end at ${from}`);
+    let before = at - 1;
+    while (before >= far && text[before] === BACKSLASH) before--;
+    at++;
+    if ((at - before) % 2 === 0) return at;
+  }
+}
+
+/** Of the string, number or name that begins at `from`. */
+export function endOfScalar(text: Buffer, from: number): number {
+  let at = from;
+  if (text[at] === QUOTE) return endOfString(text, at);
+  for (let byte = text[at] as number; byte > SPACE && byte !== COMMA; byte = text[at] as number) {
+    if ((byte | BRACE_BIT) === CLOSING_BRACE) break;
+    at++;
+  }
+  return at;
+}
+
+/** Of whatever value begins at `from`. */
+export function endOfValue(text: Buffer, from: number): number {
+  if (!isNestedAt(text, from)) return endOfScalar(text, from);
+  let depth = 0;
+  for (let at = from; at < text.length; ) {
+    const byte = text[at] as number;
+    at = byte === QUOTE ? endOfString(text, at) : at + 1;
+    const brace = byte | BRACE_BIT;
+    if (brace === OPENING_BRACE) depth++;
+    else if (brace === CLOSING_BRACE && --depth === 0) return at;
+  }
+  throw new SyntaxError(`an array or object without an end at ${from}`);
+}
+
+/** Whether the text has these very bytes from `at` on. */
+export function spells(text: Buffer, at: number, bytes: Uint8Array): boolean {
+  for (let i = 0; i < bytes.length; i++) if (text[at + i] !== bytes[i]) return false;
+  return true;
+}
+
+/** The value that stands there, as `JSON.parse` gives it. */
+export function valueIn(text: Buffer, from: number, to: number): Json {
+  if (text[from] === QUOTE) {
+    const value = text.toString('utf8', from + 1, to - 1);
+    if (!value.includes('\\')) return value;
+  }
+  const number = shortNumberIn(text, from, to);
+  return Number.isNaN(number) ? (JSON.parse(text.toString('utf8', from, to)) as Json) : number;
+}
+
+/**
+ * NaN for anything but a number of few digits and no exponent. Those digits and a power of ten are exact as
+ * doubles, so their quotient is rounded as the number is (Clinger, 1990).
+ */
+function shortNumberIn(text: Buffer, from: number, to: number): number {
+  const isNegative = text[from] === MINUS;
+  let at = isNegative ? from + 1 : from;
+  if (to - at > DIGITS_MAX) return Number.NaN;
+  let digits = 0;
+  let scale = 0;
+  for (; at < to; at++) {
+    const byte = text[at] as number;
+    if (byte === POINT) scale = 1;
+    else if (byte < ZERO || byte > ZERO + 9) return Number.NaN;
+    else {
+      digits = digits * 10 + byte - ZERO;
+      scale *= 10;
+    }
+  }
+  const size = scale === 0 ? digits : digits / scale;
+  return isNegative ? -size : size;
+}

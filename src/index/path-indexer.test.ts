@@ -1,0 +1,65 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { spelledObject } from '../../test/kit/json-spellings.ts';
+import { runs } from '../../test/kit/properties.ts';
+import { isJsonObject, type Json } from '../base/index.ts';
+import { compileIndexingPolicy, type Indexer } from './indexer.ts';
+import { ARRAY_ELEMENT, type PathSegment, pathId } from './path-id.ts';
+import { encodeIndexValue } from './value-encoding.ts';
+
+function indexerOf(included: readonly string[], excluded: readonly string[]): Indexer {
+  return compileIndexingPolicy({
+    indexingMode: 'consistent',
+    automatic: true,
+    includedPaths: included.map((path) => ({ path })),
+    excludedPaths: excluded.map((path) => ({ path })),
+  });
+}
+
+function termOf(path: readonly PathSegment[], value: Json | undefined): string {
+  return Buffer.concat([pathId(path), encodeIndexValue(value)]).toString('latin1');
+}
+
+/** The terms of a parsed value, found without any cleverness. */
+function referenceTerms(indexer: Indexer, path: readonly PathSegment[], value: Json): string[] {
+  const below: [PathSegment, Json][] = isJsonObject(value) ? Object.entries(value) : [];
+  if (Array.isArray(value)) for (const element of value) below.push([ARRAY_ELEMENT, element]);
+  const own = indexer.coverage(path).indexed ? [termOf(path, value)] : [];
+  return [...own, ...below.flatMap(([step, inner]) => referenceTerms(indexer, [...path, step], inner))];
+}
+
+function expectAsParsed(indexer: Indexer, text: string): void {
+  const item = JSON.parse(text);
+  const expected = new Set(referenceTerms(indexer, [], item));
+  if (indexer.coverage(['c']).explicit && !Object.hasOwn(item, 'c')) expected.add(termOf(['c'], undefined));
+  expect(indexer.termsOf(Buffer.from(text)).texts().sort()).toEqual([...expected].sort());
+}
+
+test.each([
+  [['/*'], []],
+  [
+    ['/*', '/c/?'],
+    ['/a/*', '/b/[]/a/?'],
+  ],
+  [['/a/[]/*', '/b/a/*', '/c/?'], ['/*']],
+])('with %j and without %j, a text has the terms of what JSON.parse makes of it', (included, excluded) => {
+  // One for all items: what it expects of one, after the others, must not show.
+  const indexer = indexerOf(included, excluded);
+  fc.assert(
+    fc.property(spelledObject, (text) => expectAsParsed(indexer, text)),
+    { numRuns: runs(400) },
+  );
+});
+
+test('strings are cut alike, wherever a character or an escape stands at the cut', () => {
+  const indexer = indexerOf(['/*'], []);
+  for (let length = 194; length < 203; length++) {
+    for (const end of ['', 'é', '😀', '\\n', '\\u0000', '\\ud83d\\ude00'])
+      expectAsParsed(indexer, `{"a":"${'x'.repeat(length)}${end}","b":1}`);
+  }
+});
+
+test('a name that comes twice counts once also among more names than are remembered', () => {
+  const members = Array.from({ length: 8_300 }, (_, i) => `"p${i}":${i}`);
+  expectAsParsed(indexerOf(['/*'], []), `{"a":[{${members},"last":1,"last":2}],"b":3}`);
+});

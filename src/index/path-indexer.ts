@@ -1,0 +1,220 @@
+/**
+ * From the text of an item to its index entries, in one walk along its bytes and down the tree of paths.
+ * Values are built only for indexes that make something of their own of them. Items of a container mostly
+ * have the same members in the same order, so a name is first taken for the one that stood there last time.
+ */
+import {
+  behindSpace,
+  endOfScalar,
+  endOfString,
+  endOfValue,
+  isJsonObject,
+  isNestedAt,
+  type Json,
+  type JsonObject,
+  spells,
+  valueIn,
+} from '../base/index.ts';
+import type { VectorEmbedding } from '../resource/index.ts';
+import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
+import { ARRAY_ELEMENT, PATH_ID_BYTES, type PathSegment } from './path-id.ts';
+import type { PathRules } from './path-rules.ts';
+import { type Coverage, type PathNode, PathTree, type WordIndex } from './path-tree.ts';
+import { cellsOf, EARTH_GRID } from './spatial/cells.ts';
+import { EARTH } from './spatial/earth.ts';
+import { PLANE } from './spatial/plane.ts';
+import { parseShape, readShape } from './spatial/shape.ts';
+import { TermList } from './term-list.ts';
+import { countWords } from './text/text-analyzer.ts';
+import { repeatedWords } from './text/word-counts.ts';
+import { TAG_ARRAY, TAG_OBJECT, VALUE_BYTES_MAX, writeIndexText, writeIndexValue } from './value-encoding.ts';
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const CLOSING_BRACKET = 0x5d;
+const OPENING_BRACE = 0x7b;
+
+/** One more for the count of a repeated word. */
+const TERM_BYTES_MAX = PATH_ID_BYTES + VALUE_BYTES_MAX + 1;
+
+/** One for all indexers: it keeps the memory that the largest item has needed. */
+const terms = new TermList();
+
+/** An Indexer. */
+export class PathIndexer {
+  readonly rules: string;
+  readonly vectors: readonly VectorEmbedding[];
+  readonly composites: readonly CompositeIndex[];
+  readonly #pathRules: PathRules;
+  #tree: PathTree;
+  /** How many objects were entered. */
+  #objects = 0;
+  /** Whether the walk ends where a name may have come twice in an object, and whether it has. */
+  #isWary = true;
+  #hasGivenUp = false;
+
+  constructor(parts: {
+    readonly rules: PathRules;
+    readonly text: string;
+    readonly vectors: readonly VectorEmbedding[];
+    readonly composites: readonly CompositeIndex[];
+  }) {
+    this.rules = parts.text;
+    this.vectors = parts.vectors;
+    this.composites = parts.composites;
+    this.#pathRules = parts.rules;
+    this.#tree = new PathTree(parts.rules);
+  }
+
+  coverage(segments: readonly PathSegment[]): Coverage {
+    return this.#tree.coverage(segments);
+  }
+
+  termsOf(text: Buffer): TermList {
+    this.#walk(text, true);
+    // Of equal names the last counts, and nothing of the others. Written anew, an item has each once.
+    if (this.#hasGivenUp) this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
+    if (this.composites.length > 0) addComposites(this.composites, JSON.parse(text.toString()));
+    return terms;
+  }
+
+  #walk(text: Buffer, isWary: boolean): void {
+    if (this.#tree.isFull) this.#tree = new PathTree(this.#pathRules);
+    this.#isWary = isWary;
+    this.#hasGivenUp = false;
+    terms.clear();
+    const objectsBefore = this.#objects;
+    this.#enterObject(this.#tree.root, text, behindSpace(text, 0), false);
+    for (const { id, seenIn } of this.#tree.explicit) if (seenIn <= objectsBefore) addValue(id, undefined);
+  }
+
+  /** Like the next two, returns the place behind the value that begins at `from`. */
+  #enter(node: PathNode, text: Buffer, from: number, isBelowArray: boolean): number {
+    const isNested = isNestedAt(text, from);
+    const isObject = text[from] === OPENING_BRACE;
+    const to = isNested ? undefined : endOfScalar(text, from);
+    if (node.isIndexed) {
+      beginTerm(node.id);
+      if (to !== undefined) writeIndexText(terms, text, from, to);
+      else terms.bytes[terms.length++] = isObject ? TAG_OBJECT : TAG_ARRAY;
+      // Only terms at paths below arrays can come twice.
+      if (isBelowArray) terms.endOnce();
+      else terms.end();
+    }
+    if (to !== undefined) {
+      if (node.words !== undefined && text[from] === QUOTE)
+        addWords(node.words, valueIn(text, from, to) as string);
+      return to;
+    }
+    if (node.cells !== undefined) addCells(node.cells, valueIn(text, from, endOfValue(text, from)));
+    if (!node.leadsOn) return endOfValue(text, from);
+    return isObject ? this.#enterObject(node, text, from, isBelowArray) : this.#enterArray(node, text, from);
+  }
+
+  #enterObject(node: PathNode, text: Buffer, from: number, isBelowArray: boolean): number {
+    const object = ++this.#objects;
+    let previous: PathNode | undefined;
+    let at = behindSpace(text, from + 1);
+    while (text[at] === QUOTE) {
+      const nameTo = endOfString(text, at);
+      let child = previous === undefined ? node.first : previous.next;
+      if (child?.quoted === undefined || !spells(text, at, child.quoted))
+        child = this.#memberOf(node, previous, valueIn(text, at, nameTo) as string);
+      // Behind the colon.
+      at = behindSpace(text, behindSpace(text, nameTo) + 1);
+      if (child === undefined) at = endOfValue(text, at);
+      else {
+        // A full tree does not keep what it is asked for, and so cannot tell.
+        if (this.#isWary && (child.seenIn === object || this.#tree.isFull)) return this.#giveUp(text);
+        child.seenIn = object;
+        previous = child;
+        at = this.#enter(child, text, at, isBelowArray);
+      }
+      at = behindSpace(text, at);
+      if (text[at] === COMMA) at = behindSpace(text, at + 1);
+    }
+    return at + 1;
+  }
+
+  #enterArray(node: PathNode, text: Buffer, from: number): number {
+    const child = node.element ?? this.#tree.learn(node, ARRAY_ELEMENT);
+    if (child === undefined) return endOfValue(text, from);
+    let at = behindSpace(text, from + 1);
+    while (at < text.length && text[at] !== CLOSING_BRACKET) {
+      at = behindSpace(text, this.#enter(child, text, at, true));
+      if (text[at] === COMMA) at = behindSpace(text, at + 1);
+    }
+    return at + 1;
+  }
+
+  /** Behind the text there is no further member or element, at any level. */
+  #giveUp(text: Buffer): number {
+    this.#hasGivenUp = true;
+    return text.length;
+  }
+
+  /** Undefined when nothing there is indexed. It is expected behind `previous` from now on. */
+  #memberOf(node: PathNode, previous: PathNode | undefined, name: string): PathNode | undefined {
+    const child = node.children.get(name) ?? this.#tree.learn(node, name);
+    if (child === undefined || this.#tree.isFull) return child;
+    child.quoted ??= ownBytes(JSON.stringify(name));
+    if (previous === undefined) node.first = child;
+    else previous.next = child;
+    return child;
+  }
+}
+
+/** Not from the pool, which would keep its short-lived neighbours. */
+function ownBytes(text: string): Buffer {
+  return Buffer.alloc(Buffer.byteLength(text), text);
+}
+
+function beginTerm(id: Buffer): void {
+  terms.reserve(TERM_BYTES_MAX);
+  const { bytes, length } = terms;
+  for (let i = 0; i < PATH_ID_BYTES; i++) bytes[length + i] = id[i] as number;
+  terms.length = length + PATH_ID_BYTES;
+}
+
+/** `count`: a byte that follows the value. */
+function addValue(id: Buffer, value: Json | undefined, count?: number): void {
+  beginTerm(id);
+  writeIndexValue(terms, value);
+  if (count !== undefined) terms.bytes[terms.length++] = count;
+  terms.end();
+}
+
+function addWords({ id, analyzer, counts }: WordIndex, text: string): void {
+  const words = analyzer.analyze(text);
+  for (const word of new Set(words)) if (word !== undefined) addValue(id, word);
+  if (counts === undefined) return;
+  addValue(counts.lengthId, countWords(words));
+  for (const [word, count] of repeatedWords(words)) addValue(counts.repeatsId, word, count);
+}
+
+/** Cells only propose, so queries see whether a geometry is valid: a write need not wait for that. */
+function addCells({ id, grid, checks }: NonNullable<PathNode['cells']>, value: Json): void {
+  const surface = grid === EARTH_GRID ? EARTH : PLANE;
+  const parsed = checks ? parseShape(value, surface) : readShape(value, surface);
+  if (parsed.kind === 'shape') for (const cell of cellsOf(parsed.shape, grid)) addValue(id, cell);
+}
+
+function addComposites(composites: readonly CompositeIndex[], item: JsonObject): void {
+  for (const composite of composites) {
+    const values = composite.parts.map(({ path }) => valueAt(item, path));
+    const value = compositeValue(placesOf(values), composite);
+    terms.reserve(PATH_ID_BYTES + PLACES_BYTES_MAX);
+    terms.length += composite.id.copy(terms.bytes, terms.length);
+    terms.length += value.copy(terms.bytes, terms.length);
+    terms.end();
+  }
+}
+
+function valueAt(item: JsonObject, path: readonly string[]): Json | undefined {
+  let value: Json | undefined = item;
+  for (const name of path) {
+    if (!isJsonObject(value) || !Object.hasOwn(value, name)) return undefined;
+    value = value[name];
+  }
+  return value;
+}

@@ -1,0 +1,182 @@
+/**
+ * The rules of a policy, laid out as a tree of paths. It learns a node for every other path that items have,
+ * so that in the steady state a path is neither hashed nor held against the rules.
+ */
+import {
+  ARRAY_ELEMENT,
+  childPathId,
+  GEOMETRY_CELLS,
+  type PathSegment,
+  type PathStep,
+  ROOT_PATH_ID,
+  TEXT_LENGTH,
+  TEXT_REPEATS,
+  TEXT_WORDS,
+} from './path-id.ts';
+import type { GeometryRule, PathRules } from './path-rules.ts';
+import { type CellGrid, EARTH_GRID } from './spatial/cells.ts';
+import { analyzerFor, type TextAnalyzer } from './text/text-analyzer.ts';
+
+export interface Coverage {
+  /** Whether every item that has a value at the path has an entry for it. */
+  readonly indexed: boolean;
+  /**
+   * Whether items without a value there have an entry too, for `undefined`: the policy names this very path.
+   */
+  readonly explicit: boolean;
+  /** It is not indexed yet, but will be: the policy was changed. */
+  readonly isComing?: boolean;
+  /** Of geometries: how their space is cut into cells. */
+  readonly grid?: CellGrid;
+}
+
+/** Items with ever new property names must not fill the memory. */
+const LEARNED_NODES_MAX = 8192;
+
+export interface WordIndex {
+  readonly id: Buffer;
+  readonly analyzer: TextAnalyzer;
+  /** Whether it has the words that queries see in a text. */
+  readonly isCurrent: boolean;
+  /** Where lengths and repeated words stand; undefined by the rules of earlier versions. */
+  readonly counts: { readonly lengthId: Buffer; readonly repeatsId: Buffer } | undefined;
+}
+
+export interface PathNode {
+  readonly id: Buffer;
+  /** Whether a value at this path has an entry. */
+  readonly isIndexed: boolean;
+  /** Whether paths below, of which the policy says nothing, are indexed. */
+  readonly inherits: boolean;
+  /** Whether anything below can be indexed. */
+  readonly leadsOn: boolean;
+  readonly isExplicit: boolean;
+  /** How the words of a text at this path are indexed; undefined when they are not. */
+  readonly words: WordIndex | undefined;
+  /** The same of a geometry. */
+  readonly cells: { readonly id: Buffer; readonly grid: CellGrid; readonly checks: boolean } | undefined;
+  readonly children: Map<string, PathNode>;
+  element: PathNode | undefined;
+  /** The property's name in quotes, as JSON mostly spells it; undefined until an item has had it. */
+  quoted: Buffer | undefined;
+  /** The member with which the last object at this path began, and the one that followed this member. */
+  first: PathNode | undefined;
+  next: PathNode | undefined;
+  /** Number of the last object that had this member. */
+  seenIn: number;
+}
+
+export class PathTree {
+  readonly root: PathNode;
+  /** Paths at which an item without a value has an entry too. */
+  readonly explicit: PathNode[] = [];
+  #learned = 0;
+
+  constructor(rules: PathRules) {
+    this.root = this.#build(rules, ROOT_PATH_ID, false);
+  }
+
+  /** Whether it has been asked for more paths than it keeps. */
+  get isFull(): boolean {
+    return this.#learned > LEARNED_NODES_MAX;
+  }
+
+  coverage(segments: readonly PathSegment[]): Coverage {
+    let node = this.root;
+    const last = segments[segments.length - 1];
+    const isSpecial = typeof last === 'symbol' && last !== ARRAY_ELEMENT;
+    for (const segment of segments) {
+      if (segment === TEXT_WORDS) return { indexed: node.words?.isCurrent === true, explicit: false };
+      if (segment === TEXT_LENGTH || segment === TEXT_REPEATS) {
+        return {
+          indexed: node.words?.isCurrent === true && node.words.counts !== undefined,
+          explicit: false,
+        };
+      }
+      if (segment === GEOMETRY_CELLS) {
+        const { cells } = node;
+        return { indexed: cells !== undefined, explicit: false, ...(cells && { grid: cells.grid }) };
+      }
+      const next = segment === ARRAY_ELEMENT ? node.element : node.children.get(segment);
+      // Words and cells inherit nothing: their index is on one path.
+      if (next === undefined) return { indexed: node.inherits && !isSpecial, explicit: false };
+      node = next;
+    }
+    return { indexed: node.isIndexed, explicit: node.isExplicit };
+  }
+
+  #build(rules: PathRules, id: Buffer, inherited: boolean): PathNode {
+    const inherits = rules.subtree ?? inherited;
+    const children = new Map<string, PathNode>();
+    for (const [name, child] of rules.children) {
+      children.set(name, this.#build(child, childPathId(id, name), inherits));
+    }
+    const element = rules.element && this.#build(rules.element, childPathId(id, ARRAY_ELEMENT), inherits);
+    const below = element === undefined ? [...children.values()] : [...children.values(), element];
+    const isRoot = id === ROOT_PATH_ID;
+    const node: PathNode = {
+      id,
+      isIndexed: !isRoot && (rules.value ?? inherits),
+      inherits,
+      leadsOn: inherits || below.some(isEntered),
+      isExplicit: !isRoot && rules.isExplicit,
+      words: rules.language && {
+        id: childPathId(id, TEXT_WORDS),
+        analyzer: analyzerFor(rules.language, rules.stopList),
+        isCurrent: rules.stopList === rules.language,
+        counts: rules.keepsCounts
+          ? { lengthId: childPathId(id, TEXT_LENGTH), repeatsId: childPathId(id, TEXT_REPEATS) }
+          : undefined,
+      },
+      cells: rules.geometry && {
+        id: childPathId(id, GEOMETRY_CELLS),
+        grid: gridOf(rules.geometry),
+        checks: rules.checksGeometry,
+      },
+      children,
+      element,
+      quoted: undefined,
+      first: undefined,
+      next: undefined,
+      seenIn: 0,
+    };
+    if (node.isExplicit) this.explicit.push(node);
+    return node;
+  }
+
+  /** A node for a path of which the policy says nothing; undefined when nothing there is indexed. */
+  learn(parent: PathNode, segment: PathStep): PathNode | undefined {
+    if (!parent.inherits) return undefined;
+    const node: PathNode = {
+      id: childPathId(parent.id, segment),
+      isIndexed: true,
+      inherits: true,
+      leadsOn: true,
+      isExplicit: false,
+      words: undefined,
+      cells: undefined,
+      children: new Map(),
+      element: undefined,
+      quoted: undefined,
+      first: undefined,
+      next: undefined,
+      seenIn: 0,
+    };
+    this.#learned += 1;
+    if (this.isFull) return node;
+    if (segment === ARRAY_ELEMENT) parent.element = node;
+    else parent.children.set(segment, node);
+    return node;
+  }
+}
+
+/** Whether something there, or below, has terms. */
+function isEntered({ isIndexed, leadsOn, words, cells }: PathNode): boolean {
+  return isIndexed || leadsOn || words !== undefined || cells !== undefined;
+}
+
+function gridOf(bounds: GeometryRule[1]): CellGrid {
+  if (bounds === 'Earth') return EARTH_GRID;
+  const [xmin, ymin, xmax, ymax] = bounds;
+  return { low: [xmin, ymin], high: [xmax, ymax] };
+}

@@ -1,0 +1,146 @@
+/**
+ * Makes one run of several. Every posting goes through here once for each tier, so, unlike the sum that
+ * queries read (posting-merge.ts), it takes whole runs forward only, and makes no object of a term or a list.
+ */
+import { assert } from '../../base/index.ts';
+import { compareTerms, copyTerm, EntryReader, termRoom } from './posting-block.ts';
+import type { RunBuilder } from './posting-run.ts';
+import { hasRemovals, numberIn, type SignedNumber } from './signed-numbers.ts';
+
+/** Numbers of a term that are gathered before they go into a block. */
+const PART_NUMBERS = 2_048;
+/** An entry is as much work as so many postings. */
+const POSTINGS_PER_ENTRY = 8;
+
+/** Where the merger is in one run. */
+interface Head {
+  /** Among the runs. */
+  readonly age: number;
+  readonly entry: EntryReader;
+  /** Of the next number of the entry. */
+  place: number;
+  blocksLeft: number;
+}
+
+/** It reads nothing itself: while it `lacks` the next block of a run, that must be supplied. */
+export class RunMerger {
+  readonly #builder: RunBuilder;
+  readonly #isOldest: boolean;
+  /** By term, then next number, then age: so what gives and what takes away a posting comes in turns. */
+  readonly #front: Head[] = [];
+  readonly #lacking: Head[];
+  /** The term whose numbers are being gathered. */
+  readonly #term = termRoom();
+  readonly #numbers: SignedNumber[] = [];
+  #count = 0;
+
+  /**
+   * `blockCounts`: of consecutive runs, oldest first. `isOldest`: the index has none before them, so nothing
+   * can be left that takes away.
+   */
+  constructor(blockCounts: readonly number[], builder: RunBuilder, isOldest: boolean) {
+    this.#builder = builder;
+    this.#isOldest = isOldest;
+    this.#lacking = blockCounts.map((blocksLeft, age) => ({
+      age,
+      entry: new EntryReader(),
+      place: 0,
+      blocksLeft,
+    }));
+  }
+
+  /** Which run's next block it needs, by its place among them; undefined when none. */
+  get lacks(): number | undefined {
+    return this.#lacking[0]?.age;
+  }
+
+  /** Whether the builder has got everything. */
+  get isDone(): boolean {
+    return this.#front.length === 0 && this.#lacking.length === 0;
+  }
+
+  supply(block: Buffer): void {
+    const head = this.#lacking.shift();
+    assert(head !== undefined, 'only a block that lacks is supplied');
+    head.blocksLeft--;
+    head.entry.open(block);
+    this.#front.unshift(head);
+    this.#advance(head);
+  }
+
+  /** Merges about so many postings; fewer when it lacks a block, or is done. */
+  work(postings: number): void {
+    for (let done = 0; done < postings && this.#lacking.length === 0; ) {
+      const head = this.#front[0];
+      if (head === undefined) break;
+      done += POSTINGS_PER_ENTRY + this.#take(head, this.#front[1]);
+      if (head.place < head.entry.count) this.#sink(head);
+      else this.#advance(head);
+    }
+    if (this.isDone) this.#flush();
+  }
+
+  /** Takes the numbers of the first head that come before the second; one at least. Returns how many. */
+  #take(head: Head, second: Head | undefined): number {
+    const { entry, place: from } = head;
+    if (compareTerms(entry.term, this.#term) !== 0) {
+      this.#flush();
+      copyTerm(entry.term, this.#term);
+    }
+    const isShared =
+      from + 1 < entry.count && second !== undefined && compareTerms(entry.term, second.entry.term) === 0;
+    const bound = isShared ? numberAt(second) : Number.POSITIVE_INFINITY;
+    do this.#add(entry.numbers[head.place++] as number);
+    while (head.place < entry.count && numberAt(head) < bound);
+    return head.place - from;
+  }
+
+  #add(signed: SignedNumber): void {
+    const last = this.#count === 0 ? undefined : this.#numbers[this.#count - 1];
+    assert(last !== signed, 'a term is given to an item once, and taken away once');
+    if (last === -1 - signed) this.#count--;
+    else {
+      if (this.#count === PART_NUMBERS) this.#flush();
+      this.#numbers[this.#count++] = signed;
+    }
+  }
+
+  #flush(): void {
+    if (this.#count === 0) return;
+    const isSound = !this.#isOldest || !hasRemovals(this.#numbers, 0, this.#count);
+    assert(isSound, 'nothing is taken away that was never given');
+    this.#builder.add(this.#term, this.#numbers, this.#count);
+    this.#count = 0;
+  }
+
+  /** The first head goes to its next entry. */
+  #advance(head: Head): void {
+    head.place = 0;
+    if (head.entry.next()) this.#sink(head);
+    else {
+      this.#front.shift();
+      if (head.blocksLeft > 0) this.#lacking.push(head);
+    }
+  }
+
+  /** Moves the first head to its place. */
+  #sink(head: Head): void {
+    const front = this.#front;
+    let at = 0;
+    for (; at + 1 < front.length; at++) {
+      const next = front[at + 1] as Head;
+      if (
+        (compareTerms(head.entry.term, next.entry.term) ||
+          numberAt(head) - numberAt(next) ||
+          head.age - next.age) < 0
+      )
+        break;
+      front[at] = next;
+    }
+    front[at] = head;
+  }
+}
+
+function numberAt({ entry, place }: Head): number {
+  return numberIn(entry.numbers[place] as number);
+}

@@ -1,0 +1,19 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { TermList } from './term-list.ts';
+
+test('among few terms and many, each is new once', () => {
+  const term = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxLength: 3 });
+  const list = new TermList();
+  fc.assert(
+    fc.property(fc.array(term, { minLength: 60 }), (terms) => {
+      list.clear();
+      for (const text of terms) {
+        list.reserve(text.length);
+        list.length += list.bytes.write(text, list.length);
+        list.endOnce();
+      }
+      expect(list.texts()).toEqual([...new Set(terms)]);
+    }),
+  );
+});

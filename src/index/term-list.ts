@@ -1,0 +1,116 @@
+import { compareTerms, type TermBytes, type TermText } from './postings/posting-block.ts';
+import type { ByteSink } from './value-encoding.ts';
+
+/** Comparing a term with so many costs less than making a text of it. */
+const FEW = 12;
+
+/** Terms one after the other, in memory that is used again. A term is written, and then ended. */
+export class TermList implements ByteSink {
+  bytes: Buffer = Buffer.allocUnsafe(256);
+  /** Of the same memory. */
+  view = viewOf(this.bytes);
+  length = 0;
+  /** Of terms that were ended. */
+  count = 0;
+  /** Where each term begins, and behind the last. */
+  readonly #starts = [0];
+  /** The first few of those that `endOnce` has taken. */
+  readonly #few: number[] = [];
+  #fewCount = 0;
+  /** The others as texts, since buffers have no equality. */
+  #many: Set<TermText> | undefined;
+
+  clear(): void {
+    this.length = 0;
+    this.count = 0;
+    this.#fewCount = 0;
+    this.#many = undefined;
+  }
+
+  /** Where a term begins in the bytes; `place` from 0 to `count`, which tells where the last one ends. */
+  startOf(place: number): number {
+    return this.#starts[place] as number;
+  }
+
+  /** Makes sure that so many more bytes fit. */
+  reserve(bytes: number): void {
+    if (this.length + bytes <= this.bytes.length) return;
+    this.bytes = Buffer.concat([this.bytes], 2 * (this.length + bytes));
+    this.view = viewOf(this.bytes);
+  }
+
+  /** What was written since the last term is the next. */
+  end(): void {
+    this.#starts[++this.count] = this.length;
+  }
+
+  /** The same, unless an equal term was ended in this way before. */
+  endOnce(): void {
+    const start = this.startOf(this.count);
+    if (this.#isRepeated(start)) this.length = start;
+    else this.end();
+  }
+
+  #isRepeated(start: number): boolean {
+    const { bytes } = this;
+    for (let i = 0; i < this.#fewCount; i++) {
+      const place = this.#few[i] as number;
+      const other = this.startOf(place);
+      let left = this.length - start;
+      if (this.startOf(place + 1) !== other + left) continue;
+      // From the end: they begin with their path, which is often the same.
+      while (left > 0 && bytes[start + left - 1] === bytes[other + left - 1]) left--;
+      if (left === 0) return true;
+    }
+    if (this.#fewCount < FEW) {
+      this.#few[this.#fewCount++] = this.count;
+      return false;
+    }
+    this.#many ??= new Set();
+    const { size } = this.#many;
+    return this.#many.add(bytes.toString('latin1', start, this.length)).size === size;
+  }
+
+  /** Adds a term that is these bytes. */
+  addBytes(source: Uint8Array, from: number, to: number): void {
+    this.reserve(to - from);
+    const { bytes, length } = this;
+    for (let at = from; at < to; at++) bytes[length + at - from] = source[at] as number;
+    this.length = length + to - from;
+    this.end();
+  }
+
+  addText(term: TermText): void {
+    this.reserve(term.length);
+    const { bytes, length } = this;
+    for (let i = 0; i < term.length; i++) bytes[length + i] = term.charCodeAt(i);
+    this.length = length + term.length;
+    this.end();
+  }
+
+  /** Negative, zero or positive as the term at `a` sorts before, with or after the one at `b`. */
+  compare(a: number, b: number): number {
+    return compareTerms(this.bytesOf(a), this.bytesOf(b));
+  }
+
+  /** Holds until more is written. */
+  bytesOf(place: number): TermBytes {
+    const from = this.startOf(place);
+    return { view: this.view, from, length: this.startOf(place + 1) - from };
+  }
+
+  /** For keeping. */
+  textOf(place: number): TermText {
+    return this.bytes.toString('latin1', this.startOf(place), this.startOf(place + 1));
+  }
+
+  texts(): TermText[] {
+    const texts: TermText[] = [];
+    for (let place = 0; place < this.count; place++) texts.push(this.textOf(place));
+    return texts;
+  }
+}
+
+function viewOf(bytes: Buffer): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+}

@@ -1,0 +1,174 @@
+/**
+ * Whether bytes are JSON (RFC 8259) that the database can keep. No value is built: of an item, the write path
+ * wants two or three members, and making all the others took a tenth of a write.
+ */
+import { DatabaseError } from '../errors/index.ts';
+
+/** Levels of objects and arrays, the outermost being the first. */
+export const NESTING_MAX = 128;
+
+/** Told of a member: where its quoted name and its value begin, and where they end (exclusive). */
+export type MemberVisitor = (nameFrom: number, nameTo: number, from: number, to: number) => void;
+
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const PLUS = 0x2b;
+const COMMA = 0x2c;
+const MINUS = 0x2d;
+const POINT = 0x2e;
+const ZERO = 0x30;
+const COLON = 0x3a;
+const OPENING_BRACKET = 0x5b;
+const BACKSLASH = 0x5c;
+const CLOSING_BRACKET = 0x5d;
+const LOWER_E = 0x65;
+const OPENING_BRACE = 0x7b;
+const CLOSING_BRACE = 0x7d;
+const LOWER_CASE_BIT = 0x20;
+
+const LITERALS = ['true', 'false', 'null'];
+const ESCAPED = '"\\/bfnrt';
+const CODE_UNIT = /^u[0-9a-fA-F]{4}$/;
+/** So many bytes of a string are looked at one by one: that costs what beginning to read words does. */
+const NEAR_BYTES = 64;
+/** A number of no more bytes, with an exponent of two digits, is less than the largest double. */
+const SAFE_NUMBER_BYTES = 200;
+
+/**
+ * `visit` hears of the members of the outermost object, if it is one. Whether the bytes are UTF-8 is not
+ * looked at.
+ * @throws DatabaseError `BadRequest` for what is not JSON, has more levels than NESTING_MAX, or holds a
+ * number that no double can say: that would read as null wherever it is written anew.
+ */
+export function checkJson(text: Buffer, visit?: MemberVisitor): void {
+  const at = behindSpace(text, 0);
+  const end = text[at] === OPENING_BRACE ? checkObject(text, at, 1, visit) : checkValue(text, at, 0);
+  if (behindSpace(text, end) < text.length) throw notJson();
+}
+
+/** The refusal of a body; `reason` begins with "it". */
+export function invalidContent(reason: string): DatabaseError {
+  return new DatabaseError('BadRequest', `The input content is invalid: ${reason}.`);
+}
+
+function notJson(): DatabaseError {
+  return invalidContent('it is not JSON');
+}
+
+/** Like all those below it, returns the place behind what begins at `from`. */
+function checkValue(text: Buffer, from: number, level: number): number {
+  const first = text[from];
+  if (first === QUOTE) return checkString(text, from);
+  if (first === MINUS || isDigit(first)) return checkNumber(text, from);
+  if (first !== OPENING_BRACE && first !== OPENING_BRACKET) return checkLiteral(text, from);
+  if (level === NESTING_MAX) throw invalidContent(`it is nested deeper than ${NESTING_MAX} levels`);
+  return first === OPENING_BRACE ? checkObject(text, from, level + 1) : checkArray(text, from, level + 1);
+}
+
+function checkObject(text: Buffer, from: number, level: number, visit?: MemberVisitor): number {
+  let at = behindSpace(text, from + 1);
+  if (text[at] === CLOSING_BRACE) return at + 1;
+  while (text[at] === QUOTE) {
+    const nameTo = checkString(text, at);
+    const colon = behindSpace(text, nameTo);
+    if (text[colon] !== COLON) break;
+    const valueFrom = behindSpace(text, colon + 1);
+    const valueTo = checkValue(text, valueFrom, level);
+    visit?.(at, nameTo, valueFrom, valueTo);
+    at = behindSpace(text, valueTo);
+    if (text[at] === CLOSING_BRACE) return at + 1;
+    if (text[at] !== COMMA) break;
+    at = behindSpace(text, at + 1);
+  }
+  throw notJson();
+}
+
+function checkArray(text: Buffer, from: number, level: number): number {
+  let at = behindSpace(text, from + 1);
+  if (text[at] === CLOSING_BRACKET) return at + 1;
+  for (;;) {
+    at = behindSpace(text, checkValue(text, at, level));
+    if (text[at] === CLOSING_BRACKET) return at + 1;
+    if (text[at] !== COMMA) throw notJson();
+    at = behindSpace(text, at + 1);
+  }
+}
+
+function checkString(text: Buffer, from: number): number {
+  const { length } = text;
+  let far = from + NEAR_BYTES;
+  for (let at = from + 1; at < length; at++) {
+    const byte = text[at] as number;
+    if (byte === QUOTE) return at + 1;
+    if (byte < SPACE) break;
+    if (byte === BACKSLASH) {
+      at = checkEscape(text, at) - 1;
+      far = at + NEAR_BYTES;
+    } else if (at === far) at = behindPlainWords(text, at + 1) - 1;
+  }
+  throw notJson();
+}
+
+/** Passes by four bytes at a time while none is a quote, a backslash or a control character. */
+function behindPlainWords(text: Buffer, from: number): number {
+  const view = new DataView(text.buffer, text.byteOffset, text.length);
+  let at = from;
+  for (const last = text.length - 4; at <= last; at += 4) {
+    const word = view.getInt32(at, true);
+    // A byte that is below what is subtracted borrows, which sets its high bit. The first exchange of bits
+    // makes the quote 0x20, the second the backslash 0.
+    const borrows = ((word ^ 0x0202_0202) - 0x2121_2121) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
+    if ((borrows & ~word & 0x8080_8080) !== 0) break;
+  }
+  return at;
+}
+
+function checkEscape(text: Buffer, from: number): number {
+  if (ESCAPED.includes(String.fromCharCode(text[from + 1] ?? 0))) return from + 2;
+  if (CODE_UNIT.test(text.toString('latin1', from + 1, from + 6))) return from + 6;
+  throw notJson();
+}
+
+function checkNumber(text: Buffer, from: number): number {
+  let at = text[from] === MINUS ? from + 1 : from;
+  at = text[at] === ZERO ? at + 1 : checkDigits(text, at);
+  if (text[at] === POINT) at = checkDigits(text, at + 1);
+  let exponentDigits = 0;
+  if (((text[at] ?? 0) | LOWER_CASE_BIT) === LOWER_E) {
+    const first = text[at + 1] === PLUS || text[at + 1] === MINUS ? at + 2 : at + 1;
+    at = checkDigits(text, first);
+    exponentDigits = at - first;
+  }
+  const isSafe = exponentDigits <= 2 && at - from <= SAFE_NUMBER_BYTES;
+  if (isSafe || Number.isFinite(Number(text.toString('latin1', from, at)))) return at;
+  throw invalidContent('it holds a number that is out of range');
+}
+
+function checkDigits(text: Buffer, from: number): number {
+  let at = from;
+  while (isDigit(text[at])) at++;
+  if (at === from) throw notJson();
+  return at;
+}
+
+function checkLiteral(text: Buffer, from: number): number {
+  for (const literal of LITERALS) {
+    let same = 0;
+    while (same < literal.length && text[from + same] === literal.charCodeAt(same)) same++;
+    if (same === literal.length) return from + same;
+  }
+  throw notJson();
+}
+
+function isDigit(byte: number | undefined): boolean {
+  return byte !== undefined && byte >= ZERO && byte <= ZERO + 9;
+}
+
+/** Not the one for checked text, which takes any control character for white space. */
+function behindSpace(text: Buffer, from: number): number {
+  for (let at = from; at < text.length; at++) {
+    const byte = text[at];
+    if (byte !== SPACE && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) return at;
+  }
+  return text.length;
+}
