@@ -7,7 +7,8 @@
  *              bringOnline │   └─ bringOnline ──│──────────────────────┘
  *                        offline ◄──────────────┘ takeOffline
  *
- * A region that is joining because its removal failed can be taken offline too.
+ * A region that is joining because its removal failed can be taken offline too. So can one that is leaving
+ * and did not serve until then: that is the way back for one that was offline.
  *
  * The write region of a single-write account moves in steps, and nobody takes writes until the last:
  * `beginHandover` and `passHandover` when it is well, or `takeOffline` when it is given up; then
@@ -220,7 +221,7 @@ function demandHandover({ handover, regions }: AccountState, writer: 'from' | 't
 function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<RegionRecord> {
   // Others wait for one whose removal failed as for one that serves.
   const isWaitedFor = findRegion(state, command.region)?.isInterrupted === true;
-  const record = demandPhase(state, command.region, [isWaitedFor ? 'joining' : undefined]);
+  const record = demandPhase(state, command.region, isWaitedFor ? ['joining'] : [undefined, 'leaving']);
   demandOthers(state, record, 'taken offline');
   const isFirst = record === state.regions[0];
   if (!isFirst || state.multipleWriteRegions) return moved(state, record, 'offline');

@@ -144,6 +144,16 @@ describe('a region that is removed', () => {
     expect(await lacking('A', ['x', 'y'])).toEqual(['y']);
   });
 
+  test('is offline as before when that fails', async () => {
+    await begin({ multipleWriteRegions: true });
+    planet.isolate('C');
+    await planet.until(planet.write('C', 'x', 1));
+    await planet.until(planet.changes.takeOffline('C'));
+    const before = planet.directory.state.regions;
+    expect(await planet.refusal(planet.changes.remove('C', { isForced: false }))).toBe('ServiceUnavailable');
+    expect(planet.directory.state.regions).toEqual(before);
+  });
+
   test('must answer, unless somebody insists', async () => {
     await begin({ multipleWriteRegions: true });
     planet.crash('C');

@@ -109,8 +109,10 @@ export class RegionChanges {
     const others = () => servingRegions(directory.state).map(({ name }) => name);
     const isDrained = isThere && (await this.#isDrained(region, others, REMOVAL_MS));
     if (!isDrained && !isForced) {
-      await directory.execute({ kind: 'bringOnline', region });
-      await hosts.join(region);
+      // Clients must not be sent to a region that was given up only because it cannot be removed.
+      const wasOffline = before?.phase === 'offline';
+      await directory.execute({ kind: wasOffline ? 'takeOffline' : 'bringOnline', region });
+      if (!wasOffline) await hosts.join(region);
       throw new DatabaseError(
         'ServiceUnavailable',
         `The region '${region}' stays: no other region came to have all of its writes in good time.`,
