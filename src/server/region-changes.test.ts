@@ -360,6 +360,21 @@ describe('when the server ends in the middle', () => {
     expect(planet.directory.state).toMatchObject({ handover: null, regions: [{ name: 'B' }, {}, {}] });
   });
 
+  test('the successor of a lost write region writes once it has what the others have', async () => {
+    await begin();
+    planet.isolate('B');
+    await planet.until(planet.write('A', 'x', 1));
+    await planet.run(100);
+    planet.crash('A');
+    await planet.until(planet.directory.execute({ kind: 'takeOffline', region: 'A', successor: 'B' }));
+    planet.crash('B');
+    planet.heal();
+    await planet.start('B');
+    await planet.until(planet.changes.resume());
+    expect(planet.directory.state.handover).toBeNull();
+    expect(await lacking('B', ['x'])).toEqual([]);
+  });
+
   test('a removal goes on', async () => {
     await begin({ multipleWriteRegions: true });
     await planet.until(planet.directory.execute({ kind: 'beginRemoval', region: 'B' }));

@@ -213,11 +213,16 @@ export class RegionChanges {
         await hosts.fence(region);
         return;
       }
-      // What others still have of the old write region's the new one should know before it writes.
-      const others = directory.state.regions.map(({ name }) => name).filter((name) => name !== successor);
-      await this.#hasAllOf(successor, () => this.#ask(others), INHERIT_MS);
-      await this.#open();
+      await this.#takeOver(successor);
     });
+  }
+
+  /** What others still have of the old write region's the new one should know before it writes. */
+  async #takeOver(successor: string): Promise<void> {
+    const { regions } = this.#options.directory.state;
+    const others = regions.map(({ name }) => name).filter((name) => name !== successor);
+    await this.#hasAllOf(successor, () => this.#ask(others), INHERIT_MS);
+    await this.#open();
   }
 
   async #successorOf(region: string): Promise<string> {
@@ -258,7 +263,7 @@ export class RegionChanges {
       const { handover, regions } = directory.state;
       if (handover === null) return;
       if (regions[0]?.name === handover.from) await directory.execute({ kind: 'cancelHandover' });
-      else await this.#open();
+      else await this.#takeOver(handover.to);
     });
     const leaving = directory.state.regions.filter(({ phase }) => phase === 'leaving');
     for (const { name } of leaving) {
