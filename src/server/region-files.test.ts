@@ -32,7 +32,7 @@ test('without another origin nothing is deleted', async () => {
 });
 
 test('what an earlier wipe left is no hindrance, nor a region without files', async () => {
-  await mkdir(`${root}.wiped/log`, { recursive: true });
+  await mkdir(`${root}+wiped/log`, { recursive: true });
   await wipeRegion(disk, root, async () => undefined);
   await wipeRegion(disk, root, async () => undefined);
   expect(await readdir(folder)).toEqual([]);
@@ -45,4 +45,10 @@ test('that a life has caught up is known until the next', async () => {
   expect(await caughtUpOrigin(disk, root)).toBe(4);
   await wipeRegion(disk, root, async () => undefined);
   expect(await caughtUpOrigin(disk, root)).toBeUndefined();
+});
+
+test('a region whose name only begins like that of the wiped one keeps its files', async () => {
+  await mkdir(`${root}.wiped/log`, { recursive: true });
+  await wipeRegion(disk, root, async () => undefined);
+  expect(await readdir(folder)).toEqual(['region.wiped']);
 });

@@ -6,7 +6,8 @@ import type { Disk } from '../runtime/index.ts';
  * that finds its disk empty would otherwise begin to number its writes anew under the old one.
  */
 export async function wipeRegion(disk: Disk, root: string, renew: () => Promise<unknown>): Promise<void> {
-  const trash = `${root}.wiped`;
+  // With a character that no region's name has: this must not be the folder of another one.
+  const trash = `${root}+wiped`;
   await disk.removeTree(trash);
   await renew();
   await disk.makeDirectory(root);
