@@ -2,6 +2,7 @@
 export type { AccountChange, Edits } from './account-change.ts';
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
 export type { AccountLookups } from './account-view.ts';
+export { applyCommand } from './apply-command.ts';
 export type { Command, CommandResult } from './command.ts';
 export {
   isStronger,

@@ -319,3 +319,10 @@ test('a region whose name would be a way to other folders is refused, and nothin
   expect((await manage('POST', '/regions/add', { region: '.' })).status).toBe(400);
   expect(await readdir(folder)).toEqual(before);
 });
+
+test('a change of the account that is refused for one of its fields changes none', async () => {
+  const before = await manage('GET', '/account');
+  const body = { regions: ['Two', 'One', 'Three'], automaticFailover: true, topology: { kind: 'ring' } };
+  expect((await manage('PATCH', '/account', body)).status).toBe(400);
+  expect(await manage('GET', '/account')).toEqual(before);
+});

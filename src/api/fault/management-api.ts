@@ -1,5 +1,5 @@
 /** The management listener: health, replication status, and (when allowed) the fault interface. */
-import { hubOf, servingRegions } from '../../account/index.ts';
+import { applyCommand, hubOf, servingRegions } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -130,8 +130,11 @@ async function showAccount({ planet }: ManagementOptions): Promise<HttpResponse>
 }
 
 async function changeAccount({ planet }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  for (const command of accountCommands(bodyOf(request), planet.directory.state))
-    await planet.directory.execute(command);
+  let { state } = planet.directory;
+  const commands = accountCommands(bodyOf(request), state);
+  // Tried out first: when a later one is refused, the earlier ones must not have been carried out.
+  for (const command of commands) state = applyCommand(state, command).state;
+  for (const command of commands) await planet.directory.execute(command);
   return json(200, accountBody(planet.directory.state));
 }
 
