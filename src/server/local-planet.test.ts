@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { mkdtemp, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -325,4 +325,10 @@ test('a change of the account that is refused for one of its fields changes none
   const body = { regions: ['Two', 'One', 'Three'], automaticFailover: true, topology: { kind: 'ring' } };
   expect((await manage('PATCH', '/account', body)).status).toBe(400);
   expect(await manage('GET', '/account')).toEqual(before);
+});
+
+test('a region is not added again in another spelling, whose folder is the same on some disks', async () => {
+  await mkdir(join(folder, 'one'), { recursive: true });
+  await expect(planet.changes.add('one')).rejects.toMatchObject({ code: 'Conflict' });
+  expect(await readdir(join(folder, 'one'))).toBeDefined();
 });

@@ -8,6 +8,7 @@ import {
   type Directory,
   displayedRegionName,
   findRegion,
+  foldedRegionName,
   hasAllAnswered,
   type RegionRecord,
   regionNameProblem,
@@ -71,8 +72,10 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       const room = placesMax === undefined ? {} : { placesMax };
       const name = displayedRegionName(region);
-      // The directory refuses what is no name, but only afterwards: the folder of `..` holds everything.
-      const isNew = regionNameProblem(name) === undefined && findRegion(directory.state, name) === undefined;
+      // The directory refuses what is no new name, but only afterwards: the folder of `..` holds everything,
+      // and on some disks that of `a` is that of `A`.
+      const taken = directory.state.regions.map((one) => foldedRegionName(one.name));
+      const isNew = regionNameProblem(name) === undefined && !taken.includes(foldedRegionName(name));
       // Under its new origin it has an empty disk: what an earlier one left goes first.
       if (isNew) await hosts.clear(name);
       await directory.execute({ kind: 'addRegion', region: name, ...room });
