@@ -33,6 +33,8 @@ interface Route {
 const QUIESCE_MS_DEFAULT = 30_000;
 const QUIESCE_MS_MAX = 3_600_000;
 const QUIESCE_POLL_MS = 25;
+/** An address, or localhost: any other name may be a stranger's, who has pointed it at this machine. */
+const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
 const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/healthz$/, isFault: false, run: async () => json(200, { status: 'ok' }) },
@@ -74,6 +76,7 @@ export function createManagementApi(options: ManagementOptions): HttpHandler {
 }
 
 async function route(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  refuseForeignPage(request);
   const path = request.target.split('?')[0] ?? '';
   const matching = ROUTES.filter((candidate) => candidate.pattern.test(path));
   const found = matching.find((candidate) => candidate.method === request.method);
@@ -88,6 +91,16 @@ async function route(options: ManagementOptions, request: HttpRequest): Promise<
     );
   }
   return found.run(options, request, decoded(found.pattern.exec(path)?.[1] ?? ''));
+}
+
+/**
+ * Any page can have a browser on this machine send a POST here. Browsers name the page in `Origin` with every
+ * request that can change something; scripts send none.
+ */
+function refuseForeignPage({ headers: { origin, host }, secure }: HttpRequest): void {
+  if (origin === undefined) return;
+  if (origin === `${secure ? 'https' : 'http'}://${host}` && FIXED_HOST.test(String(host))) return;
+  throw new DatabaseError('Forbidden', `Pages of '${origin}' may not use the management listener.`);
 }
 
 function decoded(text: string): string {
