@@ -135,12 +135,7 @@ class Server {
       operationTimeoutMs,
       endpoints: (origin) => endpointsFor(listeners.ports(), origin, host),
       log: terminal.log,
-      onFatal: (reason) => {
-        terminal.log(
-          `stopping: ${reason instanceof Error ? (reason.stack ?? reason.message) : String(reason)}`,
-        );
-        process.exit(1);
-      },
+      onFatal: (reason) => this.#fail(reason),
     });
     this.#closers.push(
       () => planet.close(),
@@ -221,7 +216,15 @@ class Server {
     const log = await data.openAccount(runtime);
     this.#closers.push(() => log.close());
     const directory = await openEmbeddedDirectory({ runtime, log, initial: this.#initialState() });
-    this.#closers.push(async () => directory.close());
+    let isClosing = false;
+    this.#closers.push(() => {
+      isClosing = true;
+      return directory.close();
+    });
+    // Without it no region could fail over, join or leave the quorum set, while the server looked well.
+    void directory.closed.then((reason) => {
+      if (!isClosing) this.#fail(reason);
+    });
     checkSameAccount(directory.state, this.#options);
     // Before a region opens its log and numbers writes.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
@@ -267,6 +270,12 @@ class Server {
   /** All at once: each may have a client to wait for, and none takes new ones while another does. */
   async #closeListeners(): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
+  }
+
+  #fail(reason: unknown): void {
+    const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
+    this.#around.terminal.log(`stopping: ${text}`);
+    process.exit(1);
   }
 
   #url(port: number): string {
