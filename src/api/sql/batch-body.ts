@@ -24,15 +24,16 @@ export function parseBatch(body: Buffer): BatchOperation[] {
   const operations: BatchOperation[] = [];
   const scanner = new JsonScanner(body);
   scanner.elements((element) => {
+    // At once: a body has room for a hundred thousand, and nobody else has a turn while they are read.
+    if (operations.length === OPERATIONS_MAX) {
+      throw new DatabaseError(
+        'BadRequest',
+        `Batch request has more operations than what is supported: ${OPERATIONS_MAX}.`,
+      );
+    }
     operations.push(parseOperation(element));
   });
   scanner.end();
-  if (operations.length > OPERATIONS_MAX) {
-    throw new DatabaseError(
-      'BadRequest',
-      `Batch request has more operations than what is supported: ${OPERATIONS_MAX}.`,
-    );
-  }
   return operations;
 }
 

@@ -100,3 +100,9 @@ test.each([
   await handleBatch(bulkOf(operations, { items: { upsert }, runtime, startedMs: 0 }));
   expect(written).toEqual([0, 1, 2]);
 });
+
+test('a request is refused at its 101st operation, whatever follows', () => {
+  const operations = [...Array(100).fill({ operationType: 'Read', id: 'x' }), {}, {}];
+  const exchange = bulkOf(operations, { items: {}, runtime: {}, startedMs: 0 });
+  expect(() => handleBatch(exchange)).toThrow('more operations than what is supported');
+});
