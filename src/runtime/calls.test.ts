@@ -49,3 +49,15 @@ test.each([
   const call = new Caller(runtime, asking, () => undefined).call('question', 10_000);
   await expect(call).rejects.toBeInstanceOf(NoAnswerError);
 });
+
+test('closing fails the calls that wait, and those that come later, at once', async () => {
+  const [near, far] = await ends();
+  answerCalls(far, () => new Promise(() => undefined));
+  const caller = new Caller({ ...runtime, after: () => () => undefined }, near, () => undefined);
+  const failures: unknown[] = [];
+  const call = () => void caller.call('question', 1_000).catch((error) => failures.push(error));
+  call();
+  caller.close();
+  call();
+  await expect.poll(() => failures).toEqual([expect.any(NoAnswerError), expect.any(NoAnswerError)]);
+});

@@ -33,8 +33,7 @@ export class Caller {
     this.#runtime = runtime;
     this.#channel = channel;
     const closed = (): void => {
-      this.#isClosed = true;
-      for (const { fail } of [...this.#pending.values()]) fail();
+      this.#failAll();
       onClosed();
     };
     channel.onFrame((frame) => {
@@ -75,6 +74,13 @@ export class Caller {
 
   close(): void {
     this.#channel.close();
+    // A channel tells only the other end that it was closed.
+    this.#failAll();
+  }
+
+  #failAll(): void {
+    this.#isClosed = true;
+    for (const { fail } of [...this.#pending.values()]) fail();
   }
 }
 
