@@ -37,6 +37,7 @@ type Outcome =
         readonly code: ErrorCode;
         readonly message: string;
         readonly additionalInfo: string | undefined;
+        readonly retryAfterMs: number | undefined;
         readonly head: AnswerHead | undefined;
       };
     };
@@ -123,7 +124,11 @@ function adopted(answer: ItemAnswer | FeedAnswer): ItemAnswer | FeedAnswer {
 }
 
 function rebuild(error: Extract<Outcome, { error: unknown }>['error']): DatabaseError {
-  const details = error.additionalInfo === undefined ? {} : { additionalInfo: error.additionalInfo };
+  const { additionalInfo, retryAfterMs } = error;
+  const details = {
+    ...(additionalInfo === undefined ? {} : { additionalInfo }),
+    ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+  };
   if (error.head === undefined) return new DatabaseError(error.code, error.message, details);
   return new AnswerError(error.code, error.message, { ...error.head, basedOn: 0 }, details);
 }
@@ -173,7 +178,14 @@ async function answer(items: Items, call: ForwardedCall): Promise<ItemAnswer | F
 function describe(error: unknown): Extract<Outcome, { error: unknown }>['error'] {
   if (error instanceof DatabaseError) {
     const head = error instanceof AnswerError ? error.head : undefined;
-    return { code: error.code, message: error.message, additionalInfo: error.additionalInfo, head };
+    const { code, message, additionalInfo, retryAfterMs } = error;
+    return { code, message, additionalInfo, retryAfterMs, head };
   }
-  return { code: 'InternalServerError', message: String(error), additionalInfo: undefined, head: undefined };
+  return {
+    code: 'InternalServerError',
+    message: String(error),
+    additionalInfo: undefined,
+    retryAfterMs: undefined,
+    head: undefined,
+  };
 }
