@@ -272,6 +272,15 @@ test('a short answer that the system does not take at once is not overwritten by
   expect(bodies.filter((body, place) => body !== ''.padEnd(8_000, sent[place]))).toEqual([]);
 });
 
+test('a connection that cannot be accepted costs that connection alone', async () => {
+  const { port } = await listen();
+  const accepted = nextAccepted();
+  await ask(port);
+  const { server } = (await accepted) as Socket & { server: Server };
+  expect(() => server.emit('error', new Error('accept ENFILE'))).not.toThrow();
+  expect((await ask(port, { agent: false })).status).toBe(200);
+});
+
 describe('clients that end their side early', () => {
   test('are answered all the same', async () => {
     const { port } = await listen(async ({ body }) => {

@@ -90,6 +90,8 @@ class NodeHttpListener {
       this.#server.once('error', reject);
       this.#server.listen(this.#options.port, this.#options.host, () => {
         this.#server.off('error', reject);
+        // A failing accept (no file descriptor left) costs that connection; its client tries again.
+        this.#server.on('error', () => undefined);
         const { port } = this.#server.address() as AddressInfo;
         resolve({ port, close: () => this.close() });
       });

@@ -40,6 +40,9 @@ export function listenTcpProxy(options: {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     server.listen(options.port, options.host, () => {
+      server.off('error', reject);
+      // A failing accept (no file descriptor left) costs that connection; its client tries again.
+      server.on('error', () => undefined);
       const address = server.address();
       const port = typeof address === 'object' && address !== null ? address.port : options.port;
       const close = () =>
