@@ -74,3 +74,29 @@ test('a certificate of another authority is made anew', async () => {
   await rm(other, { recursive: true });
   expect(await isSound(await load())).toBe(true);
 });
+
+test('an authority that runs out is made anew', async () => {
+  await load();
+  const endMs = Date.parse(new X509Certificate(await authority()).validTo);
+  await load([], endMs - 30 * 86_400_000);
+  expect(await isSound(await load([], endMs + 1))).toBe(true);
+  expect(Date.parse(new X509Certificate(await authority()).validTo)).toBeGreaterThan(endMs + 1);
+});
+
+test('an authority with the key of another is made anew', async () => {
+  await load();
+  await copyFile(join(folder, 'server-key.pem'), join(folder, 'ca-key.pem'));
+  expect(await isSound(await load(['db.example']))).toBe(true);
+});
+
+test.each(['ca.pem', 'ca-key.pem'])('an authority with a damaged %s is made anew', async (name) => {
+  await load();
+  await writeFile(join(folder, name), 'damaged');
+  expect(await isSound(await load(['db.example']))).toBe(true);
+});
+
+test('an authority whose key is of no use stays as long as nothing is to be signed', async () => {
+  const first = await load();
+  await writeFile(join(folder, 'ca-key.pem'), 'damaged');
+  expect(await load()).toEqual(first);
+});

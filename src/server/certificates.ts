@@ -9,7 +9,8 @@ export interface ServerCertificate {
 
 /**
  * The development certificate for `hosts`, kept in `directory` so that a client that trusts `ca.pem` once
- * need not be told again. The server's certificate is renewed when it runs out or another host is named.
+ * need not be told again. The server's certificate is renewed when it runs out or another host is named;
+ * the authority when it runs out, or is to sign and cannot.
  */
 export async function loadCertificate(
   disk: Disk,
@@ -32,11 +33,8 @@ export async function loadCertificate(
     };
     if (isUsable(kept, { authority: authority.cert, hosts, nowMs })) return kept;
   }
-  const made = createDevelopmentCertificates({
-    hosts,
-    nowMs,
-    ...(authority === undefined ? {} : { authority }),
-  });
+  const canSign = authority !== undefined && isInForce(authority, nowMs);
+  const made = createDevelopmentCertificates({ hosts, nowMs, ...(canSign ? { authority } : {}) });
   await writeText(disk, `${directory}/ca.pem`, made.authority.cert, 'all');
   // Whoever reads this key can be any host to all who trust the authority.
   await writeText(disk, `${directory}/ca-key.pem`, made.authority.key, 'owner');
@@ -54,18 +52,29 @@ function isUsable(
   wanted: { readonly authority: string; readonly hosts: readonly string[]; readonly nowMs: number },
 ): boolean {
   const { authority, hosts, nowMs } = wanted;
-  const issuer = new X509Certificate(authority);
-  let certificate: X509Certificate;
+  const issuer = unexpired(authority, nowMs);
+  if (issuer === undefined || !isInForce(kept, nowMs)) return false;
+  const certificate = new X509Certificate(kept.cert);
+  return certificate.verify(issuer.publicKey) && hosts.every((host) => names(certificate, host));
+}
+
+function isInForce({ cert, key }: ServerCertificate, nowMs: number): boolean {
   try {
-    certificate = new X509Certificate(kept.cert);
     // A renewal that was cut short leaves a new certificate with the old key.
-    if (!certificate.checkPrivateKey(createPrivateKey(kept.key))) return false;
+    return unexpired(cert, nowMs)?.checkPrivateKey(createPrivateKey(key)) === true;
   } catch {
     return false;
   }
-  if (!certificate.verify(issuer.publicKey)) return false;
-  if (Date.parse(certificate.validTo) - RENEW_BEFORE_MS < nowMs) return false;
-  return hosts.every((host) => names(certificate, host));
+}
+
+/** Undefined when the text is damaged, or the certificate about to run out. */
+function unexpired(cert: string, nowMs: number): X509Certificate | undefined {
+  try {
+    const certificate = new X509Certificate(cert);
+    return Date.parse(certificate.validTo) - RENEW_BEFORE_MS < nowMs ? undefined : certificate;
+  } catch {
+    return undefined;
+  }
 }
 
 function names(certificate: X509Certificate, host: string): boolean {
