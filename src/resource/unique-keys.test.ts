@@ -62,3 +62,7 @@ describe('what items have at unique keys', () => {
     for (const text of texts({ a: long, b: { c: long }, d: long })) expect(text.length).toBeLessThan(100);
   });
 });
+
+test.each(['/_etag', '/"_etag"', '/"\\_rid"'])('the system property %s is no unique key', (path) => {
+  expect(() => checkUniqueKeys({ uniqueKeys: [{ paths: [path] }] })).toThrow('set by the system');
+});

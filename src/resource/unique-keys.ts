@@ -28,7 +28,7 @@ export function checkUniqueKeys(value: Json): void {
     if (paths.length < 1 || paths.length > UNIQUE_KEY_PATHS_MAX) {
       throw refuse(`A unique key has 1 to ${UNIQUE_KEY_PATHS_MAX} paths, not ${paths.length}.`);
     }
-    const system = paths.find((path) => (SYSTEM_PROPERTIES as readonly string[]).includes(path.slice(1)));
+    const system = paths.find(isSystemPath);
     if (system !== undefined) throw refuse(`The unique key path '${system}' is set by the system.`);
     const names = paths.map((path) => JSON.stringify(splitPath(path))).sort();
     if (new Set(names).size < names.length)
@@ -36,6 +36,12 @@ export function checkUniqueKeys(value: Json): void {
     if (seen.has(names.join())) throw refuse('Two unique keys have the same paths.');
     seen.add(names.join());
   }
+}
+
+/** By its name and not by its text, in which the name may be quoted. */
+function isSystemPath(path: string): boolean {
+  const [name, ...below] = splitPath(path);
+  return below.length === 0 && SYSTEM_PROPERTIES.some((system) => system === name);
 }
 
 /** The unique keys of a container; undefined when it has none, as nearly all. */
