@@ -1,5 +1,6 @@
 /** The one inner face of a region: resource operations as plain data. */
 
+export { AnswerRoom } from './answer-room.ts';
 export { createEngine, type EngineOptions, type EngineParts } from './create-engine.ts';
 export type {
   AnswerHead,

@@ -182,3 +182,17 @@ describe('a batch', () => {
     expect(await rounds(b)).toEqual(new Set(['30']));
   });
 });
+
+test('the answer to a batch has room for 4 MiB of items read, and as much of items patched', async () => {
+  await run(create('x', { text: 'x'.repeat(1_500_000) }));
+  const reading: BatchOperation = { kind: 'read', id: 'x' };
+  const refused = await run(create('y'), reading, reading, reading);
+  expect(statuses(refused)).toEqual([424, 424, 424, 'ResponseTooLarge']);
+  expect(await read(a, 'y')).toBeUndefined();
+  const operations = [{ op: 'incr', path: '/n', value: 1 }];
+  const patch: BatchOperation = { kind: 'patch', id: 'x', body: text({ operations }) };
+  const { results } = await run(patch, patch, patch, reading);
+  const shown = results.map((result) => (result as ItemAnswer).body !== undefined);
+  expect(shown).toEqual([true, true, false, true]);
+  expect((await read(a, 'x'))?.n).toBe(3);
+});

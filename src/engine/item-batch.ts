@@ -16,6 +16,7 @@ import {
   readItem,
 } from '../resource/index.ts';
 import { AnswerError } from './answer-error.ts';
+import { AnswerRoom } from './answer-room.ts';
 import { LOOKUP_CHARGE, readCharge } from './charge.ts';
 import { type ContainerHandle, partitionFor } from './container-handle.ts';
 import type { Containers } from './containers.ts';
@@ -62,6 +63,12 @@ interface Scope {
   readonly items: ItemOperations;
 }
 
+/** What belongs to one time that a batch is decided. */
+interface Attempt {
+  readonly transaction: Transaction;
+  readonly room: AnswerRoom;
+}
+
 type Success = Extract<BatchResult, { status: unknown }>;
 
 /**
@@ -98,9 +105,10 @@ async function decideBatch(
   head: (charge: number) => AnswerHead,
 ): Promise<BatchAnswer> {
   const done: Success[] = [];
+  const room = new AnswerRoom();
   try {
     for (const operation of prepared)
-      done.push(perform(transaction, operation, prepared.slice(0, done.length)));
+      done.push(perform({ transaction, room }, operation, prepared.slice(0, done.length)));
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;
     // What the failure tells must not be taken back by a crash.
@@ -163,7 +171,7 @@ function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buff
   return item;
 }
 
-function perform(transaction: Transaction, operation: Prepared, before: readonly Prepared[]): Success {
+function perform({ transaction, room }: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
   if (operation.kind === 'faulty') throw operation.error;
   const key = itemKey(transaction.epk, operation.id);
   const visible = transaction.get(key);
@@ -173,14 +181,15 @@ function perform(transaction: Transaction, operation: Prepared, before: readonly
     const isUnchanged = operation.ifNoneMatch === etag || operation.ifNoneMatch === '*';
     const status = isUnchanged ? 304 : 200;
     const charge = isUnchanged ? LOOKUP_CHARGE : readCharge(body.length);
-    return { status, charge, etag, body: isUnchanged ? undefined : body };
+    return room.forRead({ status, charge, etag, body: isUnchanged ? undefined : body });
   }
   const oldBytes = visible?.body.length ?? 0;
   const { status, intent } = decideOne(operation, visible, before);
   const put = transaction.write(key, intent);
   const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
   const text = put === undefined ? { etag: undefined, body: undefined } : textOf(put);
-  return { status, charge, ...text };
+  const success = { status, charge, ...text };
+  return intent.kind === 'put' && intent.edits !== undefined ? room.forPatch(success) : success;
 }
 
 function decideOne(

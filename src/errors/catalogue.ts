@@ -39,6 +39,7 @@ export const CATALOGUE = {
   PartitionKeyRangeGone: { status: 410, substatus: 1002, name: 'Gone', advice: 'after-refresh' },
   PreconditionFailed: { status: 412, name: 'PreconditionFailed', advice: 'fix-request' },
   RequestEntityTooLarge: { status: 413, name: 'RequestEntityTooLarge', advice: 'fix-request' },
+  ResponseTooLarge: { status: 413, substatus: 3402, name: 'RequestEntityTooLarge', advice: 'fix-request' },
   TooManyRequests: { status: 429, substatus: 3200, name: '429', advice: 'after-delay' },
   StalenessBoundReached: { status: 429, substatus: 3250, name: '429', advice: 'after-delay' },
   RetryWith: { status: 449, name: 'RetryWith', advice: 'after-delay' },

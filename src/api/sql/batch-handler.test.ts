@@ -106,3 +106,24 @@ test('a request is refused at its 101st operation, whatever follows', () => {
   const exchange = bulkOf(operations, { items: {}, runtime: {}, startedMs: 0 });
   expect(() => handleBatch(exchange)).toThrow('more operations than what is supported');
 });
+
+test('beyond 4 MiB in a bulk answer reads are refused, and patches are told without their item', async () => {
+  const head = { containerRid: 'r', containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 1, status: 200 };
+  const item = Buffer.from(JSON.stringify({ text: 'x'.repeat(1_500_000) }));
+  const operate = async () => ({ ...head, lsn: 1, sessionToken: '0:1#1#1=1', body: item });
+  const operations = ['Read', 'Read', 'Read', 'Patch', 'Patch', 'Patch'].map((operationType, place) => ({
+    operationType,
+    partitionKey: '["p"]',
+    id: String(place),
+  }));
+  const server = {
+    items: { read: operate, patch: operate },
+    runtime: { monotonicMs: () => 0 },
+    startedMs: 0,
+  };
+  const { body } = await handleBatch(bulkOf(operations, server));
+  const results: Record<string, unknown>[] = JSON.parse(String(body));
+  expect(results.map(({ statusCode }) => statusCode)).toEqual([200, 200, 413, 200, 200, 200]);
+  expect(results[2]?.subStatusCode).toBe(3402);
+  expect(results.map((result) => 'resourceBody' in result)).toEqual([true, true, false, true, true, false]);
+});

@@ -1,6 +1,13 @@
 import { rangeIdOf as listedIdOf } from '../../account/index.ts';
 import { joinSessionTokens } from '../../causality/index.ts';
-import type { AnswerHead, BatchResult, ItemAnswer, ItemTarget, ItemWrite } from '../../engine/index.ts';
+import {
+  type AnswerHead,
+  AnswerRoom,
+  type BatchResult,
+  type ItemAnswer,
+  type ItemTarget,
+  type ItemWrite,
+} from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../resource/index.ts';
 import { type HttpRequest, type HttpResponse, Turns } from '../../runtime/index.ts';
@@ -68,6 +75,7 @@ async function runTogether(
   operations: readonly BatchOperation[],
 ): Promise<readonly Outcome[]> {
   const turn = new Turns(exchange.service.runtime).begin();
+  const room = new AnswerRoom();
   const last = new Map<string, Promise<Outcome>>();
   const outcomes: Promise<Outcome>[] = [];
   let bytes = 0;
@@ -76,7 +84,9 @@ async function runTogether(
     const item = items[place];
     const before = item === undefined ? undefined : last.get(item);
     const outcome =
-      before === undefined ? run(exchange, operation) : before.then(() => run(exchange, operation));
+      before === undefined
+        ? run(exchange, operation, room)
+        : before.then(() => run(exchange, operation, room));
     // Whoever waits for all of them is told of a fault; until then nobody does.
     outcome.catch(() => undefined);
     if (item !== undefined) last.set(item, outcome);
@@ -112,9 +122,10 @@ async function runUntilFailure(
   operations: readonly BatchOperation[],
 ): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [];
+  const room = new AnswerRoom();
   let hasFailed = false;
   for (const operation of operations) {
-    const outcome: Outcome = hasFailed ? 'skipped' : await run(exchange, operation);
+    const outcome: Outcome = hasFailed ? 'skipped' : await run(exchange, operation, room);
     hasFailed ||= typeof outcome === 'object' && 'error' in outcome;
     outcomes.push(outcome);
   }
@@ -122,9 +133,11 @@ async function runUntilFailure(
 }
 
 /** Rejects only for faults of our own. */
-async function run(exchange: Exchange, operation: BatchOperation): Promise<Outcome> {
+async function run(exchange: Exchange, operation: BatchOperation, room: AnswerRoom): Promise<Outcome> {
   try {
-    return { answer: await perform(exchange, operation) };
+    const answer = await perform(exchange, operation);
+    if (operation.type === 'Read') return { answer: room.forRead(answer) };
+    return { answer: operation.type === 'Patch' ? room.forPatch(answer) : answer };
   } catch (error) {
     if (error instanceof DatabaseError) return { error };
     throw error;
