@@ -196,3 +196,22 @@ test('the answer to a batch has room for 4 MiB of items read, and as much of ite
   expect(shown).toEqual([true, true, false, true]);
   expect((await read(a, 'x'))?.n).toBe(3);
 });
+
+test('a batch ends at the patch with which its edits outgrow an entry of the log', async () => {
+  await run(create('x', { at0: { text: 'x'.repeat(2_000_000) } }));
+  // Each leaves an edit that holds the text, and that no later one overwrites.
+  const patches = Array.from({ length: 12 }, (_, i): BatchOperation => {
+    const operations = [
+      { op: 'set', path: '/next', value: {} },
+      { op: 'move', from: `/at${i}/text`, path: '/next/text' },
+      { op: 'move', from: '/next', path: `/at${i + 1}` },
+    ];
+    return { kind: 'patch', id: 'x', body: text({ operations }) };
+  });
+  expect(statuses(await run(...patches)).indexOf('RequestEntityTooLarge')).toBe(8);
+  const there = { op: 'move', from: '/at0', path: '/other' };
+  const back = { op: 'move', from: '/other', path: '/at0' };
+  const toAndFro: BatchOperation = { kind: 'patch', id: 'x', body: text({ operations: [there, back] }) };
+  const { isCommitted } = await run(...patches.map(() => toAndFro));
+  expect(isCommitted, 'edits that were overwritten do not count').toBe(true);
+});

@@ -17,6 +17,7 @@ import {
 } from '../resource/index.ts';
 import { AnswerError } from './answer-error.ts';
 import { AnswerRoom } from './answer-room.ts';
+import { BatchEdits } from './batch-edits.ts';
 import { LOOKUP_CHARGE, readCharge } from './charge.ts';
 import { type ContainerHandle, partitionFor } from './container-handle.ts';
 import type { Containers } from './containers.ts';
@@ -67,6 +68,7 @@ interface Scope {
 interface Attempt {
   readonly transaction: Transaction;
   readonly room: AnswerRoom;
+  readonly allEdits: BatchEdits;
 }
 
 type Success = Extract<BatchResult, { status: unknown }>;
@@ -105,10 +107,9 @@ async function decideBatch(
   head: (charge: number) => AnswerHead,
 ): Promise<BatchAnswer> {
   const done: Success[] = [];
-  const room = new AnswerRoom();
+  const attempt = { transaction, room: new AnswerRoom(), allEdits: new BatchEdits() };
   try {
-    for (const operation of prepared)
-      done.push(perform({ transaction, room }, operation, prepared.slice(0, done.length)));
+    for (const operation of prepared) done.push(perform(attempt, operation, prepared.slice(0, done.length)));
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;
     // What the failure tells must not be taken back by a crash.
@@ -171,7 +172,11 @@ function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buff
   return item;
 }
 
-function perform({ transaction, room }: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
+function perform(
+  { transaction, room, allEdits }: Attempt,
+  operation: Prepared,
+  before: readonly Prepared[],
+): Success {
   if (operation.kind === 'faulty') throw operation.error;
   const key = itemKey(transaction.epk, operation.id);
   const visible = transaction.get(key);
@@ -185,11 +190,13 @@ function perform({ transaction, room }: Attempt, operation: Prepared, before: re
   }
   const oldBytes = visible?.body.length ?? 0;
   const { status, intent } = decideOne(operation, visible, before);
+  const edits = intent.kind === 'put' ? intent.edits : undefined;
+  allEdits.add(operation.id, edits);
   const put = transaction.write(key, intent);
   const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
   const text = put === undefined ? { etag: undefined, body: undefined } : textOf(put);
   const success = { status, charge, ...text };
-  return intent.kind === 'put' && intent.edits !== undefined ? room.forPatch(success) : success;
+  return edits === undefined ? success : room.forPatch(success);
 }
 
 function decideOne(
