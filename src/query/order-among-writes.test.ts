@@ -147,3 +147,15 @@ test.each([3, 4, 5])(
     expect([...first.rows.map(String), ...rest].filter(isOther)).toEqual(all.filter(isOther));
   },
 );
+
+test.each([
+  ['c.text >= @bound ORDER BY c.text', '', 'n', 'x'],
+  ['c.text <= @bound ORDER BY c.text DESC', 'm', 'b', 'a'],
+])('a place among long texts does not widen a condition that has moved on: %s', async (rest, ...texts) => {
+  const [before, bound, text] = texts;
+  const source = new ArraySource([...OBJECTS, { id: 'short', text }], POLICY);
+  const query = `SELECT VALUE c.id FROM c WHERE ${rest}`;
+  const first = await page(source, query, { itemCountMax: FIRST, parameters: { '@bound': before } });
+  const options = { continuation: first.continuation ?? '', parameters: { '@bound': bound } };
+  expect(await rows(source, query, options)).toEqual(['"short"']);
+});

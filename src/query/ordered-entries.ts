@@ -115,9 +115,11 @@ export class IndexEntries implements OrderedEntries {
     if (position === undefined) {
       this.#cursor = source.scanIndex({ ...scan, range });
     } else if (isCutString(position)) {
-      // The whole group is needed once more, to sort it.
-      const from = isDescending ? range.from : position;
-      const to = isDescending ? (prefixEnd(position) ?? range.to) : range.to;
+      // The whole group is needed once more, to sort it. The place may lie before the range: a client that
+      // goes on from a token of its own narrows the condition, and sends the place of an earlier page.
+      const end = prefixEnd(position) ?? range.to;
+      const from = !isDescending && compareBytes(position, range.from) > 0 ? position : range.from;
+      const to = isDescending && compareBytes(end, range.to) < 0 ? end : range.to;
       this.#cursor = source.scanIndex({ ...scan, range: { from, to } });
     } else {
       this.#cursor = source.scanIndex({ ...scan, range, after: { value: position, number: start.after } });
