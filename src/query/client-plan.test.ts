@@ -370,6 +370,17 @@ describe('what a client must be able to do', () => {
       expect(planWith(query, ALL).dCountInfo, query).toBeNull();
     }
   });
+
+  test.each([
+    'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT VALUE COUNT(1) FROM c)',
+    'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT s.n FROM (SELECT COUNT(1) AS n FROM c GROUP BY c.a) AS s)',
+    'SELECT TOP 1 VALUE COUNT(1) FROM (SELECT DISTINCT c.a FROM c)',
+    'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT c.a FROM c) OFFSET 0 LIMIT 1',
+  ])('but not rows that rest on other ranges, nor within a window: %s', (query) => {
+    const { dCountInfo, rewrittenQuery } = planWith(query, ALL);
+    expect(dCountInfo).toBeNull();
+    expect(isPlannedAsOne({ query: String(rewrittenQuery), parameters: [] })).toBe(true);
+  });
 });
 
 test.each([

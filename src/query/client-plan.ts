@@ -7,7 +7,7 @@ import {
   type SearchPolicies,
 } from '../resource/index.ts';
 import { findAggregate } from './aggregates.ts';
-import { callsAggregate } from './block.ts';
+import { callsAggregate, isGathering as gathers } from './block.ts';
 import { checkFeatures } from './client-features.ts';
 import { type CompiledQuery, compileQuery, frameFor, type Window, windowOf } from './compiled-query.ts';
 import { planningEnvironment } from './environment.ts';
@@ -316,7 +316,7 @@ function rewriteGroups(compiled: CompiledQuery): JsonObject {
  * the ranges give the rows. Undefined for every other query, and for other clients.
  */
 function countedDistinct(
-  { tree }: CompiledQuery,
+  { tree, block }: CompiledQuery,
   features: ReadonlySet<string> | undefined,
 ): JsonObject | undefined {
   const { selection, from, where, groupBy, isDistinct } = tree;
@@ -324,7 +324,11 @@ function countedDistinct(
   if (features?.has('DCount') !== true || joined !== undefined || source?.collection.kind !== 'subquery')
     return undefined;
   const { query } = source.collection;
-  const isPlain = query.isDistinct && query.groupBy === undefined && where === undefined;
+  // A range would make these rows of its own items alone.
+  if (block.inner === undefined || gathers(block.inner.block)) return undefined;
+  // A client counts last: its window would cut the rows, and not the count.
+  if (tree.top !== undefined || tree.offset !== undefined) return undefined;
+  const isPlain = query.isDistinct && where === undefined;
   if (!isPlain || groupBy !== undefined || isDistinct || source.iterates || selection.kind === 'star')
     return undefined;
   const [item, second] = selection.kind === 'list' ? selection.items : [selection];
