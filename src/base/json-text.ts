@@ -16,6 +16,9 @@ const CLOSING_BRACE = 0x7d;
 /** The bit in which brackets differ from braces. */
 const BRACE_BIT = 0x20;
 
+/** By their first bytes. */
+const LITERALS = new Map([true, false, null].map((value) => [String(value).charCodeAt(0), value]));
+
 /** Bytes of a string looked at one by one before its end is searched for, which costs as much to begin. */
 const NEAR = 48;
 /** Digits that are read here without a double losing any. */
@@ -89,6 +92,8 @@ export function valueIn(text: Buffer, from: number, to: number): Json {
     const value = text.toString('utf8', from + 1, to - 1);
     if (!value.includes('\\')) return value;
   }
+  const literal = LITERALS.get(text[from] as number);
+  if (literal !== undefined) return literal;
   const number = shortNumberIn(text, from, to);
   return Number.isNaN(number) ? (JSON.parse(text.toString('utf8', from, to)) as Json) : number;
 }
