@@ -3,6 +3,7 @@ import { SeededRandom } from '../../test/simulation/seeded-random.ts';
 import { type Latency, SimulatedDisk } from '../../test/simulation/simulated-disk.ts';
 import { createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
 import { type FileLog, openFileLog } from './file-log.ts';
+import { GROUP_HEADER_BYTES } from './frame.ts';
 import { LogDamagedError, LogLockedError, LogVersionError } from './log.ts';
 import { DATA_START, encodeSegmentHeader, segmentPath } from './segment-header.ts';
 
@@ -224,6 +225,19 @@ describe('damage', () => {
     const offset = groupOffsets(disk, 1)[1] ?? 0;
     disk.overwrite(segmentPath(DIRECTORY, 1), offset, Buffer.alloc(2000));
     await expect(openOn(disk)).rejects.toThrow(`damaged at offset ${offset}`);
+  });
+
+  test('a frame of another partition whose length leads beyond the last group is damage', async () => {
+    const disk = newDisk();
+    const log = await openOn(disk, { tailCacheBytes: 0 });
+    for (const partition of [1, 2, 1]) await log.append(partition, log.tail(partition), [Buffer.from('a')]);
+    // 256 bytes longer. Readers pass over the frames of others by their lengths, unchecked.
+    const foreign = (groupOffsets(disk, 1)[1] ?? 0) + GROUP_HEADER_BYTES;
+    disk.flipBit(segmentPath(DIRECTORY, 1), foreign + 6);
+    const read = log.read(1, 1, 1000);
+    await expect(read, 'a RangeError would say that it is trimmed').rejects.toThrow(LogDamagedError);
+    await expect(read).rejects.toThrow(`damaged at offset ${foreign}`);
+    await log.close();
   });
 
   test('the last group of a log that was closed is never taken for torn', async () => {

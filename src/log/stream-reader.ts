@@ -251,7 +251,8 @@ function takeEntries(place: Place, cursor: Cursor, chunk: Chunk, harvest: Harves
         if (harvest.next > last) return DONE;
       }
     }
-    if (!cursor.advance(start + end)) return DAMAGED;
+    // Entries are still to come, so a length that leads to the end of the groups is wrong.
+    if (!cursor.advance(start + end) || cursor.offset >= place.dataEnd) return DAMAGED;
   }
   return DONE;
 }
