@@ -290,6 +290,22 @@ describe('damage', () => {
     }
   });
 
+  test('the only group of the newest segment is left as it is when the log is refused for it', async () => {
+    const disk = newDisk();
+    const log = await openOn(disk);
+    while (log.retention().segments === 1) await fill(log, 1, 1);
+    const acknowledged = await readAll(log, 1);
+    // The footer of the first segment proves that this group was durable.
+    await vi.waitUntil(() => disk.contents(segmentPath(DIRECTORY, 1)).includes('ORRERYFT'));
+    disk.processCrash();
+    disk.flipBit(segmentPath(DIRECTORY, 2), DATA_START + 500);
+    await expect(openOn(disk)).rejects.toThrow('its first group is gone');
+    disk.flipBit(segmentPath(DIRECTORY, 2), DATA_START + 500);
+    const repaired = await openOn(disk);
+    expect(await readAll(repaired, 1)).toEqual(acknowledged);
+    await repaired.close();
+  });
+
   test('a segment that was cut short at a group is noticed', async () => {
     const disk = newDisk();
     const log = await openOn(disk);

@@ -75,13 +75,10 @@ async function findActive(place: Place, numbers: readonly number[]): Promise<New
   let ahead: number | undefined;
   for (const number of numbers.toReversed()) {
     const newest = await openNewest(place, number, ahead);
-    const isHolding = newest.active.firstGroup !== undefined;
-    // A log that was made and never written to is one empty segment.
-    if (isHolding || (number === 1 && ahead === undefined)) {
+    if (newest !== undefined) {
       if (ahead !== undefined) await place.disk.remove(segmentPath(place.directory, ahead));
       return newest;
     }
-    await newest.active.file.close();
     // One segment is made ahead; of two without any group one has lost what it held.
     if (ahead !== undefined) throw damage(segmentName(number), DATA_START, 'its first group is gone');
     ahead = number;
@@ -90,11 +87,19 @@ async function findActive(place: Place, numbers: readonly number[]): Promise<New
   throw damage(segmentName(oldest - 1), 0, 'it is missing');
 }
 
-/** `ahead`: number of the empty segment that was found after this one. */
-async function openNewest(place: Place, number: number, ahead: number | undefined): Promise<Newest> {
+/**
+ * `ahead`: number of the empty segment that was found after this one. Undefined when this one is empty,
+ * and then it is left as it is: only the one before it tells whether its first group is torn or damaged.
+ */
+async function openNewest(
+  place: Place,
+  number: number,
+  ahead: number | undefined,
+): Promise<Newest | undefined> {
   const name = segmentName(number);
   if (ahead !== undefined && ahead !== number + 1) throw damage(segmentName(ahead - 1), 0, 'it is missing');
   const file = await place.disk.open(segmentPath(place.directory, number), 'write');
+  let newest: Newest | undefined;
   try {
     const header = await readHeader(file, number);
     const window = await FileWindow.over(file);
@@ -109,6 +114,8 @@ async function openNewest(place: Place, number: number, ahead: number | undefine
       throw damage(name, extent.dataEnd, `a later group stands at ${remains.laterGroup}`);
     }
     const { firstGroup, lastGroup, dataEnd: end, lastBytes } = extent;
+    // A log that was made and never written to is one empty segment.
+    if (firstGroup === undefined && (number !== 1 || ahead !== undefined)) return undefined;
     await writeZeros(file, end, remains.dirtyEnd);
     // What a killed process wrote without a sync is whole here, and not yet durable. After a sync that failed
     // the system even takes it for durable, and would never write it: so it is written again. Only the last
@@ -116,10 +123,10 @@ async function openNewest(place: Place, number: number, ahead: number | undefine
     // bytes are those that stand there, so nothing tears if the power goes meanwhile.
     await file.write(end - lastBytes.length, [lastBytes]);
     await file.sync();
-    return { active: { header, file, capacity: window.size, firstGroup, lastGroup, end }, replay };
-  } catch (error) {
-    await file.close();
-    throw error;
+    newest = { active: { header, file, capacity: window.size, firstGroup, lastGroup, end }, replay };
+    return newest;
+  } finally {
+    if (newest === undefined) await file.close();
   }
 }
 
