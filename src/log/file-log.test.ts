@@ -644,6 +644,17 @@ test('closing a log that failed waits for the group that is on its way to a file
   expect(closedUnder).toEqual([]);
 });
 
+test('a read that is under way when the log is closed leaves no file open', async () => {
+  const disk = newDisk({ latency: { readMs: [2, 2] } });
+  const log = await openOn(disk);
+  await fill(log, 1, 200);
+  const read = log.read(1, 1, 1 << 20);
+  await log.close();
+  expect(await read).toHaveLength(200);
+  // The lock counts as opened, and never as closed.
+  await expect.poll(() => disk.counts.open - disk.counts.close).toBe(1);
+});
+
 /** An object with the methods of another, whatever class that is of. */
 function bound<T extends object>(whole: T): T {
   const copy: Record<string, unknown> = {};

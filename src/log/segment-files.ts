@@ -15,6 +15,7 @@ export class SegmentFiles {
   readonly #directory: string;
   /** Coldest first. */
   readonly #open = new Map<number, OpenFile>();
+  #isClosed = false;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
@@ -46,12 +47,14 @@ export class SegmentFiles {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const segment of [...this.#open.keys()]) this.forget(segment);
   }
 
   #start(segment: number): OpenFile {
     const file = this.#disk.open(segmentPath(this.#directory, segment), 'read');
-    return { file, users: 0, isDoomed: false };
+    // A reader that was under way at the end goes on to other segments, and nobody else will close those.
+    return { file, users: 0, isDoomed: this.#isClosed };
   }
 
   #closeIdle(segment: number, entry: OpenFile): void {
