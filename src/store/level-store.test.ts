@@ -118,6 +118,15 @@ describe('damage is found on opening, and a store can be built anew', () => {
     await expectRebuildable();
   });
 
+  test('a damaged record of the write-ahead log that very many follow', async () => {
+    const store = await openLevelStore({ directory });
+    for (let i = 0; i < 5; i++) await store.write([{ key: key(i), value: Buffer.alloc(50_000, i) }]);
+    for (let i = 5; i < 1100; i++) await store.write([{ key: key(i), value: Buffer.of(1) }]);
+    await store.close();
+    await flip(await fileNamed(/\.log$/), 120_000);
+    await expectRebuildable();
+  });
+
   test('a format key that was lost', async () => {
     const level = new ClassicLevel(directory);
     await level.put('some', 'thing');
@@ -165,7 +174,7 @@ test('a newer format is refused and left alone; an older one is upgraded or refu
   await reopened.close();
 });
 
-test('thousands of writes go round the ring of marks', async () => {
+test('thousands of writes hand on their mark', async () => {
   const store = await openLevelStore({ directory });
   const calls: Promise<void>[] = [];
   for (let i = 0; i < 1100; i++) {

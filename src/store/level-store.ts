@@ -24,7 +24,7 @@ import {
 } from './store.ts';
 import { StoreLife } from './store-life.ts';
 import { fromStored, toStored } from './stored-value.ts';
-import { lastMark, markKey, markValue, RESERVED } from './write-marks.ts';
+import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
 import { WriteTurns } from './write-turns.ts';
 
 const MIB = 1024 * 1024;
@@ -274,7 +274,8 @@ class LevelStore implements Store {
     this.#life.checkFailure();
     try {
       const n = this.#lastBatch + 1;
-      batch.set(markKey(n), markValue(n));
+      batch.set(markKey(n - 1), undefined);
+      batch.set(markKey(n), MARK_VALUE);
       await batch.write();
       this.#lastBatch = n;
     } catch (error) {
