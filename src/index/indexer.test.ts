@@ -317,6 +317,12 @@ describe('words of texts', () => {
       .filter((term) => term.startsWith(pathId([...path, TEXT_WORDS]).toString('latin1')))
       .map((term) => decodeIndexValue(Buffer.from(term.slice(8), 'latin1')));
 
+  test('words that differ only behind the cut are one term', () => {
+    const [one, other] = ['ข', 'ค'].map((end) => 'ก'.repeat(70) + end);
+    const terms = itemTerms(indexer, { t: `${one} ${other} ${one} ${other}` });
+    expect(terms).toEqual([...new Set(terms)]);
+  });
+
   test('each stem once, in the language of the property, beside what the paths say of the text itself', () => {
     expect(wordsAt({ t: 'die Häuser, das Haus am See' }, ['t'])).toEqual(['haus', 'see']);
     expect(wordsAt({ deep: { 'a b': 'swimming in lakes' } }, ['deep', 'a b'])).toEqual(['swim', 'lake']);

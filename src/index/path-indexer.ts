@@ -27,7 +27,14 @@ import { parseShape, readShape } from './spatial/shape.ts';
 import { TermList } from './term-list.ts';
 import { countWords } from './text/text-analyzer.ts';
 import { repeatedWords } from './text/word-counts.ts';
-import { TAG_ARRAY, TAG_OBJECT, VALUE_BYTES_MAX, writeIndexText, writeIndexValue } from './value-encoding.ts';
+import {
+  STRING_CUT,
+  TAG_ARRAY,
+  TAG_OBJECT,
+  VALUE_BYTES_MAX,
+  writeIndexText,
+  writeIndexValue,
+} from './value-encoding.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -180,8 +187,11 @@ function beginTerm(id: Buffer): void {
 function addValue(id: Buffer, value: Json | undefined, count?: number): void {
   beginTerm(id);
   writeIndexValue(terms, value);
+  const isCut = typeof value === 'string' && terms.bytes[terms.length - 1] === STRING_CUT;
   if (count !== undefined) terms.bytes[terms.length++] = count;
-  terms.end();
+  // Words may differ only behind the cut.
+  if (isCut) terms.endOnce();
+  else terms.end();
 }
 
 function addWords({ id, analyzer, counts }: WordIndex, text: string): void {

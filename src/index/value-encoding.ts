@@ -27,7 +27,7 @@ export const TAG_END = 0x80;
 /** Bytes of a string that an index entry tells apart. */
 const PAYLOAD_MAX = 200;
 const STRING_END = 0x00;
-const STRING_CUT = 0xff;
+export const STRING_CUT = 0xff;
 const ESCAPE = 0x01;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;

@@ -107,13 +107,17 @@ export function writeNumbers(
   }
 }
 
-/** Reads `count` numbers that `writeNumbers` wrote, into the beginning of `list`. */
+/**
+ * Reads `count` numbers that `writeNumbers` wrote, into the beginning of `list`; returns how many differ.
+ * Earlier versions wrote a number twice where two long words of an item were cut to one term.
+ */
 export function readNumbers(
   place: BytePlace,
   count: number,
   withRemovals: boolean,
-  list: SignedNumber[] = new Array(count),
-): SignedNumber[] {
+  list: SignedNumber[],
+): number {
+  let length = 0;
   let sequence = 0;
   let origin = 0;
   for (let i = 0; i < count; i++) {
@@ -131,9 +135,10 @@ export function readNumbers(
       if (code % 2 === 1) origin = readVarint(place);
     }
     const number = sequence * ORIGINS + origin;
-    list[i] = isRemoved ? -1 - number : number;
+    const signed = isRemoved ? -1 - number : number;
+    if (length === 0 || list[length - 1] !== signed) list[length++] = signed;
   }
-  return list;
+  return length;
 }
 
 /** Rising by number. */
