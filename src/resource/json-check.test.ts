@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { spelledObject } from '../../test/kit/json-spellings.ts';
 import { runs } from '../../test/kit/properties.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -74,4 +74,23 @@ test('members of the outermost object are told, and no others', () => {
     told.push(text.toString('utf8', nameFrom, nameTo), text.toString('utf8', from, to));
   });
   expect(told).toEqual(['"a"', '{"b":1}', '"c"', '[{"d":2}]']);
+});
+
+test('escapes are checked without making a text of each', () => {
+  const text = Buffer.from(`"${'\\u4e2d\\n'.repeat(100)}"`);
+  const decode = vi.spyOn(text, 'toString');
+  checkJson(text);
+  expect(decode).not.toHaveBeenCalled();
+});
+
+test('every byte is taken in an escape where JSON.parse takes it', () => {
+  const wrong: number[][] = [];
+  for (let place = 2; place < 7; place++) {
+    for (let byte = 0; byte < 256; byte++) {
+      const text = Buffer.from('"\\u00e9"');
+      text[place] = byte;
+      if (isTaken(text) !== isParsed(text)) wrong.push([place, byte]);
+    }
+  }
+  expect(wrong).toEqual([]);
 });

@@ -22,13 +22,14 @@ const OPENING_BRACKET = 0x5b;
 const BACKSLASH = 0x5c;
 const CLOSING_BRACKET = 0x5d;
 const LOWER_E = 0x65;
+const LOWER_U = 0x75;
 const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 const LOWER_CASE_BIT = 0x20;
 
 const LITERALS = ['true', 'false', 'null'];
-const ESCAPED = '"\\/bfnrt';
-const CODE_UNIT = /^u[0-9a-fA-F]{4}$/;
+const ESCAPED = byteSet('"\\/bfnrt');
+const HEX_DIGITS = byteSet('0123456789abcdefABCDEF');
 /** So many bytes of a string are looked at one by one: that costs what beginning to read words does. */
 const NEAR_BYTES = 64;
 /** A number of no more bytes, with an exponent of two digits, is less than the largest double. */
@@ -124,9 +125,17 @@ function behindPlainWords(text: Buffer, from: number): number {
 }
 
 function checkEscape(text: Buffer, from: number): number {
-  if (ESCAPED.includes(String.fromCharCode(text[from + 1] ?? 0))) return from + 2;
-  if (CODE_UNIT.test(text.toString('latin1', from + 1, from + 6))) return from + 6;
-  throw notJson();
+  if (ESCAPED[text[from + 1] ?? 0] === 1) return from + 2;
+  if (text[from + 1] !== LOWER_U) throw notJson();
+  for (let at = from + 2; at < from + 6; at++) if (HEX_DIGITS[text[at] ?? 0] === 0) throw notJson();
+  return from + 6;
+}
+
+/** By byte: 1 for those of these characters, else 0. */
+function byteSet(characters: string): Uint8Array {
+  const set = new Uint8Array(256);
+  for (const byte of Buffer.from(characters)) set[byte] = 1;
+  return set;
 }
 
 function checkNumber(text: Buffer, from: number): number {
