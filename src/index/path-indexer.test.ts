@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { spelledObject } from '../../test/kit/json-spellings.ts';
 import { runs } from '../../test/kit/properties.ts';
 import { isJsonObject, type Json } from '../base/index.ts';
@@ -62,4 +62,18 @@ test('strings are cut alike, wherever a character or an escape stands at the cut
 test('a name that comes twice counts once also among more names than are remembered', () => {
   const members = Array.from({ length: 8_300 }, (_, i) => `"p${i}":${i}`);
   expectAsParsed(indexerOf(['/*'], []), `{"a":[{${members},"last":1,"last":2}],"b":3}`);
+});
+
+test('of a long string with escapes only the beginning is decoded', () => {
+  const indexer = indexerOf(['/*'], []);
+  const text = Buffer.from(JSON.stringify({ a: 'a line\n'.repeat(10_000) }));
+  const decode = vi.spyOn(text, 'toString');
+  indexer.termsOf(text);
+  expect(decode.mock.results.map(({ value }) => value).join('').length).toBeLessThan(2_000);
+  for (let length = 190; length < 210; length++) {
+    for (const start of ['x', '\\u0078']) {
+      for (const end of ['', 'é', '😀😀', '\\\\u', '\\"', '\\u0000', '\\ud83d\\ude00'])
+        expectAsParsed(indexer, `{"a":"\\n${start.repeat(length)}${end}"}`);
+    }
+  }
 });

@@ -31,6 +31,7 @@ export const STRING_CUT = 0xff;
 const ESCAPE = 0x01;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
+const LOWER_U = 0x75;
 
 /** No value needs more room while it is written: tag, payload, and the rest of a character that is cut. */
 export const VALUE_BYTES_MAX = 1 + PAYLOAD_MAX + 4;
@@ -76,8 +77,19 @@ export function writeIndexValue(sink: ByteSink, value: Json | undefined): void {
 
 /** The same of the value that stands in JSON text from `from` to `to`, which is no array or object. */
 export function writeIndexText(sink: ByteSink, text: Buffer, from: number, to: number): void {
-  if (text[from] !== QUOTE || !copyPayload(sink, text, from + 1, to - 1))
-    writeIndexValue(sink, valueIn(text, from, to));
+  if (text[from] !== QUOTE) writeIndexValue(sink, valueIn(text, from, to));
+  else if (!copyPayload(sink, text, from + 1, to - 1)) writeString(sink, beginningIn(text, from, to));
+}
+
+/** As much of a quoted string as decides its payload: a character that is torn apart lies behind the cut. */
+function beginningIn(text: Buffer, from: number, to: number): string {
+  let at = from + 1;
+  // Each byte or escape is a byte of payload at least.
+  for (let left = PAYLOAD_MAX + 4; left > 0 && at < to - 1; left--) {
+    if (text[at] === BACKSLASH) at += text[at + 1] === LOWER_U ? 6 : 2;
+    else at++;
+  }
+  return JSON.parse(`${text.toString('utf8', from, at)}"`) as string;
 }
 
 /** Without escapes, the bytes of a string in JSON are its payload. False, and nothing is added, with one. */
