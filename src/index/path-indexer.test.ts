@@ -77,3 +77,12 @@ test('of a long string with escapes only the beginning is decoded', () => {
     }
   }
 });
+
+test('a name that comes only once is not written out for comparing', () => {
+  const indexer = indexerOf(['/*'], []);
+  const stringify = vi.spyOn(JSON, 'stringify');
+  indexer.termsOf(Buffer.from('{"once":1}'));
+  const calls = [...stringify.mock.calls];
+  stringify.mockRestore();
+  expect(calls).toEqual([]);
+});

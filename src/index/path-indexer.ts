@@ -160,10 +160,11 @@ export class PathIndexer {
     return text.length;
   }
 
-  /** Undefined when nothing there is indexed. It is expected behind `previous` from now on. */
+  /** Undefined when nothing there is indexed. If known before, it is expected behind `previous` next. */
   #memberOf(node: PathNode, previous: PathNode | undefined, name: string): PathNode | undefined {
-    const child = node.children.get(name) ?? this.#tree.learn(node, name);
-    if (child === undefined || this.#tree.isFull) return child;
+    const child = node.children.get(name);
+    if (child === undefined) return this.#tree.learn(node, name);
+    if (this.#tree.isFull) return child;
     child.quoted ??= ownBytes(JSON.stringify(name));
     if (previous === undefined) node.first = child;
     else previous.next = child;

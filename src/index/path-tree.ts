@@ -57,7 +57,7 @@ export interface PathNode {
   readonly cells: { readonly id: Buffer; readonly grid: CellGrid; readonly checks: boolean } | undefined;
   readonly children: Map<string, PathNode>;
   element: PathNode | undefined;
-  /** The property's name in quotes, as JSON mostly spells it; undefined until an item has had it. */
+  /** The property's name in quotes, as JSON mostly spells it; undefined until it is met as a known one. */
   quoted: Buffer | undefined;
   /** The member with which the last object at this path began, and the one that followed this member. */
   first: PathNode | undefined;
