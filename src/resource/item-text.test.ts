@@ -109,6 +109,14 @@ describe('reading', () => {
     );
   });
 
+  test('takes the largest item back as it was read: system properties do not count', () => {
+    const sized = (bytes: number) => Buffer.from(`${'{"id":"a","x":"'.padEnd(bytes - 2, 'x')}"}`);
+    const sentBack = (bytes: number) => readItem(withSystemProperties(sized(bytes), system));
+    expect(sentBack(ITEM_BYTES_MAX).text.equals(sized(ITEM_BYTES_MAX))).toBe(true);
+    expect(() => sentBack(ITEM_BYTES_MAX + 1)).toThrow('too large');
+    expect(() => read(`{"id":"a","_rid":"${'x'.repeat(2 * ITEM_BYTES_MAX)}"}`)).toThrow('too large');
+  });
+
   test('refuses more than 128 levels, brackets in strings not counted', () => {
     const nested = (levels: number) => `{"id":"a","x":${'['.repeat(levels - 1)}${']'.repeat(levels - 1)}}`;
     expect(read(nested(128)).members.id).toBe('a');

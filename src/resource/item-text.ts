@@ -12,8 +12,10 @@ import { checkItemId } from './resource-id.ts';
  * that clients compare.
  */
 
-/** Of an item, in bytes of UTF-8. */
+/** Of an item without its system properties, in bytes of UTF-8. */
 export const ITEM_BYTES_MAX = 2 * 1024 * 1024;
+/** Room for those, however they are spelled: an item that was read is sent back, and patched, with them. */
+const SYSTEM_BYTES_MAX = 1024;
 
 /** What the server sets on an item, in the order in which it is shown. */
 export const SYSTEM_PROPERTIES = ['_rid', '_self', '_etag', '_attachments', '_ts'] as const;
@@ -59,9 +61,7 @@ const systemNames: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
  * UTF-8, is nested too deeply, holds a number that no double can say, or has no legal `id`.
  */
 export function readItem(received: Buffer, wanted = ALWAYS_WANTED): ReadItem {
-  if (received.length > ITEM_BYTES_MAX) {
-    throw new DatabaseError('RequestEntityTooLarge', 'Request size is too large');
-  }
+  if (received.length > ITEM_BYTES_MAX + SYSTEM_BYTES_MAX) throw tooLarge();
   const text = trim(received);
   if (!isUtf8(text)) throw invalidContent('it is not UTF-8');
   const members: JsonObject = {};
@@ -78,8 +78,14 @@ export function readItem(received: Buffer, wanted = ALWAYS_WANTED): ReadItem {
     }
   });
   if (text[0] !== BRACE_OPEN) throw invalidContent('it is not a JSON object');
+  const own = system === undefined ? text : withoutMembers(text, system);
+  if (own.length > ITEM_BYTES_MAX) throw tooLarge();
   checkItemId(members.id);
-  return { members, text: system === undefined ? text : withoutMembers(text, system) };
+  return { members, text: own };
+}
+
+function tooLarge(): DatabaseError {
+  return new DatabaseError('RequestEntityTooLarge', 'Request size is too large');
 }
 
 /** The name quoted there; undefined when its bytes show that it is neither wanted nor the system's. */
