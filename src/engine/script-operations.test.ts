@@ -332,6 +332,16 @@ describe('stored procedures', () => {
     expect(engine().scripts.read(path, 'p')).toMatchObject({ body: 'y' });
   });
 
+  test('If-Match guards the upsert of a script that is there', async () => {
+    const path = { ...PATH, kind: 'storedProcedure' } as const;
+    const upsert = (body: string, etag: string) => engine().scripts.upsert(path, { id: 'p', body }, etag);
+    // An upsert of something new has nothing to match.
+    const etag = String((await upsert('x', '"stale"')).script._etag);
+    expect(await upsert('y', etag)).toMatchObject({ isNew: false });
+    await expect(upsert('z', etag)).rejects.toEqual(refused('PreconditionFailed'));
+    expect(engine().scripts.read(path, 'p')).toMatchObject({ body: 'y' });
+  });
+
   test('a container without scripts of its own knows none of another', async () => {
     await script('storedProcedure', 'p', 'function () {}');
     expect(engine().scripts.list({ ...PATH, kind: 'trigger' })).toEqual([]);

@@ -22,10 +22,11 @@ export interface ScriptResources {
   list(path: ScriptPath): JsonObject[];
   read(path: ScriptPath, id: string): JsonObject;
   create(path: ScriptPath, body: JsonObject): Promise<JsonObject>;
-  /** `isNew`: there was none by its id. */
+  /** `isNew`: there was none by its id, and so nothing for `ifMatch` to match. */
   upsert(
     path: ScriptPath,
     body: JsonObject,
+    ifMatch?: string,
   ): Promise<{ readonly isNew: boolean; readonly script: JsonObject }>;
   replace(path: ScriptPath, id: string, body: JsonObject, ifMatch?: string): Promise<JsonObject>;
   delete(path: ScriptPath, id: string, ifMatch?: string): Promise<void>;
@@ -66,7 +67,7 @@ export function createScriptResources(options: {
     read: (path, id) => resourceOf(find(path, id)),
     create,
     replace,
-    async upsert(path, body) {
+    async upsert(path, body, ifMatch) {
       const { id } = normalizeScript(path.kind, body);
       const isNew = directory.findScript(ownerOf(path).rid, path.kind, id)?.definition.id !== id;
       try {
@@ -75,7 +76,7 @@ export function createScriptResources(options: {
         // Somebody else made it first, which this region knows by the time that it is refused.
         if (!(error instanceof DatabaseError) || error.code !== 'Conflict') throw error;
       }
-      return { isNew: false, script: await replace(path, id, body) };
+      return { isNew: false, script: await replace(path, id, body, ifMatch) };
     },
     async delete(path, id, ifMatch) {
       demandWriteRole(directory.state, region);

@@ -55,7 +55,7 @@ export function handleScripts(exchange: Exchange): Answer {
     return scripts.create(path, body).then((script) => resourceResponse(exchange, 201, script));
   }
   return scripts
-    .upsert(path, body)
+    .upsert(path, body, headerOf(request, 'if-match'))
     .then(({ isNew, script }) => resourceResponse(exchange, isNew ? 201 : 200, script));
 }
 
