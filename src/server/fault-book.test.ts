@@ -54,3 +54,17 @@ test('clock faults of one region add up, and each is undone by itself', async ()
   ]);
   expect(book.listLinkFaults()).toEqual([]);
 });
+
+test('a region that is gone takes its faults along, those of its links too', async () => {
+  const { book, told } = record();
+  const isolated = await book.add({ kind: 'isolate', region: 'A' });
+  const from = await book.add(CUT);
+  const to = await book.add({ kind: 'delay', from: 'C', to: 'A', ms: 5 });
+  await book.add(PAUSE);
+  await book.add({ kind: 'skew', region: 'A', ms: 100 });
+  const others = [await book.add({ ...CUT, from: 'C' }), await book.add({ kind: 'isolate', region: 'B' })];
+  told.length = 0;
+  await book.forget('A');
+  expect(book.list().map(({ id }) => id)).toEqual(others);
+  expect(told).toEqual([`remove ${isolated}`, `remove ${from}`, `remove ${to}`]);
+});

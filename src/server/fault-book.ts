@@ -57,10 +57,13 @@ export class FaultBook implements Faults {
   }
 
   /** The region is gone, and another one that is given its name is well. */
-  forget(region: string): void {
-    for (const [id, fault] of this.#faults) {
-      const isOfRegion = fault.kind === 'pause' || isClockFault(fault);
-      if (isOfRegion && fault.region === region) this.#faults.delete(id);
+  async forget(region: string): Promise<void> {
+    for (const [id, fault] of [...this.#faults]) {
+      const named = 'region' in fault ? [fault.region] : [fault.from, fault.to];
+      if (!named.includes(region)) continue;
+      // Pauses and clocks went with the region; links are known to those that stay.
+      if (fault.kind === 'pause' || isClockFault(fault)) this.#faults.delete(id);
+      else await this.remove(id);
     }
   }
 

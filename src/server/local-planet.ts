@@ -115,7 +115,7 @@ export class LocalPlanet implements Planet {
         this.#members.delete(region);
         this.#clocks.delete(region);
         await member.close();
-        this.faults.forget(region);
+        await this.faults.forget(region);
         await disk.removeTree(pathsOf(region).root);
       },
     };

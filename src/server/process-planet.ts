@@ -174,7 +174,7 @@ export class ProcessPlanet implements Planet {
   async #dismiss(region: string): Promise<void> {
     if ((await this.status(region)) !== undefined) await sleep(this.#options.runtime, FAREWELL_MS);
     if (this.#running.has(region)) await this.kill(region).catch(() => undefined);
-    this.faults.forget(region);
+    await this.faults.forget(region);
     await this.#options.disk.removeTree(this.#rootOf(region));
     await this.#inTurn(region, () => this.#turnAway(region));
     this.#ports.delete(region);
