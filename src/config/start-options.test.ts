@@ -19,6 +19,7 @@ describe('what is given', () => {
       write: 'multi',
       consistency: 'Session',
       staleness: { operations: 100_000, seconds: 300 },
+      isStalenessGiven: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
       topology: { kind: 'auto' },

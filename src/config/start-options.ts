@@ -17,6 +17,8 @@ export interface StartOptions {
   readonly write: 'multi' | 'single';
   readonly consistency: ConsistencyLevel;
   readonly staleness: { readonly operations: number; readonly seconds: number };
+  /** False: `staleness` is the published minimum, and an account that exists may have any. */
+  readonly isStalenessGiven: boolean;
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -81,6 +83,7 @@ export function readOptions(argv: readonly string[], env: Environment): StartOpt
     write: values.write,
     consistency: values.consistency,
     staleness: Object.freeze(staleness),
+    isStalenessGiven: values.staleness !== undefined,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,
     topology: Object.freeze(topology),

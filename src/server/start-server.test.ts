@@ -1,5 +1,8 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { assert } from '../base/index.ts';
 import { readOptions } from '../config/index.ts';
 import { createNodeDisk, type DiskFile } from '../runtime/index.ts';
@@ -7,8 +10,8 @@ import { startServer } from './start-server.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
-async function start() {
-  const read = readOptions(['--ephemeral', '--port', '0', '--regions', 'A'], {});
+async function start(flags: readonly string[] = ['--ephemeral']) {
+  const read = readOptions([...flags, '--port', '0', '--regions', 'A'], {});
   assert(read.kind === 'options', 'the flags are right');
   const lines: string[] = [];
   const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never);
@@ -35,4 +38,19 @@ test('a server that is closed leaves the exit code to whoever closed it', async 
   const { server, exit } = await start();
   await server.close();
   expect(exit).not.toHaveBeenCalled();
+});
+
+test("a staleness bound that is not the account's is refused, and none need be named", async () => {
+  const data = await mkdtemp(join(tmpdir(), 'orrery-data-'));
+  onTestFinished(() => rm(data, { recursive: true, force: true }));
+  const startAndClose = async (...flags: string[]) => {
+    const { server } = await start(['--data', data, '--consistency', 'BoundedStaleness', ...flags]);
+    await server.close();
+  };
+  await startAndClose('--staleness', '20,10');
+  for (const other of ['10,10', '20,5']) {
+    await expect(startAndClose('--staleness', other)).rejects.toThrow('with --staleness 20,10;');
+  }
+  await startAndClose('--staleness', '20,10');
+  await startAndClose();
 });

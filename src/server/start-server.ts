@@ -289,8 +289,8 @@ class Server {
 }
 
 /**
- * @throws DataDirectoryError when the directory's account never had these regions, has another write mode
- * or another consistency level.
+ * @throws DataDirectoryError when the directory's account never had these regions, has another write mode,
+ * another consistency level, or another staleness bound than one that is given.
  */
 function checkSameAccount(state: AccountState, options: StartOptions): void {
   const asked = options.regions.join(',');
@@ -313,6 +313,13 @@ function checkSameAccount(state: AccountState, options: StartOptions): void {
     throw new DataDirectoryError(
       `the data directory holds an account with --write ${mode} ` +
         `--consistency ${state.consistency.level}; start it with those, or use another --data`,
+    );
+  }
+  const bound = `${state.consistency.stalenessOperations},${state.consistency.stalenessSeconds}`;
+  if (options.isStalenessGiven && bound !== `${options.staleness.operations},${options.staleness.seconds}`) {
+    throw new DataDirectoryError(
+      `the data directory holds an account with --staleness ${bound}; ` +
+        'start it with that or without the flag, or use another --data',
     );
   }
 }
