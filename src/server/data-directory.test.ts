@@ -47,6 +47,14 @@ test('names of regions that differ are folders that differ, inside', async () =>
     expect(join(root, '..')).toBe(join(path, 'regions'));
 });
 
+test('the longest names of regions have folders, each its own', async () => {
+  const data = await DataDirectory.open(disk, path);
+  for (const last of ['東', '西']) await disk.makeDirectory(data.region('京'.repeat(63) + last).root);
+  expect(await readdir(join(path, 'regions'))).toHaveLength(2);
+  const fitting = `${'京'.repeat(28)}abc`;
+  expect(data.region(fitting).root).toBe(`${path}/regions/${encodeURIComponent(fitting)}`);
+});
+
 test('is gone once destroyed', async () => {
   const data = await DataDirectory.open(disk, path);
   await writeFile(join(path, 'something'), 'x');

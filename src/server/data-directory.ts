@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { assert } from '../base/index.ts';
 import { type FileLog, LogLockedError, openFileLog } from '../log/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
@@ -89,8 +90,15 @@ async function checkFormat(disk: Disk, path: string): Promise<void> {
   }
 }
 
+/** What file systems allow a name. */
+const NAME_BYTES_MAX = 255;
+
 /** A file name for a region name: readable, and different for different names. */
 function slug(name: string): string {
   assert(name !== '', 'regions have names');
-  return encodeURIComponent(name).replaceAll('-', '%2D').replaceAll('%20', '-');
+  const whole = encodeURIComponent(name).replaceAll('-', '%2D').replaceAll('%20', '-');
+  if (whole.length <= NAME_BYTES_MAX) return whole;
+  // A letter takes up to twelve bytes here. No whole name has a plus, which is escaped.
+  const mark = `+${createHash('sha256').update(name).digest('hex')}`;
+  return whole.slice(0, NAME_BYTES_MAX - mark.length) + mark;
 }
