@@ -8,7 +8,7 @@ import {
 } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { explain } from './explain-command.ts';
 import { fault } from './fault-command.ts';
 import { merge, split } from './range-commands.ts';
@@ -205,6 +205,15 @@ test('orrery merge tells what became of the ranges, or is becoming', async () =>
   answers['POST /merge'] = { status: 200, body: { ...body, isDone: false } };
   expect((await mergeHere('shop/orders', '--range', '1')).out[0]).toContain('are being merged into 3');
   expect(asked.at(-1)).toBe('POST /merge {"container":"shop/orders","range":"1"}');
+});
+
+test('the variable that lets a server pick free ports matters only where a port is needed', async () => {
+  vi.stubEnv('ORRERY_PORT', '0');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await faultHere('kill', 'A')).toMatchObject({ code: 0, err: [] });
+  await run(explain, ['d/c', 'SELECT 1', '--endpoint', management]);
+  expect(asked.at(-1)).toContain('/dbs/d/colls/c');
+  expect(await run(status, [])).toMatchObject({ code: 2, err: [expect.stringContaining('ORRERY_PORT')] });
 });
 
 test('start tells every bad flag at once and exits 2, as JSON when asked', async () => {

@@ -49,6 +49,7 @@ export function readFlags<T extends OptionTable>(
     const entry = given.get(name);
     values[name] = option.default;
     if (entry === undefined) continue;
+    if (entry.source === 'variable' && option.yieldsTo !== undefined && given.has(option.yieldsTo)) continue;
     sources.set(name, entry.source);
     const value = parseValue(option, entry, problems);
     if (value !== undefined) values[name] = value;

@@ -121,7 +121,13 @@ export const OPTIONS = {
 /** What every command that talks to a running server takes. */
 export const CLIENT_OPTIONS = {
   host: { ...OPTIONS.host, help: "The server's listen address." },
-  port: { ...OPTIONS.port, min: 1, max: 65_526, help: "The server's --port; management is 9 above it." },
+  port: {
+    ...OPTIONS.port,
+    min: 1,
+    max: 65_526,
+    yieldsTo: 'management',
+    help: "The server's --port; management is 9 above it.",
+  },
   management: {
     type: 'text',
     placeholder: 'URL',
@@ -146,7 +152,7 @@ export const RANGE_OPTIONS = {
 /** What `orrery explain` takes: it speaks to the SQL API. */
 export const EXPLAIN_OPTIONS = {
   host: CLIENT_OPTIONS.host,
-  port: { ...CLIENT_OPTIONS.port, help: "The server's --port." },
+  port: { ...CLIENT_OPTIONS.port, yieldsTo: 'endpoint', help: "The server's --port." },
   endpoint: {
     type: 'text',
     placeholder: 'URL',
