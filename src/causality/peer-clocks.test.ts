@@ -85,6 +85,20 @@ test('who hears one region only hears of the others from it', () => {
   expect(wrong.correctionMs, 'of two that disagree nobody can tell').toBe(0);
 });
 
+test('what is told of a region that is heard no more takes the place of what it showed last', () => {
+  const { at, clocks } = open([0, -20_000]);
+  const hearOfIt = (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      at.trueMs += 1_000;
+      clocks.note(2, START + at.trueMs, [{ origin: 3, wallMs: START + at.trueMs }]);
+    }
+    return clocks.earliestMs() - START - at.trueMs;
+  };
+  expect(hearOfIt(5)).toBe(-20_000);
+  expect(hearOfIt(15)).toBe(0);
+  expect(clocks.heardBeside(2), 'nor is the old reading passed on').toEqual([]);
+});
+
 test('a clock at the limit goes wrong once, and is right again when it is well within', () => {
   const { at, clocks, tell } = open([0, 0]);
   const changes: unknown[] = [];

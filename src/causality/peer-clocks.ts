@@ -39,6 +39,11 @@ class ClockOffset {
     } else this.#highest = Math.max(this.#highest, offset);
   }
 
+  /** Whether a whole span has passed without a reading. */
+  isOld(monotonicMs: number): boolean {
+    return monotonicMs - this.#sinceMs >= 2 * READINGS_MS;
+  }
+
   get ms(): number {
     return Math.max(this.#highest, this.#before);
   }
@@ -85,7 +90,7 @@ export class PeerClocks {
    */
   note(origin: Origin, wallMs: number, others: readonly ClockReading[] = []): void {
     this.#read(this.#offsets, { origin, wallMs });
-    for (const other of others) this.#read(this.#hearsay, other);
+    for (const other of others) this.#hearOf(other);
     this.#refresh();
     const agrees = Math.abs(wallMs - this.#runtime.nowMs()) <= DEVIATION_MS_MAX;
     if (agrees || this.#knownCount > 1) this.#onRead?.();
@@ -101,6 +106,15 @@ export class PeerClocks {
   get isConfirmed(): boolean {
     if (this.#offsets.size > 0) return true;
     return this.#runtime.nowMs() <= this.#late.ms + this.#runtime.monotonicMs() + DEVIATION_MS_MAX;
+  }
+
+  #hearOf(reading: ClockReading): void {
+    if (!Number.isFinite(reading.wallMs)) return;
+    this.#read(this.#hearsay, reading);
+    // It is a neighbour no more, and its clock may have been set since it was heard here.
+    if (this.#offsets.get(reading.origin)?.isOld(this.#runtime.monotonicMs())) {
+      this.#offsets.delete(reading.origin);
+    }
   }
 
   #read(offsets: Map<Origin, ClockOffset>, { origin, wallMs }: ClockReading): void {
