@@ -25,6 +25,7 @@ import { CarryOvers } from './carry-over.ts';
 import { compileQuery } from './compiled-query.ts';
 import { NO_ENVIRONMENT } from './environment.ts';
 import { evaluateOverResources } from './resource-query.ts';
+import { KEYS_BYTES_MAX } from './sorted-place.ts';
 import type { Posting, QuerySource } from './source.ts';
 
 const pairs = new IndexedPairs();
@@ -352,6 +353,24 @@ describe('paging', () => {
       expect(parts.length).toBeGreaterThan(3);
       expect(parts.flat().length).toBe(100);
     }
+  });
+
+  test('an overdue page of distinct rows does not end among entries that earlier pages passed', async () => {
+    // Too long to be sorted in memory, and behind more than a chunk of entries that the filter rules out.
+    const long = 'x'.repeat(KEYS_BYTES_MAX / 4);
+    const others = Array.from({ length: 100 }, (_, n) => ({ id: `o${n}`, kind: 0, s: `a${n}` }));
+    const wanted = Array.from({ length: 5 }, (_, n) => ({ id: `w${n}`, kind: 1, s: `b${n}${long}` }));
+    const mixed = new ArraySource([...others, ...wanted], DEFAULT_POLICY);
+    const query = 'SELECT DISTINCT VALUE c.id FROM c WHERE c.kind = 1 ORDER BY c.s';
+    let continuation: string | undefined;
+    const ids: string[] = [];
+    for (const isOverdue of [false, true, false]) {
+      const options = { itemCountMax: 2, isOverdue: () => isOverdue };
+      const one = await page(mixed, query, continuation ? { ...options, continuation } : options);
+      ids.push(...one.rows.map((row) => JSON.parse(row.toString()) as string));
+      continuation = one.continuation;
+    }
+    expect(ids).toEqual(wanted.map(({ id }) => id));
   });
 
   test('items that go away and come between pages neither repeat nor hide others', async () => {

@@ -321,6 +321,10 @@ async function consumeChunk(
   }
   // Entries that other indexes ruled out were consumed all the same.
   const last = chunk[chunk.length - 1];
-  if (last !== undefined && last.number !== position.after) moveTo(position, last);
+  if (last !== undefined && last.number !== position.after) {
+    // A page must not end at one that earlier pages have passed: the next would give their rows again.
+    execution.isReplaying = position.isReplayed?.(last) === true;
+    moveTo(position, last);
+  }
   return { isWhole: true, loaded: missing.length, kept };
 }
