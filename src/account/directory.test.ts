@@ -350,6 +350,32 @@ describe('remote', () => {
     expect(await remote.execute({ kind: 'deleteDatabase', rid: made.rid })).toBeUndefined();
   });
 
+  test.each([
+    ['nothing', ''],
+    ['no JSON', '\x04\x01garbage'],
+    ['no command', '\x01\x01{}'],
+    ['no object', '\x04\x01null'],
+  ])('a frame that is %s ends its channel, and nothing else', async (_, text) => {
+    const directory = await open(new TestLog());
+    let deliver: (frame: Buffer) => void = () => undefined;
+    let isClosed = false;
+    serveDirectory(directory, {
+      send: () => undefined,
+      queuedBytes: 0,
+      arrivingBytes: 0,
+      onFrame: (handler) => {
+        deliver = handler;
+      },
+      onClose: () => undefined,
+      close: () => {
+        isClosed = true;
+      },
+    });
+    deliver(Buffer.from(text));
+    expect(isClosed).toBe(true);
+    await createDatabase(directory, 'still there');
+  });
+
   test('sends changes, not the whole state again', async () => {
     const directory = await open(new TestLog());
     for (let n = 0; n < 100; n++) await createDatabase(directory, `db${n}`);

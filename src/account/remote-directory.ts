@@ -59,21 +59,20 @@ class NumberedFrames {
     this.#channel = channel;
   }
 
-  /** `onGap`: frames were lost; nothing that comes later is passed on. */
+  /** `onGap`: frames were lost or damaged; nothing that comes later is passed on. */
   receive(onFrame: (kind: number, body: unknown) => void, onGap: () => void): void {
     let isBroken = false;
     this.#channel.onFrame((frame) => {
-      const reader = new ByteReader(frame);
-      const kind = reader.u8();
-      const sequence = reader.uint();
-      if (isBroken || sequence <= this.#received) return;
-      if (sequence > this.#received + 1) {
+      if (isBroken) return;
+      const read = readFrame(frame);
+      if (read !== undefined && read.sequence <= this.#received) return;
+      if (read?.sequence !== this.#received + 1) {
         isBroken = true;
         onGap();
         return;
       }
-      this.#received = sequence;
-      onFrame(kind, JSON.parse(reader.rest().toString()));
+      this.#received = read.sequence;
+      onFrame(read.kind, read.body);
     });
   }
 
@@ -81,6 +80,16 @@ class NumberedFrames {
     const bytes = Buffer.from(JSON.stringify(body));
     this.#sent += 1;
     this.#channel.send(new ByteWriter(bytes.length + 16).u8(kind).uint(this.#sent).raw(bytes).finish());
+  }
+}
+
+/** Undefined for what is no frame: any program on this machine can write to the port. */
+function readFrame(frame: Buffer): { kind: number; sequence: number; body: unknown } | undefined {
+  try {
+    const reader = new ByteReader(frame);
+    return { kind: reader.u8(), sequence: reader.uint(), body: JSON.parse(reader.rest().toString()) };
+  } catch {
+    return undefined;
   }
 }
 
@@ -111,8 +120,9 @@ export function serveDirectory(directory: Directory, channel: Channel): () => vo
   channel.onClose(remove);
   void directory.closed.then(stop);
   frames.receive((kind, body) => {
-    assert(kind === KIND_COMMAND, 'only commands come this way');
-    void answer(body as Question);
+    const question = body as Question | null;
+    if (kind === KIND_COMMAND && typeof question?.id === 'number') void answer(question);
+    else stop();
   }, stop);
   return stop;
 }
