@@ -30,6 +30,7 @@ test('answers may overtake each other', async () => {
 test.each([
   ['garbage', Buffer.from('garbage')],
   ['a number', serialize(7)],
+  ['an id that is no number', serialize({ id: 'as long as a frame may be' })],
   ['nothing', Buffer.alloc(0)],
 ])('%s ends the channel, and nothing else, at either end', async (_, frame) => {
   const [near, far] = await ends();

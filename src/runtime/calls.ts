@@ -108,7 +108,8 @@ function read<T extends Question | Answer>(frame: Buffer): T | undefined {
   try {
     const message: unknown = deserialize(frame);
     const isMessage = typeof message === 'object' && message !== null && 'id' in message;
-    return isMessage ? (message as T) : undefined;
+    // The id is sent back: any other value could make the answer longer than a frame may be.
+    return isMessage && typeof message.id === 'number' ? (message as T) : undefined;
   } catch {
     return undefined;
   }
