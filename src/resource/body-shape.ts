@@ -1,5 +1,6 @@
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import { NESTING_MAX } from './json-check.ts';
 
 /**
  * Small readers of what a user sent: each gives the value in its type or throws DatabaseError `BadRequest`
@@ -52,4 +53,12 @@ export const PLAIN_PATH = /^(?:\/(?:"(?:[^"\\]|\\.)+"|[^/"?*[\]]+))+$/s;
 export function plainPath(value: unknown, what: string): string {
   if (typeof value === 'string' && PLAIN_PATH.test(value)) return value;
   throw refuse(`The path ${JSON.stringify(value)} of ${what} is not valid: expected a form like '/a/b'.`);
+}
+
+/**
+ * The rules of an index are a tree that is built by recursion, at every start; and no item has a value so far
+ * down. @throws DatabaseError `BadRequest` when a path has too many steps.
+ */
+export function checkIndexDepth(steps: number): void {
+  if (steps > NESTING_MAX) throw refuse(`An indexing path leads deeper than ${NESTING_MAX} levels.`);
 }

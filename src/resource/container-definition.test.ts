@@ -134,6 +134,17 @@ describe('indexing policies', () => {
     ]);
   });
 
+  test('no index is on a path that leads deeper than items are nested', () => {
+    const policies = (path: string): JsonObject[] => [
+      { indexingPolicy: { includedPaths: [{ path: '/*' }, { path: `${path}/?` }] } },
+      { indexingPolicy: { excludedPaths: [{ path: `${path}/*` }] } },
+      { indexingPolicy: { spatialIndexes: [{ path: `${path}/*` }] } },
+      { indexingPolicy: { fullTextIndexes: [{ path }] }, fullTextPolicy: { fullTextPaths: [{ path }] } },
+    ];
+    for (const policy of policies('/a'.repeat(128))) define(policy);
+    for (const policy of policies('/a'.repeat(129))) refused(policy, 'deeper than 128');
+  });
+
   const box = { xmin: 0, ymin: 0, xmax: 1, ymax: 1 };
   test('a bounding box goes with Geometry only', () => {
     const spatial = (type: string, boundingBox?: JsonObject) => ({

@@ -1,5 +1,5 @@
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
-import { listAt, objectAt, objectsAt, plainPath, refuse, wordAt } from './body-shape.ts';
+import { checkIndexDepth, listAt, objectAt, objectsAt, plainPath, refuse, wordAt } from './body-shape.ts';
 import { splitPath } from './partition-key.ts';
 import { parseFullTextIndexes, parseVectorIndexes } from './search-policies.ts';
 import type { IncludedPath, IndexingPolicy } from './types.ts';
@@ -87,7 +87,11 @@ function includedPath(given: JsonObject): IncludedPath {
 const INDEX_PATH = /^(?:\/|(?:\/(?:"(?:[^"\\]|\\.)+"|\[\]|[^/"?*[\]]+))*\/[?*])$/s;
 
 function indexPath(path: Json | undefined): string {
-  if (typeof path === 'string' && INDEX_PATH.test(path) && path !== '/?') return path;
+  if (typeof path === 'string' && INDEX_PATH.test(path) && path !== '/?') {
+    // Its ending is no step.
+    checkIndexDepth(splitPath(path).length - 1);
+    return path;
+  }
   throw refuse(
     `The indexing path ${JSON.stringify(path)} could not be accepted. It must start with '/' and ` +
       "end with '/?' or '/*'; names with special characters need double quotes.",

@@ -1,5 +1,14 @@
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
-import { listAt, objectAt, objectsAt, plainPath, refuse, stringAt, wordAt } from './body-shape.ts';
+import {
+  checkIndexDepth,
+  listAt,
+  objectAt,
+  objectsAt,
+  plainPath,
+  refuse,
+  stringAt,
+  wordAt,
+} from './body-shape.ts';
 import {
   FULL_TEXT_LANGUAGE_DEFAULT,
   FULL_TEXT_LANGUAGES,
@@ -189,6 +198,7 @@ export function parseFullTextIndexes(body: JsonObject, paths: ReadonlySet<string
   const indexed = new Set<string>();
   return objectsAt(body, 'fullTextIndexes')?.map((given) => {
     const path = plainPath(given.path, 'a full-text index');
+    checkIndexDepth(splitPath(path).length);
     if (!paths.has(nameOf(path)))
       throw refuse(`The full-text index on '${path}' has no path in the full-text policy.`);
     if (indexed.has(nameOf(path))) throw refuse(`Two full-text indexes have the path '${path}'.`);
