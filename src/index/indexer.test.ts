@@ -376,6 +376,19 @@ describe('cells of geometries', () => {
     expect(cellsIn(indexer, ringOf(0, 1, 2))).toEqual([]);
   });
 
+  test('are found in a plane that is wider than a number can say', () => {
+    const boundingBox = { xmin: -1e308, ymin: 0, xmax: 1e308, ymax: 1 };
+    const wide = compileIndexingPolicy({
+      indexingMode: 'consistent',
+      automatic: true,
+      includedPaths: [],
+      excludedPaths: [{ path: '/*' }],
+      spatialIndexes: [{ path: '/at/*', types: ['Point'], boundingBox }],
+    });
+    const termsAt = (x: number) => itemTerms(wide, { at: { type: 'Point', coordinates: [x, -1e300] } });
+    expect(termsAt(9e307)).toEqual(termsAt(1e300));
+  });
+
   test('by earlier rules it had none', () => {
     expect(earlier.rules).not.toBe(indexer.rules);
     expect(cellsIn(earlier, ringOf(0, 2, 1, 3, 0))).toEqual([]);

@@ -143,7 +143,8 @@ function coverAt({ min, max }: Box, { low, high }: CellGrid, level: number): Cov
   const placeOf = (value: number, axis: number) => {
     const from = low[axis] as number;
     const place = Math.floor(((value - from) / ((high[axis] as number) - from)) * cells);
-    return Math.min(cells - 1, Math.max(0, place));
+    // Both differences may be infinite. Along such an axis all else is in the first cell too.
+    return Number.isNaN(place) ? 0 : Math.min(cells - 1, Math.max(0, place));
   };
   const first = low.map((_, axis) => placeOf(min[axis] as number, axis));
   const last = low.map((_, axis) => placeOf(max[axis] as number, axis));
