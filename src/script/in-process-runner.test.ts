@@ -285,6 +285,18 @@ describe('limits', () => {
     expect(process.memoryUsage().rss - before).toBeLessThan(200 << 20);
   });
 
+  test.each([
+    ['procedure', 4],
+    ['function', 0],
+  ] as const)('a %s that forges its reports gets no more calls than it may make', async (kind, count) => {
+    const source =
+      'function () { Object.prototype.toJSON = (key) => key === "" ? { asked: [0, 0] } : [0, 0]; }';
+    const run = { kind, arguments: [[]], limits: { ...SCRIPT_LIMITS, timeMs: 1000, requests: 5 } };
+    const { outcome, asked } = await check(source, run);
+    expect(asked.length).toBe(count);
+    expect(outcome).toMatchObject({ kind: 'failed', reason: 'crash' });
+  });
+
   test('endless recursion is an exception of the script', async () => {
     const { outcome } = await check('function () { function f() { return f() + 1; } f(); }');
     expect(failureOf(outcome)).toMatchObject({ reason: 'exception' });

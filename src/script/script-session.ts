@@ -53,6 +53,8 @@ async function takeSteps(
   let end: 'begin' | 'resume' = 'begin';
   let text = beginText(run, endMs - startMs);
   let waiting: HostRequest[] = [];
+  // The guest counts too, but may have spoiled that. Functions have no collection, and nobody answers them.
+  let requestsLeft = run.kind === 'function' ? 0 : limits.requests;
   for (;;) {
     const timeMs = endMs - monotonicMs();
     if (timeMs <= 0) return LATE;
@@ -60,6 +62,8 @@ async function takeSteps(
     if (report.kind !== 'report') return failed(report.kind, report.message);
     const { asked } = report.report;
     if (!Array.isArray(asked)) return outcomeOf(report.report);
+    requestsLeft -= asked.length;
+    if (requestsLeft < 0) return failed('crash', 'The script makes more calls than were accepted.');
     waiting = waiting.concat(asked.map(requestOf));
     interrupts = interruptsLeft;
     end = 'resume';
