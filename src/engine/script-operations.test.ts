@@ -398,6 +398,12 @@ describe('triggers', () => {
     expect(await read('a')).toMatchObject({ by: 'Replace' });
   });
 
+  test('a pre-trigger that leaves an id which is no text is the fault of the request', async () => {
+    await pre('spoil', `function () { getContext().getRequest().setBody({ id: { toString: 1 }, k: 'k' }); }`);
+    const creating = create({ id: 'a', k: 'k' }, { pre: ['spoil'], post: [] });
+    await expect(creating).rejects.toEqual(refused('BadRequest'));
+  });
+
   test('a post-trigger writes along, or takes everything back', async () => {
     await post(
       'audit',

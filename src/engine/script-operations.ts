@@ -310,8 +310,9 @@ function perform(
 ): Performed {
   if ('write' in triggered) {
     const { op, write } = triggered;
-    const id = String((body as JsonObject | undefined)?.id);
-    const key = itemKey(epk, id);
+    const id = (body as JsonObject | undefined)?.id;
+    // A trigger may have left any value, even one that has no text: the write refuses it.
+    const key = itemKey(epk, typeof id === 'string' ? id : '');
     const status = transaction.get(key) === undefined ? 201 : 200;
     const options = { disableAutomaticIdGeneration: true, ...writeOptions(write) };
     return { status, key, resource: transaction.write(op, body, options) };
