@@ -297,6 +297,22 @@ describe('limits', () => {
     expect(outcome).toMatchObject({ kind: 'failed', reason: 'crash' });
   });
 
+  test.each([
+    ['values', `'[],'.repeat(6e5) + '0'`],
+    ['characters', `'"' + 'x'.repeat(13 << 20) + '"'`],
+  ])('more %s than the heap of a thread holds are not read', async (_, list) => {
+    const source = `function () { __.readDocument('x'); var list = ${list};
+      Array.prototype.join = () => '],"asked":0,"body":[' + list; }`;
+    const { outcome } = await check(source);
+    expect(outcome.kind).toBe('failed');
+    expect(failureOf(outcome).message).toContain('too large');
+  });
+
+  test('brackets in a text are no values', async () => {
+    const body = await bodyOf(`function () { ${SET}('\\\\"' + '['.repeat(1e6)); }`);
+    expect(String(body).length).toBe(1e6 + 2);
+  });
+
   test('endless recursion is an exception of the script', async () => {
     const { outcome } = await check('function () { function f() { return f() + 1; } f(); }');
     expect(failureOf(outcome)).toMatchObject({ reason: 'exception' });

@@ -30,6 +30,15 @@ const INITIAL_PAGES = 256;
 const STACK_BYTES = 256 << 10;
 /** Far more than any item or value has, far less than the host's stack bears. */
 const REPORT_DEPTH_MAX = 1024;
+/**
+ * Of the 64 MB of a thread's heap, what a report may take once it is parsed. It has to be known before: when
+ * one large allocation does not fit, V8 ends the whole process, not the thread.
+ */
+const REPORT_BYTES_MAX = 48 << 20;
+/** In the text and again in a value, with two bytes each. */
+const CHARACTER_BYTES = 4;
+const NESTED_BYTES = 64;
+const MEMBER_BYTES = 16;
 
 export type SandboxRuntime = Pick<Runtime, 'nowMs' | 'monotonicMs' | 'random'>;
 
@@ -125,9 +134,9 @@ export class Sandbox {
       if (failure !== undefined) return failure;
       const { text: reported, failure: silence } = this.#invoke('report');
       if (silence !== undefined) return silence;
-      const report = JSON.parse(reported ?? '') as Json;
-      if (!isJsonObject(report) || nestsDeeper(report, REPORT_DEPTH_MAX)) {
-        return this.#broken('What the script hands out is malformed, or nested too deeply.');
+      const report = reported !== undefined && isBearable(reported) ? (JSON.parse(reported) as Json) : null;
+      if (!isJsonObject(report)) {
+        return this.#broken('What the script hands out is malformed, too large, or nested too deeply.');
       }
       return this.#isInterrupted ? TIME : { kind: 'report', report };
     } catch (error) {
@@ -142,7 +151,10 @@ export class Sandbox {
   }
 
   /** Calls one of the guest's ends; `text` is what `report` says. */
-  #invoke(end: 'begin' | 'resume' | 'report', argument?: string): { text?: string; failure?: SandboxReport } {
+  #invoke(
+    end: 'begin' | 'resume' | 'report',
+    argument?: string,
+  ): { text?: string | undefined; failure?: SandboxReport } {
     return Scope.withScope((scope) => {
       const context = this.#context;
       const called = scope.manage(context.getProp(this.#ends, end));
@@ -150,7 +162,7 @@ export class Sandbox {
       const result = context.callFunction(called, this.#ends, ...given);
       if (result.error) return { failure: this.#failure(scope.manage(result.error)) };
       const value = scope.manage(result.value);
-      return end === 'report' ? { text: context.getString(value) } : {};
+      return end === 'report' ? { text: this.#textOf(value) } : {};
     });
   }
 
@@ -165,8 +177,16 @@ export class Sandbox {
   }
 
   #failure(error: QuickJSHandle): SandboxReport {
+    const message = this.#context.getProp(error, 'message').consume((text) => this.#textOf(text));
+    return this.#broken(message ?? 'It failed without a message.');
+  }
+
+  /** Undefined for what is no string, or too long to be copied out. */
+  #textOf(value: QuickJSHandle): string | undefined {
     const context = this.#context;
-    return this.#broken(context.getProp(error, 'message').consume((text) => context.getString(text)));
+    if (context.typeof(value) !== 'string') return undefined;
+    const length = context.getProp(value, 'length').consume((count) => context.getNumber(count));
+    return length * CHARACTER_BYTES <= REPORT_BYTES_MAX ? context.getString(value) : undefined;
   }
 
   /** With its memory full, QuickJS cannot always say so any more. */
@@ -176,9 +196,24 @@ export class Sandbox {
   }
 }
 
-function nestsDeeper(value: Json | undefined, levels: number): boolean {
-  if (typeof value !== 'object' || value === null) return false;
-  return levels === 0 || Object.values(value).some((inner) => nestsDeeper(inner, levels - 1));
+/** Whether JSON text keeps the limits of depth and size. */
+function isBearable(text: string): boolean {
+  let bytes = text.length * CHARACTER_BYTES;
+  let depth = 0;
+  let isInString = false;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '\\') at++;
+    else if (character === '"') isInString = !isInString;
+    else if (isInString) continue;
+    else if (character === ',' || character === ':') bytes += MEMBER_BYTES;
+    else if (character === ']' || character === '}') depth--;
+    else if (character === '[' || character === '{') {
+      bytes += NESTED_BYTES;
+      if (++depth > REPORT_DEPTH_MAX) return false;
+    }
+  }
+  return bytes <= REPORT_BYTES_MAX;
 }
 
 const TIME: SandboxReport = { kind: 'time', message: 'The script did not end within its time.' };
