@@ -94,8 +94,10 @@ export function valueIn(text: Buffer, from: number, to: number): Json {
   }
   const literal = LITERALS.get(text[from] as number);
   if (literal !== undefined) return literal;
+  if (text[from] === QUOTE || isNestedAt(text, from))
+    return JSON.parse(text.toString('utf8', from, to)) as Json;
   const number = shortNumberIn(text, from, to);
-  return Number.isNaN(number) ? (JSON.parse(text.toString('utf8', from, to)) as Json) : number;
+  return Number.isNaN(number) ? Number(text.toString('latin1', from, to)) : number;
 }
 
 /**

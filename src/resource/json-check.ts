@@ -32,7 +32,7 @@ const ESCAPED = byteSet('"\\/bfnrt');
 const HEX_DIGITS = byteSet('0123456789abcdefABCDEF');
 /** So many bytes of a string are looked at one by one: that costs what beginning to read words does. */
 const NEAR_BYTES = 64;
-/** A number of no more bytes, with an exponent of two digits, is less than the largest double. */
+/** A number of no more bytes, with an exponent below 100, is less than the largest double. */
 const SAFE_NUMBER_BYTES = 200;
 
 /**
@@ -146,7 +146,7 @@ function checkNumber(text: Buffer, from: number): number {
   if (((text[at] ?? 0) | LOWER_CASE_BIT) === LOWER_E) {
     const first = text[at + 1] === PLUS || text[at + 1] === MINUS ? at + 2 : at + 1;
     at = checkDigits(text, first);
-    exponentDigits = at - first;
+    if (text[first - 1] !== MINUS) exponentDigits = at - first;
   }
   const isSafe = exponentDigits <= 2 && at - from <= SAFE_NUMBER_BYTES;
   if (isSafe || Number.isFinite(Number(text.toString('latin1', from, at)))) return at;

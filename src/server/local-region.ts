@@ -86,10 +86,10 @@ const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 
 /**
  * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
- * 7: how far the views have forgotten; 8: patches that are conflicts; 9: lineages.
- * What an older program left is built anew from the log.
+ * 7: how far the views have forgotten; 8: patches that are conflicts; 9: lineages; 10: no posting twice,
+ * and a chain of marks. What an older program left is built anew from the log.
  */
-const STORE_FORMAT = 9;
+const STORE_FORMAT = 10;
 
 /** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
 const AGAIN_MS = 60_000;

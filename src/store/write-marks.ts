@@ -11,7 +11,7 @@
 /** Every key of the engine's own starts with this; keys of callers sort below it. */
 export const RESERVED = Buffer.alloc(8, 0xff);
 
-/** Not 'm': stores of earlier versions hold a ring of marks there, which is passed over. */
+/** Not 'm', where earlier versions have a ring of marks: their stores are to be told by their format. */
 const MARK = Buffer.concat([RESERVED, Buffer.from('n')]);
 const NUMBER_BYTES = 6;
 

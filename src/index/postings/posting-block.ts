@@ -189,9 +189,9 @@ export class EntryReader {
     term.length = shared + readVarint(place);
     for (let i = shared; i < term.length; i++) term.view.setUint8(i, place.bytes[place.at++] as number);
     const head = readVarint(place);
-    const count = Math.floor(head / 2);
-    if (count > 1) readVarint(place);
-    this.count = readNumbers(place, count, head % 2 === 1, this.numbers);
+    this.count = Math.floor(head / 2);
+    if (this.count > 1) readVarint(place);
+    readNumbers(place, this.count, head % 2 === 1, this.numbers);
     return true;
   }
 }
@@ -296,9 +296,7 @@ export class PostingBlock {
     const head = readVarint(place);
     const count = Math.floor(head / 2);
     if (count > 1) readVarint(place);
-    const list = new Array<SignedNumber>(count);
-    const length = readNumbers(place, count, head % 2 === 1, list);
-    return length === count ? list : list.slice(0, length);
+    return readNumbers(place, count, head % 2 === 1);
   }
 }
 

@@ -117,16 +117,6 @@ describe('a run', () => {
     expect(run.bytes).toBeLessThan(50_000 * 2.1 + 5_000 * 8);
   });
 
-  test('in which an earlier version gave a term twice to an item has it once', async () => {
-    const given = [1, 5, 5, 9].map((number) => ({ term: 'a', number, isRemoved: false }));
-    const old = (await runOf(given)) as Stored;
-    const removal = (await runOf([{ term: 'a', number: 5, isRemoved: true }])) as Stored;
-    const numbersOf = (some: readonly Stored[]) => read(some, ALL).map(([, number]) => number);
-    expect(numbersOf([compact([old], LIMITS) as Stored])).toEqual([1, 5, 9]);
-    expect(numbersOf([compact([old, removal], LIMITS) as Stored])).toEqual([1, 9]);
-    expect(numbersOf([old, removal])).toEqual([1, 9]);
-  });
-
   test('numbers up to the largest keep their value', () => {
     const numbers = [0, 1, 1023, 1024, 2 ** 31, 2 ** 32 + 5, 2 ** 40, Number.MAX_SAFE_INTEGER - 1];
     const removed = numbers.map((number) => -1 - number);

@@ -107,17 +107,13 @@ export function writeNumbers(
   }
 }
 
-/**
- * Reads `count` numbers that `writeNumbers` wrote, into the beginning of `list`; returns how many differ.
- * Earlier versions wrote a number twice where two long words of an item were cut to one term.
- */
+/** Reads `count` numbers that `writeNumbers` wrote, into the beginning of `list`. */
 export function readNumbers(
   place: BytePlace,
   count: number,
   withRemovals: boolean,
-  list: SignedNumber[],
-): number {
-  let length = 0;
+  list: SignedNumber[] = new Array(count),
+): SignedNumber[] {
   let sequence = 0;
   let origin = 0;
   for (let i = 0; i < count; i++) {
@@ -135,10 +131,9 @@ export function readNumbers(
       if (code % 2 === 1) origin = readVarint(place);
     }
     const number = sequence * ORIGINS + origin;
-    const signed = isRemoved ? -1 - number : number;
-    if (length === 0 || list[length - 1] !== signed) list[length++] = signed;
+    list[i] = isRemoved ? -1 - number : number;
   }
-  return length;
+  return list;
 }
 
 /** Rising by number. */
