@@ -370,6 +370,19 @@ describe('cells of geometries', () => {
   const ringOf = (...order: number[]): Json =>
     order.map((place) => [...(corners[place] as readonly number[])]);
 
+  /** With an index on one path for each of these sides of a square. */
+  const planeIndexer = (...sides: number[]) =>
+    compileIndexingPolicy({
+      indexingMode: 'consistent',
+      automatic: true,
+      includedPaths: [],
+      excludedPaths: [{ path: '/*' }],
+      spatialIndexes: sides.map((side) => ({
+        path: '/at/*',
+        boundingBox: { xmin: 0, ymin: 0, xmax: side, ymax: side },
+      })),
+    });
+
   test('are not asked whether a ring crosses itself, but whether it is one', () => {
     expect(cellsIn(indexer, ringOf(0, 1, 2, 3, 0)).length).toBeGreaterThan(0);
     expect(cellsIn(indexer, ringOf(0, 2, 1, 3, 0)).length).toBeGreaterThan(0);
@@ -387,6 +400,11 @@ describe('cells of geometries', () => {
     });
     const termsAt = (x: number) => itemTerms(wide, { at: { type: 'Point', coordinates: [x, -1e300] } });
     expect(termsAt(9e307)).toEqual(termsAt(1e300));
+  });
+
+  test('of a MultiPolygon without polygons are in a plane what they are on the Earth', () => {
+    const item = { at: { type: 'MultiPolygon', coordinates: [] } };
+    expect(itemTerms(planeIndexer(10), item)).toEqual(itemTerms(indexer, item));
   });
 
   test('by earlier rules it had none', () => {

@@ -57,7 +57,8 @@ export function searchCells(shape: Shape, reach: number, grid: CellGrid): CellSe
 
 /** Undefined when it has no bounds. */
 function boxOf(shape: Shape): Box | undefined {
-  if (shape.box !== undefined) return shape.box;
+  // The box of a MultiPolygon without polygons ends before it begins: no walk over cells gets to its end.
+  if (shape.box !== undefined) return shape.box.min[0] <= shape.box.max[0] ? shape.box : undefined;
   if (shape.areas.some((area) => area.isInverse)) return undefined;
   // On the Earth an area bulges beyond the box of its rim. It lies in the cap around the middle of its
   // corners
