@@ -407,6 +407,12 @@ describe('cells of geometries', () => {
     expect(itemTerms(planeIndexer(10), item)).toEqual(itemTerms(indexer, item));
   });
 
+  test('of a path that is listed with two boxes follow from the text of the rules', () => {
+    const item = { at: { type: 'Point', coordinates: [7, 7] } };
+    for (const twice of [planeIndexer(10, 20), planeIndexer(20, 10)])
+      expect(itemTerms(compileIndexRules(twice.rules), item)).toEqual(itemTerms(twice, item));
+  });
+
   test('by earlier rules it had none', () => {
     expect(earlier.rules).not.toBe(indexer.rules);
     expect(cellsIn(earlier, ringOf(0, 2, 1, 3, 0))).toEqual([]);

@@ -67,7 +67,7 @@ interface SpecialRules {
 
 /** The spatial indexes of a policy; those of geometries inside arrays would answer no condition. */
 function geometryRules({ spatialIndexes = [] }: IndexingPolicy): GeometryRule[] {
-  return spatialIndexes.flatMap(({ path, boundingBox }) => {
+  const rules = spatialIndexes.flatMap(({ path, boundingBox }) => {
     const { segments } = parseIndexPath(String(path));
     const names = segments.filter((segment) => typeof segment === 'string');
     if (names.length === 0 || names.length < segments.length) return [];
@@ -76,6 +76,8 @@ function geometryRules({ spatialIndexes = [] }: IndexingPolicy): GeometryRule[] 
     const space = box === undefined ? 'Earth' : (bounds as [number, number, number, number]);
     return [[names, space, 'without checks'] as const];
   });
+  // Of several on one path the last counts, and the text of the rules does not keep their order.
+  return [...new Map(rules.map((rule) => [JSON.stringify(rule[0]), rule])).values()];
 }
 
 /** The full-text indexes of a policy, in the languages of their properties. */
