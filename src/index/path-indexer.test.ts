@@ -86,3 +86,12 @@ test('a name that comes only once is not written out for comparing', () => {
   stringify.mockRestore();
   expect(calls).toEqual([]);
 });
+
+test('names that were made to have one id give no term twice', () => {
+  const [name, twin] = ['aaaaaaaaaaaa', 'bbb\u1562\uc915\u3838\u7175\u6ce5\u4df8\u0586\u1be9\u0090'];
+  expect(pathId([twin])).toEqual(pathId([name]));
+  for (const indexer of [indexerOf(['/*'], []), indexerOf(['/*', `/${name}/*`], [])]) {
+    for (const value of [1, { b: [1, 2] }, 1])
+      expectAsParsed(indexer, JSON.stringify({ [name]: value, [twin]: value }));
+  }
+});

@@ -70,7 +70,12 @@ export class PathIndexer {
     this.vectors = parts.vectors;
     this.composites = parts.composites;
     this.#pathRules = parts.rules;
-    this.#tree = new PathTree(parts.rules);
+    this.#tree = this.#newTree();
+  }
+
+  #newTree(): PathTree {
+    const compositeIds = this.composites.map(({ id }) => id);
+    return new PathTree(this.#pathRules, compositeIds);
   }
 
   coverage(segments: readonly PathSegment[]): Coverage {
@@ -82,11 +87,12 @@ export class PathIndexer {
     // Of equal names the last counts, and nothing of the others. Written anew, an item has each once.
     if (this.#hasGivenUp) this.#walk(Buffer.from(JSON.stringify(JSON.parse(text.toString()))), false);
     if (this.composites.length > 0) addComposites(this.composites, JSON.parse(text.toString()));
+    if (this.#tree.hasTwins) dropRepeatedTerms();
     return terms;
   }
 
   #walk(text: Buffer, isWary: boolean): void {
-    if (this.#tree.isFull) this.#tree = new PathTree(this.#pathRules);
+    if (this.#tree.isFull) this.#tree = this.#newTree();
     this.#isWary = isWary;
     this.#hasGivenUp = false;
     terms.clear();
@@ -175,6 +181,12 @@ export class PathIndexer {
 /** Not from the pool, which would keep its short-lived neighbours. */
 function ownBytes(text: string): Buffer {
   return Buffer.alloc(Buffer.byteLength(text), text);
+}
+
+function dropRepeatedTerms(): void {
+  const distinct = new Set(terms.texts());
+  terms.clear();
+  for (const term of distinct) terms.addText(term);
 }
 
 function beginTerm(id: Buffer): void {

@@ -70,9 +70,14 @@ export class PathTree {
   readonly root: PathNode;
   /** Paths at which an item without a value has an entry too. */
   readonly explicit: PathNode[] = [];
+  /** Whether an id may stand for two paths: whoever wants to can find names with the same hash. */
+  hasTwins = false;
+  readonly #ids = new Set<string>();
   #learned = 0;
 
-  constructor(rules: PathRules) {
+  /** `otherIds`: under which terms stand that are of no path. */
+  constructor(rules: PathRules, otherIds: readonly Buffer[]) {
+    for (const id of otherIds) this.#noted(id);
     this.root = this.#build(rules, ROOT_PATH_ID, false);
   }
 
@@ -105,13 +110,20 @@ export class PathTree {
     return { indexed: node.isIndexed, explicit: node.isExplicit };
   }
 
+  #noted(id: Buffer): Buffer {
+    const { size } = this.#ids;
+    if (this.#ids.add(id.toString('latin1')).size === size) this.hasTwins = true;
+    return id;
+  }
+
   #build(rules: PathRules, id: Buffer, inherited: boolean): PathNode {
     const inherits = rules.subtree ?? inherited;
     const children = new Map<string, PathNode>();
     for (const [name, child] of rules.children) {
-      children.set(name, this.#build(child, childPathId(id, name), inherits));
+      children.set(name, this.#build(child, this.#noted(childPathId(id, name)), inherits));
     }
-    const element = rules.element && this.#build(rules.element, childPathId(id, ARRAY_ELEMENT), inherits);
+    const element =
+      rules.element && this.#build(rules.element, this.#noted(childPathId(id, ARRAY_ELEMENT)), inherits);
     const below = element === undefined ? [...children.values()] : [...children.values(), element];
     const isRoot = id === ROOT_PATH_ID;
     const node: PathNode = {
@@ -121,15 +133,18 @@ export class PathTree {
       leadsOn: inherits || below.some(isEntered),
       isExplicit: !isRoot && rules.isExplicit,
       words: rules.language && {
-        id: childPathId(id, TEXT_WORDS),
+        id: this.#noted(childPathId(id, TEXT_WORDS)),
         analyzer: analyzerFor(rules.language, rules.stopList),
         isCurrent: rules.stopList === rules.language,
         counts: rules.keepsCounts
-          ? { lengthId: childPathId(id, TEXT_LENGTH), repeatsId: childPathId(id, TEXT_REPEATS) }
+          ? {
+              lengthId: this.#noted(childPathId(id, TEXT_LENGTH)),
+              repeatsId: this.#noted(childPathId(id, TEXT_REPEATS)),
+            }
           : undefined,
       },
       cells: rules.geometry && {
-        id: childPathId(id, GEOMETRY_CELLS),
+        id: this.#noted(childPathId(id, GEOMETRY_CELLS)),
         grid: gridOf(rules.geometry),
         checks: rules.checksGeometry,
       },
@@ -148,7 +163,7 @@ export class PathTree {
   learn(parent: PathNode, segment: PathStep): PathNode | undefined {
     if (!parent.inherits) return undefined;
     const node: PathNode = {
-      id: childPathId(parent.id, segment),
+      id: this.#noted(childPathId(parent.id, segment)),
       isIndexed: true,
       inherits: true,
       leadsOn: true,
