@@ -95,3 +95,16 @@ test('names that were made to have one id give no term twice', () => {
       expectAsParsed(indexer, JSON.stringify({ [name]: value, [twin]: value }));
   }
 });
+
+test('long names are not remembered by the thousand', () => {
+  const indexer = indexerOf(['/*'], []);
+  const itemOf = (n: number) => JSON.stringify({ [String(n).padEnd(500_000, 'x')]: 1 });
+  for (let n = 0; n < 8; n++) expectAsParsed(indexer, itemOf(n));
+  // A name that is met as a known one is written out for comparing.
+  const text = Buffer.from(itemOf(0));
+  const stringify = vi.spyOn(JSON, 'stringify');
+  indexer.termsOf(text);
+  const known = stringify.mock.calls.filter(([value]) => typeof value === 'string').length;
+  stringify.mockRestore();
+  expect(known).toBe(0);
+});

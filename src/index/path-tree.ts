@@ -32,6 +32,8 @@ export interface Coverage {
 
 /** Items with ever new property names must not fill the memory. */
 const LEARNED_NODES_MAX = 8192;
+/** Nor must long ones: so many characters of a name count as another node. */
+const NAME_LENGTH_PER_NODE = 256;
 
 export interface WordIndex {
   readonly id: Buffer;
@@ -177,7 +179,7 @@ export class PathTree {
       next: undefined,
       seenIn: 0,
     };
-    this.#learned += 1;
+    this.#learned += 1 + (segment === ARRAY_ELEMENT ? 0 : Math.floor(segment.length / NAME_LENGTH_PER_NODE));
     if (this.isFull) return node;
     if (segment === ARRAY_ELEMENT) parent.element = node;
     else parent.children.set(segment, node);
