@@ -196,7 +196,8 @@ export class VectorGraph {
       let next = at;
       for (const other of this.#links(at, level)) {
         const candidate = distanceOf(other);
-        if (candidate >= distance) continue;
+        // A query with huge numbers gives NaN, which must not count as a step downhill.
+        if (!(candidate < distance)) continue;
         distance = candidate;
         next = other;
       }

@@ -264,3 +264,12 @@ test('vectors change while the graph is repaired', () => {
   }
   expect(index.count).toBe(1_500);
 });
+
+test('a search of the graph ends also when its distances are no numbers', () => {
+  const random = randomFrom(1);
+  const index = indexOf('cosine', 2, random);
+  for (let number = 0; number < 1_000; number++) index.set(number, [2 + random(), 2 + random()]);
+  finish(index);
+  const found = nearest(index, [1e308, 1e308], { count: 1, beam: 10, isExact: false });
+  expect(found.isExact).toBe(false);
+});
