@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from 'vitest';
 import {
   analyzePhrase,
@@ -118,4 +120,18 @@ test('a long phrase is looked for piece by piece', () => {
   for (; steps.next().done !== true; ) pieces++;
   expect(pieces).toBeGreaterThan(10);
   expect(containsPhrase(text, text.slice(0, 2_000))).toBe(true);
+});
+
+test('a word that is remembered does not keep the text around it', () => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage = runInNewContext('gc') as () => void;
+  const analyzer = new TextAnalyzer('en');
+  const texts = 100;
+  collectGarbage();
+  const before = process.memoryUsage().heapUsed;
+  // This ligature is 18 characters once it is normalized: 140 KB for each text.
+  for (let i = 0; i < texts; i++) analyzer.analyze(`${'\ufdfa'.repeat(4_000)} abcdefghijklmnop${i}`);
+  collectGarbage();
+  expect(process.memoryUsage().heapUsed - before, 'bytes').toBeLessThan(texts * 60_000);
+  expect(analyzer.analyze('abcdefghijklmnop0')).toEqual(['abcdefghijklmnop0']);
 });

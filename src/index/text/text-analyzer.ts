@@ -69,8 +69,11 @@ export class TextAnalyzer {
     return terms;
   }
 
-  #termOf(word: string): string | undefined {
-    if (this.#terms.has(word)) return this.#terms.get(word);
+  #termOf(given: string): string | undefined {
+    const cut = given.slice(0, WORD_LENGTH_MAX);
+    if (this.#terms.has(cut)) return this.#terms.get(cut);
+    // A copy: for a word that was cut from a text, the engine keeps all of that.
+    const word = Buffer.from(cut, 'utf16le').toString('utf16le');
     const term = this.#makeTerm(word);
     if (this.#terms.size >= STEMS_MAX) this.#terms.clear();
     this.#terms.set(word, term);
@@ -78,7 +81,7 @@ export class TextAnalyzer {
   }
 
   #makeTerm(given: string): string | undefined {
-    const whole = given.slice(0, WORD_LENGTH_MAX).replaceAll('’', "'");
+    const whole = given.replaceAll('’', "'");
     const word = this.#elision === undefined ? whole : whole.replace(this.#elision, '');
     if (this.#stopWords.has(word)) return undefined;
     const base = word.endsWith("'s") ? word.slice(0, -2) : word;
