@@ -215,6 +215,23 @@ describe('in two regions', () => {
     expect((await follow(b, etag)).found).toEqual(['y=2']);
   });
 
+  test('a patch made since a time is shown though it merges with an older one that came later', async () => {
+    const set = (region: EngineRegion, path: string) =>
+      region.items.patch(
+        { path: PATH, partitionKey: ['p'], id: 'x' },
+        Buffer.from(JSON.stringify([{ op: 'set', path, value: 2 }])),
+      );
+    await put(a, 'x', { n: 1 });
+    await b.pull(a);
+    await set(a, '/other');
+    await put(a, 'old');
+    planet.skewMs = 10_000;
+    const ms = planet.runtime.nowMs();
+    await set(b, '/n');
+    await b.pull(a);
+    expect((await follow(b, { kind: 'time', ms })).found).toEqual(['x=2']);
+  });
+
   test('the winner is shown again when a reader comes across what lost', async () => {
     await put(a, 'x', { n: 1 });
     await put(b, 'x', { n: 2 });

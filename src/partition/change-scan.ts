@@ -18,7 +18,7 @@ export interface ChangesRequest {
   readonly knownLsn: Lsn;
   /** Only changes of these keys are shown. */
   readonly range: EpkRange;
-  /** Writes that were made before are passed by; 0 for none. */
+  /** Writes that were made before are passed by; 0 for none, and where all versions are read. */
   readonly since: HybridTime;
   /** A page has more when a transaction would be torn otherwise. */
   readonly itemCountMax: number;
@@ -57,7 +57,7 @@ export async function scanChanges(
   request: ChangesRequest,
   scan: ChangeScan,
 ): Promise<Scanned> {
-  const { seen, since, turn, isOverdue } = request;
+  const { seen, turn, isOverdue } = request;
   const pace = new StepCounter(WORK_AT_ONCE);
   let lsn = Math.max(request.knownLsn, partition.coveredLsn(seen));
   for (;;) {
@@ -71,10 +71,11 @@ export async function scanChanges(
         lsn += 1;
         pace.add();
         const head = peekEntry(bytes);
-        const { dot, time } = head;
-        const isNew = !seen.covers(dot);
-        if (isNew) seen.advance(dot.origin, dot.n);
-        if (isNew && time >= since) pace.add(WORK_OF_ITEM * scan.take(bytes, head, lsn));
+        const { dot } = head;
+        if (!seen.covers(dot)) {
+          seen.advance(dot.origin, dot.n);
+          pace.add(WORK_OF_ITEM * scan.take(bytes, head, lsn));
+        }
         if (pace.isDue()) await turn();
       }
     }

@@ -6,13 +6,13 @@
  * itself new to the reader, and so stands further on in the log, is left for then. So whoever reads to the
  * end was shown each item last as it is.
  */
-import type { VersionVector } from '../causality/index.ts';
+import type { HybridTime, VersionVector } from '../causality/index.ts';
 import type { Lsn } from '../log/index.ts';
 import { etagOf, type StoredPut } from '../merge/index.ts';
 import type { Store } from '../store/index.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { holds } from './descent.ts';
-import { itemKeysIn } from './entry.ts';
+import { type EntryHead, itemKeysIn } from './entry.ts';
 import { candidateOf, type HeldItem } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
 import { loadItem } from './item-loader.ts';
@@ -63,23 +63,26 @@ class NewestVersions implements ChangeScan {
     return this.items.length >= itemCountMax || this.bytes >= bytesMax;
   }
 
-  take(bytes: Uint8Array): number {
+  take(bytes: Uint8Array, { time }: EntryHead): number {
     let count = 0;
     for (const key of itemKeysIn(bytes)) {
       if (!holds(this.#request.range, key)) continue;
-      this.#tell(key);
+      this.#tell(key, time);
       count += 1;
     }
     return count;
   }
 
-  #tell(key: ItemKey): void {
+  /** `time`: of the entry that touched the item. */
+  #tell(key: ItemKey, time: HybridTime): void {
     const item = glance(this.#partition, this.#store, key);
     if (item === undefined) return;
-    this.basedOn = Math.max(this.basedOn, item.lsn);
     // One that gave way to another over a unique value is shown like one that was there until just now: it
     // may come back without being written again.
     const put = this.#partition.expiry.shown(candidateOf(item));
+    // An entry that is too old may be the last of patches that merge: newer ones were left for it.
+    if (Math.max(time, put?.time ?? 0) < this.#request.since) return;
+    this.basedOn = Math.max(this.basedOn, item.lsn);
     if (put === undefined || isAhead(put, this.#request.seen)) return;
     const etag = etagOf(put);
     if (this.#shown.get(key) === etag) return;
