@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { EnginePlanet, type EngineRegion } from '../../test/kit/engine-planet.ts';
 import type { JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -173,6 +173,16 @@ describe('in several ranges', () => {
       found.push(...whole.found);
     }
     expect(found.toSorted()).toEqual(all);
+  });
+
+  test('a time in the far future is kept for the ranges that a slow answer leaves unread', async () => {
+    let ms = 0;
+    const clock = vi.spyOn(planet.runtime, 'monotonicMs').mockImplementation(() => (ms += 4_000));
+    const first = await changes(a, { kind: 'time', ms: Date.UTC(9999, 0, 1) }).finally(() =>
+      clock.mockRestore(),
+    );
+    expect(first).toMatchObject({ isModified: true, rows: [] });
+    expect((await follow(a, first.etag)).found).toEqual([]);
   });
 
   test('an etag of one range is not good for another', async () => {

@@ -323,7 +323,8 @@ async function beginning(
 ): Promise<ChangePlace> {
   if (start.kind === 'now') return placeAfter(partition.vector.clone(), { rangeId });
   if (start.kind !== 'time') return placeAfter(new VersionVector(), { rangeId });
-  const since = hybridTime(start.ms);
+  // Any date can be asked for, and an etag must hold it: no write has a time beyond the exact numbers.
+  const since = Math.min(hybridTime(start.ms), Number.MAX_SAFE_INTEGER);
   return placeAfter(await writesBefore(partition, since), { rangeId, since });
 }
 
