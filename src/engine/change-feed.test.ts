@@ -132,6 +132,27 @@ describe('in one region', () => {
   });
 });
 
+test('an item that always has a write in flight is shown, and holds up no other', async () => {
+  await planet.close();
+  planet = await EnginePlanet.open({ syncMs: 5 });
+  a = planet.region(0);
+  await planet.makeContainer();
+  await put(a, 'calm');
+  await put(a, 'busy', { n: 0 });
+  const writes: Promise<unknown>[] = [];
+  const read = a.log.read.bind(a.log);
+  const reading = vi.spyOn(a.log, 'read').mockImplementation(async (...range) => {
+    writes.push(put(a, 'busy', { n: writes.length + 1 }));
+    await new Promise((resolve) => setImmediate(resolve));
+    return read(...range);
+  });
+  const answer = await changes(a, BEGINNING);
+  reading.mockRestore();
+  await Promise.all(writes);
+  expect(shown(answer)).toEqual(['calm', 'busy=1']);
+  expect((await follow(a, answer.etag)).found).toEqual(['busy=2']);
+});
+
 test('what has expired is not shown', async () => {
   await planet.makeContainer({ defaultTtl: 100 });
   await put(a, 'short', { ttl: 1 });

@@ -60,8 +60,8 @@ export async function scanChanges(
   const { seen, turn, isOverdue } = request;
   const pace = new StepCounter(WORK_AT_ONCE);
   let lsn = Math.max(request.knownLsn, partition.coveredLsn(seen));
-  for (;;) {
-    const tail = partition.durableLsn;
+  let tail = partition.durableLsn;
+  for (let isLast = false; ; isLast = true) {
     while (lsn < tail && !scan.isFull && !isOverdue()) {
       const entries = await partition.read(lsn + 1, READ_BYTES);
       // Only a log that is being dropped ends before its tail.
@@ -82,9 +82,9 @@ export async function scanChanges(
     // An item may have been left for later because of a write that a crash could still take back.
     await partition.settled(scan.basedOn);
     const isAll = lsn === tail && scan.basedOn <= tail;
-    // Another round is for what came meanwhile, and without that there is none.
-    const hasGrown = partition.durableLsn > tail;
-    if (isAll || !hasGrown || lsn < tail || scan.isFull || isOverdue()) return { lsn, isAll };
+    if (isAll || isLast || lsn < tail || scan.isFull || isOverdue()) return { lsn, isAll };
+    // One more round, for what was left for later and no further: busy writers are never caught up with.
+    tail = Math.min(scan.basedOn, partition.durableLsn);
   }
 }
 

@@ -51,6 +51,8 @@ class NewestVersions implements ChangeScan {
   readonly #request: ChangesRequest;
   /** By item, the version that was shown last. */
   readonly #shown = new Map<ItemKey, string>();
+  /** Items as they were when an entry still to come had touched them last. */
+  readonly #awaited = new Map<ItemKey, HeldItem>();
 
   constructor(partition: Partition, store: Pick<Store, 'get'>, request: ChangesRequest) {
     this.#partition = partition;
@@ -63,19 +65,32 @@ class NewestVersions implements ChangeScan {
     return this.items.length >= itemCountMax || this.bytes >= bytesMax;
   }
 
-  take(bytes: Uint8Array, { time }: EntryHead): number {
+  take(bytes: Uint8Array, { time }: EntryHead, lsn: Lsn): number {
     let count = 0;
     for (const key of itemKeysIn(bytes)) {
       if (!holds(this.#request.range, key)) continue;
-      this.#tell(key, time);
+      this.#tell(key, time, lsn);
       count += 1;
     }
     return count;
   }
 
-  /** `time`: of the entry that touched the item. */
-  #tell(key: ItemKey, time: HybridTime): void {
-    const item = glance(this.#partition, this.#store, key);
+  /**
+   * The item with the entry at `lsn` in it. What it was left for is shown when that is reached, though it was
+   * written again meanwhile: a busy item would else be left for later for ever.
+   */
+  #itemAt(key: ItemKey, lsn: Lsn): HeldItem | undefined {
+    const awaited = this.#awaited.get(key);
+    const item =
+      awaited !== undefined && lsn <= awaited.lsn ? awaited : glance(this.#partition, this.#store, key);
+    if (item !== undefined && lsn < item.lsn) this.#awaited.set(key, item);
+    else this.#awaited.delete(key);
+    return item;
+  }
+
+  /** `time` and `lsn`: of the entry that touched the item. */
+  #tell(key: ItemKey, time: HybridTime, lsn: Lsn): void {
+    const item = this.#itemAt(key, lsn);
     if (item === undefined) return;
     // One that gave way to another over a unique value is shown like one that was there until just now: it
     // may come back without being written again.
