@@ -215,3 +215,20 @@ test('a batch ends at the patch with which its edits outgrow an entry of the log
   const { isCommitted } = await run(...patches.map(() => toAndFro));
   expect(isCommitted, 'edits that were overwritten do not count').toBe(true);
 });
+
+test('half a surrogate pair names no item, not even the one that UTF-8 would make of it', async () => {
+  await run(create('\ufffd'));
+  await a.host.drain();
+  const id = '\ud800';
+  const patched = await run({
+    kind: 'patch',
+    id,
+    body: text({ operations: [{ op: 'remove', path: '/x' }] }),
+  });
+  const deleted = await run({ kind: 'delete', id });
+  // Others would have to apply a write to what its origin had deleted.
+  await run({ kind: 'upsert', body: text({ id: '\ufffd', pk: 'p', v: 2 }) });
+  await b.pull(a);
+  expect([patched, deleted].flatMap(statuses)).toEqual(['NotFound', 'NotFound']);
+  expect(await read(b, '\ufffd')).toMatchObject({ v: 2 });
+});

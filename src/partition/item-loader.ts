@@ -1,6 +1,7 @@
 import { assert } from '../base/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import { type Incarnation, isMerged, type StoredPut } from '../merge/index.ts';
+import { isWellFormed } from '../resource/index.ts';
 import type { Store, StoreSnapshot } from '../store/index.ts';
 import type { HeldItem } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
@@ -12,7 +13,8 @@ type Reader = Pick<Store | StoreSnapshot, 'get'>;
 /** One item as the store has it; undefined when it has nothing of it. */
 export function loadItem(store: Reader, partition: PartitionNumber, key: ItemKey): HeldItem | undefined {
   const record = store.get(stateKey(partition, key));
-  if (record === undefined) return undefined;
+  // In UTF-8 half a surrogate pair spells the key of another item, which memory would then have twice.
+  if (record === undefined || !isWellFormed(key)) return undefined;
   const state = decodeState(record);
   if (typeof state === 'number') {
     const visible = loadDocument(store, partition, state);

@@ -51,7 +51,7 @@ export {
   setAt,
   valueAt,
 } from './path-edit.ts';
-export { checkResourceId } from './resource-id.ts';
+export { checkResourceId, isWellFormed } from './resource-id.ts';
 export {
   childRid,
   childSelfLink,
