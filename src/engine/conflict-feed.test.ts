@@ -84,6 +84,13 @@ describe('three concurrent writes', () => {
     for (const feed of await feeds()) expect(feed).toEqual([two]);
   });
 
+  test('are deleted by one of two who try at once in one region', async () => {
+    const { conflicts } = planet.region(0).engine;
+    const [entry] = await conflicts.list(PATH);
+    const outcomes = await Promise.allSettled([1, 2].map(() => conflicts.delete(PATH, String(entry?.id))));
+    expect(outcomes).toMatchObject([{ status: 'fulfilled' }, { reason: refused('NotFound') }]);
+  });
+
   test('are not found under another partition key', async () => {
     const [entries = []] = await feeds();
     const [one, two] = entries;

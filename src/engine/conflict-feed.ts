@@ -4,9 +4,9 @@
  */
 import type { Directory } from '../account/index.ts';
 import { asBuffer, type JsonObject } from '../base/index.ts';
-import { unixMs } from '../causality/index.ts';
+import { sameDot, unixMs } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { epkOf, type OpenConflict, openConflicts, type Partition } from '../partition/index.ts';
+import { conflictsIn, epkOf, type OpenConflict, openConflicts, type Partition } from '../partition/index.ts';
 import {
   childRid,
   childSelfLink,
@@ -84,17 +84,20 @@ export function createConflictFeed(options: {
       );
     }
     if (found[0] !== undefined) return found[0];
-    throw new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
+    throw notFound();
   };
 
   const settle = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<void> => {
-    const { key } = await find(handle, id, named);
+    const { key, loser } = await find(handle, id, named);
     const epk = epkOf(key);
     const record = partitionFor(handle, epk);
     const { partition } = await items.openForWrite(handle, record, key, {});
-    // Whoever deletes at the same time may have come first.
-    const { loser } = await find(handle, id, named);
     const transaction = partition.begin(epk);
+    // In the step that writes: whoever deletes at the same time may have come first.
+    if (!conflictsIn(partition, key).some(({ dot }) => sameDot(dot, loser.dot))) {
+      await partition.settled(partition.applied.lsn);
+      throw notFound();
+    }
     transaction.settle(key, [loser.dot]);
     await transaction.commit();
   };
@@ -109,6 +112,10 @@ export function createConflictFeed(options: {
     read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
     delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
   };
+}
+
+function notFound(): DatabaseError {
+  return new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
 }
 
 /** Undefined when the request names no key. The JavaScript client sends `[{}]` when it was given none. */
