@@ -5,7 +5,7 @@ export { ByteReader, ByteWriter } from './byte-codec.ts';
 export { ByteSlabs } from './byte-slabs.ts';
 export { asBuffer, compareBytes, copyBytes, prefixEnd, writeShortAscii } from './bytes.ts';
 export { Histogram, type HistogramSnapshot } from './histogram.ts';
-export { isJsonObject, type Json, type JsonObject } from './json.ts';
+export { isJsonObject, type Json, type JsonObject, stringifyJson } from './json.ts';
 export {
   behindSpace,
   endOfScalar,

@@ -3,7 +3,7 @@
  * transactional batch and whoever else writes items. Pure; every function gives a decision to be taken
  * atomically against the newest state, and what is wrong with it is thrown as a DatabaseError.
  */
-import { asBuffer, assert, type Json, type JsonObject } from '../base/index.ts';
+import { asBuffer, assert, type Json, type JsonObject, stringifyJson } from '../base/index.ts';
 import { unixMs } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { etagOf, type Intent, type Stamp, type StoredPut } from '../partition/index.ts';
@@ -79,7 +79,7 @@ export function decidePatch(
     const item = parseJson(asBuffer(current.body)) as JsonObject;
     condition?.require(item, etagOf(current));
     const { item: changed, edits } = applyPatch(item, patch.operations);
-    const read = readItem(Buffer.from(JSON.stringify(changed)), handle.wanted);
+    const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
     return { status: 200, intent: { ...putIntent(handle, read, conditions, ttlOf), edits } };

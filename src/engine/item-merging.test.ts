@@ -147,3 +147,22 @@ test('a patch of the number that decides conflicts wins or loses with it', async
   await patch(b, set('/rank', 5), set('/x', 'b'), set('/y', 'b'));
   expect(await meet()).toMatchObject({ rank: 9, x: 'a', y: 'b' });
 });
+
+test('-0 stays what it is in patches, merged or not: as a partition key it is another than 0', async () => {
+  const target = { ...TARGET, partitionKey: [-0] };
+  const send = (region: EngineRegion, operations: string) =>
+    region.items.patch(target, Buffer.from(operations));
+  await a.items.create({ ...target, body: Buffer.from('{"id":"i","pk":-0,"list":[-0],"n":-0}') });
+  await b.pull(a);
+  const { body } = await send(a, '[{"op":"add","path":"/list/-","value":-0}]');
+  expect(String(body)).toContain('"pk":-0,"list":[-0,-0],"n":-0,');
+  const counted = await send(b, '[{"op":"incr","path":"/n","value":-0}]');
+  expect(String(counted.body), 'as merged sums are').toContain('"n":0,');
+  await a.pull(b);
+  await b.pull(a);
+  for (const region of [a, b]) {
+    const merged = Buffer.from(String((await region.items.read(target)).body));
+    expect(String(merged)).toContain('"pk":-0,"list":[-0,-0],"n":0,');
+    expect(await region.items.replace(target, merged)).toMatchObject({ status: 200 });
+  }
+});

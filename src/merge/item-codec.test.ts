@@ -19,8 +19,11 @@ const dots = fc.record({
 const contexts = fc.array(dots, { maxLength: 3 }).map((list) => {
   return new VersionVector(list.map(({ origin, n }): [number, number] => [origin, n]));
 });
-/** As text has them: -0 is 0 there. */
-const jsonValues = fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)) as Json);
+/** As text has them. */
+const jsonValues = fc.oneof(
+  fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)) as Json),
+  fc.constant<Json>({ 'a"b': [-0, 'c', null], d: -0 }),
+);
 const paths = fc.array(fc.string(), { minLength: 1, maxLength: 3 });
 const counter = {
   path: paths,

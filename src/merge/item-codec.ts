@@ -1,4 +1,4 @@
-import { assert, type ByteReader, type ByteWriter, type Json } from '../base/index.ts';
+import { assert, type ByteReader, type ByteWriter, type Json, stringifyJson } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
 import { decodePath, encodePath } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
@@ -296,7 +296,7 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
   if (edit.priority !== undefined) writer.f64(edit.priority);
   writer.f64(edit.time);
   encodePath(writer, edit.path);
-  if (isSet) writer.string(JSON.stringify(edit.value));
+  if (isSet) writer.string(stringifyJson(edit.value));
   writer.uint(edit.counters.length);
   for (const counter of edit.counters) encodeCounter(writer, counter);
 }

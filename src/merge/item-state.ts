@@ -1,4 +1,4 @@
-import { asBuffer, assert, type JsonObject, murmur3x64Hash128 } from '../base/index.ts';
+import { asBuffer, assert, type JsonObject, murmur3x64Hash128, stringifyJson } from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, type VersionVector } from '../causality/index.ts';
 import {
   etagWithin,
@@ -192,7 +192,7 @@ function mergePatches(state: ItemState): StoredPut {
   for (const name of SYSTEM_PROPERTIES) delete item[name];
   const own = state.pending?.filter((edit) => sameDot(edit.base, patch.base)) ?? [];
   applyPending(item, own, { dot, context: patch.context }, compareWinners);
-  const text = Buffer.from(JSON.stringify(item));
+  const text = Buffer.from(stringifyJson(item));
   const system = {
     rid: String(rid),
     self: String(self),

@@ -2,7 +2,7 @@
  * Partial update of an item: a list of JSON-pointer operations, applied in order, all or none. What comes out
  * is the changed item, for the region that applies it, and the same as edits of places, for all others.
  */
-import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { NESTING_MAX } from './json-check.ts';
 import { appendEdit, defineMember, type PathEdit, valueAt } from './path-edit.ts';
@@ -172,7 +172,7 @@ function editOf(item: JsonObject, path: readonly string[]): PathEdit {
   // A copy, since a later operation of the patch may change what is inside; and such as others will read.
   return value === undefined
     ? { kind: 'remove', path: place }
-    : { kind: 'set', path: place, value: JSON.parse(JSON.stringify(value)) as Json };
+    : { kind: 'set', path: place, value: JSON.parse(stringifyJson(value)) as Json };
 }
 
 /** The outermost array that a path leads into: elements have no names that would mean the same elsewhere. */
@@ -194,7 +194,8 @@ function increment(item: JsonObject, path: readonly string[], by: Json): number 
       `The patch path '/${path.join('/')}' can only be incremented by a number if it holds a number.`,
     );
   }
-  const sum = (current ?? 0) + by;
+  // Never -0, as no merged sum is: else it would show only where the counter has been collected.
+  const sum = (current ?? 0) + by + 0;
   if (!Number.isFinite(sum)) throw new DatabaseError('BadRequest', 'The incremented value is out of range.');
   put(item, path, sum, false);
   return by;

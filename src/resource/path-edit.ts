@@ -2,7 +2,14 @@
  * Changes of single places inside an item, as patches replicate them. A path names members of nested objects
  * only: an array is one unit, so whoever changes an element sets the whole array.
  */
-import { type ByteReader, type ByteWriter, isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+import {
+  type ByteReader,
+  type ByteWriter,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  stringifyJson,
+} from '../base/index.ts';
 
 export type PathEdit =
   | { readonly kind: 'set'; readonly path: readonly string[]; readonly value: Json }
@@ -81,7 +88,7 @@ export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]):
     const hasFrom = edit.kind === 'increment' && edit.from !== undefined;
     writer.u8(hasFrom ? INCREMENT_FROM : KINDS.indexOf(edit.kind));
     encodePath(writer, edit.path);
-    if (edit.kind === 'set') writer.string(JSON.stringify(edit.value));
+    if (edit.kind === 'set') writer.string(stringifyJson(edit.value));
     if (edit.kind === 'increment') writer.f64(edit.by);
     if (hasFrom) writer.f64(edit.from);
   }
