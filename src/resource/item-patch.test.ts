@@ -118,6 +118,7 @@ describe('refused', () => {
     ['incr of null', { a: null }, { op: 'incr', path: '/a', value: 1 }],
     ['incr by text', { a: 1 }, { op: 'incr', path: '/a', value: '1' }],
     ['incr beyond all numbers', { a: 1.7e308 }, { op: 'incr', path: '/a', value: 1.7e308 }],
+    ['move of an element into itself', { a: [{}, {}] }, { op: 'move', from: '/a/0', path: '/a/0/b' }],
     ['move of nothing', {}, { op: 'move', from: '/a', path: '/b' }],
   ])('%s', (_, item, operation) => {
     expect(isRefused(() => patched(item, operation))).toBe(true);

@@ -5,7 +5,7 @@
 import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { NESTING_MAX } from './json-check.ts';
-import { appendEdit, defineMember, type PathEdit, valueAt } from './path-edit.ts';
+import { appendEdit, defineMember, isAtOrAbove, type PathEdit, valueAt } from './path-edit.ts';
 import { isWellFormed } from './resource-id.ts';
 
 export interface Patch {
@@ -61,6 +61,10 @@ function parseOperation(entry: Json, keyPaths: readonly (readonly string[])[]): 
   checkTarget(path, keyPaths);
   const from = op === 'move' ? parsePointer(entry.from) : undefined;
   if (from !== undefined) checkTarget(from, keyPaths);
+  // In an array the next element would take its place, and get the value.
+  if (from !== undefined && from.length < path.length && isAtOrAbove(from, path)) {
+    throw new DatabaseError('BadRequest', 'A patch cannot move a value into itself.');
+  }
   if ((op === 'add' || op === 'set' || op === 'replace' || op === 'incr') && entry.value === undefined) {
     throw new DatabaseError('BadRequest', `The patch operation '${op}' needs a value.`);
   }
