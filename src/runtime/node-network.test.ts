@@ -1,12 +1,15 @@
+import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
 import { connect as connectSocket, createServer, type Socket } from 'node:net';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { Channel, NetworkListener } from './network.ts';
 import { createTcpNetwork } from './node-network.ts';
 
-const network = createTcpNetwork();
+const network = createTcpNetwork('secret');
 const opened: { close(): unknown }[] = [];
 
 afterEach(async () => {
+  vi.useRealTimers();
   for (const one of opened.splice(0)) await one.close();
 });
 
@@ -25,6 +28,18 @@ async function pair(): Promise<{ near: Channel; far: Channel }> {
   await until(() => far !== undefined);
   opened.push(near);
   return { near, far: far as Channel };
+}
+
+const portOf = (address: string) => Number(address.split(':')[1]);
+const proofAt = (port: number) => createHmac('sha256', 'secret').update(`caller ${port}`).digest();
+
+/** A bare socket that has sent `first`, and reads what comes. */
+function dial(address: string, first: Buffer = proofAt(portOf(address))): Socket {
+  const socket = connectSocket(portOf(address), '127.0.0.1').setNoDelay(true).resume();
+  opened.push({ close: () => socket.destroy() });
+  socket.on('error', () => undefined);
+  socket.write(first);
+  return socket;
 }
 
 async function until(isDone: () => boolean): Promise<void> {
@@ -57,9 +72,9 @@ describe('frames', () => {
   test('however TCP cuts them up', async () => {
     const got: string[] = [];
     const { address } = await listen((channel) => channel.onFrame((frame) => got.push(frame.toString())));
-    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1').setNoDelay(true);
-    opened.push({ close: () => socket.destroy() });
-    const bytes = Buffer.from('\0\0\0\x05hello\0\0\0\0\0\0\0\x05world');
+    const socket = dial(address, Buffer.alloc(0));
+    const frames = Buffer.from('\0\0\0\x05hello\0\0\0\0\0\0\0\x05world');
+    const bytes = Buffer.concat([proofAt(portOf(address)), frames]);
     for (const byte of bytes) {
       socket.write(Buffer.from([byte]));
       await new Promise((resolve) => setTimeout(resolve, 1));
@@ -74,8 +89,7 @@ describe('frames', () => {
       far = channel;
       channel.onFrame(() => undefined);
     });
-    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1').setNoDelay(true);
-    opened.push({ close: () => socket.destroy() });
+    const socket = dial(address);
     socket.write('\0\0\0\x05hel');
     await until(() => far?.arrivingBytes === 3);
     socket.write('lo');
@@ -106,9 +120,7 @@ describe('frames', () => {
         isClosed = true;
       });
     });
-    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1');
-    opened.push({ close: () => socket.destroy() });
-    socket.on('error', () => undefined);
+    const socket = dial(address);
     socket.write(Buffer.from([0x04, 0, 0, 1]));
     await until(() => isClosed && socket.destroyed);
   });
@@ -160,6 +172,45 @@ describe('channels', () => {
     await listener.close();
     await until(() => isClosed);
     await expect(network.connect(listener.address)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+  });
+});
+
+describe('strangers', () => {
+  test.each<[string, (port: number) => Buffer]>([
+    ['no proof', () => Buffer.alloc(100)],
+    ['half a proof', (port) => proofAt(port).subarray(0, 16)],
+    ['the proof for another port', (port) => proofAt(port + 1)],
+  ])('with %s are not accepted, and hear nothing', async (_, first) => {
+    const accept = vi.fn();
+    const { address } = await listen(accept);
+    const socket = dial(address, first(portOf(address))).end();
+    await until(() => socket.destroyed);
+    expect([accept.mock.calls.length, socket.bytesRead]).toEqual([0, 0]);
+  });
+
+  test('that say nothing are dropped after a while, and nobody else is', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const { address } = await listen((channel) => channel.onFrame((frame) => channel.send(frame)));
+    const silent = dial(address, Buffer.alloc(0));
+    const known = dial(address);
+    await once(known, 'data');
+    vi.advanceTimersByTime(10_000);
+    await once(silent, 'close');
+    known.write(Buffer.alloc(4));
+    await once(known, 'data');
+  });
+
+  test('that listen are not believed, though they repeat what they heard', async () => {
+    const server = createServer((socket) => socket.on('error', () => undefined).pipe(socket));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    opened.push({ close: () => server.close() });
+    const channel = await network.connect(`127.0.0.1:${(server.address() as { port: number }).port}`);
+    const heard: string[] = [];
+    channel.onFrame(() => heard.push('frame'));
+    channel.onClose(() => heard.push('closed'));
+    channel.send(Buffer.from('echo'));
+    await until(() => heard.length > 0);
+    expect(heard).toEqual(['closed']);
   });
 });
 

@@ -1,3 +1,4 @@
+import { createHmac, timingSafeEqual } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { assert } from '../base/index.ts';
 import type { Channel, Network } from './network.ts';
@@ -6,16 +7,22 @@ import type { Channel, Network } from './network.ts';
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 const HEADER_BYTES = 4;
 const CONNECT_TIMEOUT_MS = 3_000;
+/** How long a caller may take to show its proof. Generous: a region's start fails when it is turned away. */
+const PROOF_TIMEOUT_MS = 10_000;
 
 /**
  * Frames over TCP: each is its length (4 bytes, big-endian) and its bytes. Nagle's delay is off, since
  * senders batch by themselves. Addresses are `host:port`, IPv6 hosts in brackets.
+ *
+ * Only networks with the same `secret` hear each other: both sides begin with a proof of it. The caller sends
+ * its frames right behind its own, so that costs no round trip. Nothing is encrypted.
  */
-export function createTcpNetwork(): Network {
+export function createTcpNetwork(secret: string): Network {
   return {
     connect(address) {
       return new Promise((resolve, reject) => {
-        const socket = connect({ ...parseAddress(address), noDelay: true });
+        const { host, port } = parseAddress(address);
+        const socket = connect({ host, port, noDelay: true });
         const fail = (error: Error): void => {
           socket.destroy();
           reject(error);
@@ -26,7 +33,8 @@ export function createTcpNetwork(): Network {
           socket.setTimeout(0);
           socket.removeAllListeners('timeout');
           socket.off('error', fail);
-          resolve(new TcpChannel(socket));
+          socket.write(proofOf(secret, 'caller', port));
+          resolve(new TcpChannel(socket, proofOf(secret, 'listener', port)));
         });
       });
     },
@@ -37,7 +45,7 @@ export function createTcpNetwork(): Network {
         const server = createServer({ noDelay: true }, (socket) => {
           sockets.add(socket);
           socket.once('close', () => sockets.delete(socket));
-          accept(new TcpChannel(socket));
+          admit(socket, secret, accept);
         });
         server.once('error', reject);
         server.listen({ host, port }, () => {
@@ -49,6 +57,39 @@ export function createTcpNetwork(): Network {
       });
     },
   };
+}
+
+/**
+ * Anybody may take the port of a process that died, and is then called by its peers. So the secret itself is
+ * never sent, and what he hears is good neither as an answer nor at another port.
+ */
+function proofOf(secret: string, side: 'caller' | 'listener', port: number): Buffer {
+  return createHmac('sha256', secret).update(`${side} ${port}`).digest();
+}
+
+/** Until its proof has come, a caller is told nothing and `accept` does not learn of it. */
+function admit(socket: Socket, secret: string, accept: (channel: Channel) => void): void {
+  const port = socket.localPort ?? 0;
+  const timer = setTimeout(() => socket.destroy(), PROOF_TIMEOUT_MS);
+  socket.once('close', () => clearTimeout(timer));
+  const channel = new TcpChannel(socket, proofOf(secret, 'caller', port), () => {
+    clearTimeout(timer);
+    socket.write(proofOf(secret, 'listener', port));
+    accept(channel);
+  });
+}
+
+/** Takes `proof` off the beginning of the stream and leaves the rest; any other beginning ends the socket. */
+function awaitProof(socket: Socket, proof: Buffer, onProven: () => void): void {
+  const check = (): void => {
+    const shown: Buffer | null = socket.read(proof.length);
+    if (shown === null) return;
+    socket.off('readable', check);
+    // It is shorter when the stream has ended.
+    if (shown.length === proof.length && timingSafeEqual(shown, proof)) onProven();
+    else socket.destroy();
+  };
+  socket.on('readable', check);
 }
 
 class TcpNetworkError extends Error {
@@ -78,16 +119,23 @@ function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void
 class TcpChannel implements Channel {
   readonly #socket: Socket;
   readonly #frames = new FrameReader();
+  #isProven = false;
   #isClosed = false;
   #onFrame: ((frame: Buffer) => void) | undefined;
   #onClose: (() => void) | undefined;
 
-  constructor(socket: Socket) {
+  /** Frames are given out only behind the other side's `proof`. */
+  constructor(socket: Socket, proof: Buffer, onProven?: () => void) {
     this.#socket = socket;
     // 'close' follows every error and is where we act.
     socket.on('error', () => undefined);
     socket.on('end', () => socket.destroy());
     socket.on('close', () => this.#closed());
+    awaitProof(socket, proof, () => {
+      this.#isProven = true;
+      this.#flow();
+      onProven?.();
+    });
   }
 
   get queuedBytes(): number {
@@ -112,8 +160,7 @@ class TcpChannel implements Channel {
   onFrame(handler: (frame: Buffer) => void): void {
     assert(this.#onFrame === undefined, 'a channel has one owner');
     this.#onFrame = handler;
-    // Without a listener the socket does not flow, so whatever came earlier waits in it.
-    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk, handler));
+    this.#flow();
   }
 
   onClose(handler: () => void): void {
@@ -128,6 +175,13 @@ class TcpChannel implements Channel {
     this.#socket.end();
     this.#socket.setTimeout(CONNECT_TIMEOUT_MS, () => this.#socket.destroy());
     this.#socket.resume();
+  }
+
+  #flow(): void {
+    const handler = this.#onFrame;
+    if (handler === undefined || !this.#isProven) return;
+    // Without a listener the socket does not flow, so whatever came earlier waits in it.
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk, handler));
   }
 
   #receive(chunk: Buffer, handler: (frame: Buffer) => void): void {

@@ -13,6 +13,8 @@ export interface RegionBirth {
   /** Where the parent serves the directory, and where it waits for the child's control channel. */
   readonly directoryAddress: string;
   readonly controlAddress: string;
+  /** Of the network between the processes. It must not get into arguments, which all users can read. */
+  readonly networkSecret: string;
   readonly host: string;
   /** 0: any free one, told in the answer to `open`. */
   readonly port: number;

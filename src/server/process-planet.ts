@@ -15,6 +15,7 @@ import {
   type Disk,
   type HttpHandler,
   type HttpListener,
+  type Network,
   type NetworkListener,
   type Runtime,
   sleep,
@@ -42,7 +43,7 @@ export interface ProcessPlanetOptions {
   readonly birthOf: (
     region: string,
     port: number,
-  ) => Omit<RegionBirth, 'directoryAddress' | 'controlAddress'>;
+  ) => Omit<RegionBirth, 'directoryAddress' | 'controlAddress' | 'networkSecret'>;
   /** 0: any free one. */
   readonly portOf: (region: string) => number;
   /** Listens in the place of a region that is gone. */
@@ -73,7 +74,8 @@ export class ProcessPlanet implements Planet {
   readonly changes: RegionChanges;
   readonly #failover: AutomaticFailover;
   readonly #options: ProcessPlanetOptions;
-  readonly #tcp = createTcpNetwork();
+  readonly #networkSecret: string;
+  readonly #tcp: Network;
   /** All processes that have not ended, those that still open their regions included. */
   readonly #children = new Set<Child>();
   readonly #running = new Map<string, RunningChild>();
@@ -96,6 +98,8 @@ export class ProcessPlanet implements Planet {
 
   constructor(options: ProcessPlanetOptions) {
     this.#options = options;
+    this.#networkSecret = options.runtime.uuid();
+    this.#tcp = createTcpNetwork(this.#networkSecret);
     this.directory = options.directory;
     this.faults = new FaultBook({
       addLinkFault: (fault, id) => this.#tellAll({ kind: 'add-fault', fault, id }),
@@ -266,6 +270,7 @@ export class ProcessPlanet implements Planet {
       ...birthOf(region, port),
       directoryAddress: this.#directoryListener.address,
       controlAddress: address,
+      networkSecret: this.#networkSecret,
     };
     // The name is for whoever looks at processes from outside, as `ps` does.
     const child = startChild(entry, ['region-process', region], JSON.stringify(birth));

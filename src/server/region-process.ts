@@ -13,6 +13,7 @@ import {
   createTcpNetwork,
   type HttpListener,
   listenHttp,
+  type Network,
   onParentGone,
   readFirstInputLine,
 } from '../runtime/index.ts';
@@ -38,7 +39,7 @@ class RegionProcess {
   readonly #birth: RegionBirth;
   readonly #clocks = createAdjustableClocks(createNodeRuntime());
   readonly #runtime = this.#clocks.runtime;
-  readonly #tcp = createTcpNetwork();
+  readonly #tcp: Network;
   readonly #links: LinkConditions;
   #places: readonly RegionPlace[] = [];
   #region: LocalRegion | undefined;
@@ -46,6 +47,7 @@ class RegionProcess {
 
   constructor(birth: RegionBirth) {
     this.#birth = birth;
+    this.#tcp = createTcpNetwork(birth.networkSecret);
     this.#links = new LinkConditions({ runtime: this.#runtime, latencyMs: latencyOf(birth.latency) });
   }
 

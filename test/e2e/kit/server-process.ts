@@ -1,8 +1,11 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const LAUNCH = fileURLToPath(new URL('../../../dist/cli/launch.cjs', import.meta.url));
 const READY_MS = 30_000;
+/** The state of a socket in /proc/net/tcp. */
+const LISTENING = '0A';
 
 export interface Ready {
   readonly endpoint: string;
@@ -81,6 +84,18 @@ export class ServerProcess {
       .split('\n')
       .map(Number)
       .filter((pid) => pid > 0);
+  }
+
+  /** Where it and its children listen, on IPv4. Linux only. */
+  ports(): number[] {
+    const folders = [this.pid, ...this.children()].map((pid) => `/proc/${pid}/fd`);
+    // It complains of descriptors that are closed meanwhile, and lists the others.
+    const open = spawnSync('ls', ['-l', ...folders]).stdout.toString();
+    return readFileSync('/proc/net/tcp', 'latin1')
+      .split('\n')
+      .map((line) => line.trim().split(/ +/))
+      .filter((fields) => fields[3] === LISTENING && open.includes(`socket:[${fields[9]}]`))
+      .map((fields) => Number.parseInt(fields[1]?.split(':')[1] ?? '', 16));
   }
 
   signal(name: 'SIGTERM' | 'SIGINT' | 'SIGKILL'): void {
