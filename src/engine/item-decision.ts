@@ -3,6 +3,7 @@
  * transactional batch and whoever else writes items. Pure; every function gives a decision to be taken
  * atomically against the newest state, and what is wrong with it is thrown as a DatabaseError.
  */
+import { isUtf8 } from 'node:buffer';
 import { asBuffer, assert, type Json, type JsonObject, stringifyJson } from '../base/index.ts';
 import { unixMs } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
@@ -172,6 +173,7 @@ export function idOf(item: JsonObject): string {
 
 /** @throws DatabaseError `BadRequest` */
 export function parseJson(body: Buffer): Json {
+  if (!isUtf8(body)) throw new DatabaseError('BadRequest', 'The body of the request is not UTF-8.');
   try {
     return JSON.parse(body.toString('utf8')) as Json;
   } catch (cause) {

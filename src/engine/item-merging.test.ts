@@ -166,3 +166,12 @@ test('-0 stays what it is in patches, merged or not: as a partition key it is an
     expect(await region.items.replace(target, merged)).toMatchObject({ status: 200 });
   }
 });
+
+test('a patch that is not UTF-8 is refused as such an item is, and not stored as something else', async () => {
+  const body = Buffer.from('[{"op":"set","path":"/name","value":"M\xfcller"}]', 'latin1');
+  await a.items.upsert({
+    ...TARGET,
+    body: Buffer.from(JSON.stringify({ id: TARGET.id, pk: TARGET.partitionKey[0] })),
+  });
+  await expect(a.items.patch(TARGET, body)).rejects.toMatchObject({ code: 'BadRequest' });
+});
