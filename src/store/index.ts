@@ -8,6 +8,7 @@ export {
   type StoreCursor,
   StoreFailedError,
   StoreLockedError,
+  StoreShortageError,
   type StoreSnapshot,
   StoreVersionError,
   type StoreWrite,

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
@@ -69,6 +69,20 @@ test('content and order survive closing and opening', async () => {
   await fill(40);
   const store = await openLevelStore({ directory });
   expect(store.get(key(399))).toEqual(Buffer.alloc(2000, 39));
+  await store.close();
+});
+
+test.runIf(process.platform === 'linux')('a full disk is no damage: the store waits for room', async () => {
+  await fill(3);
+  // Opening writes the name of its manifest into a file of one of these names.
+  for (let number = 1; number < 50; number++)
+    await symlink('/dev/full', join(directory, `${String(number).padStart(6, '0')}.dbtmp`));
+  const opening = openLevelStore({ directory });
+  await expect(opening).rejects.toThrow('No space left on device');
+  await expect(opening).rejects.not.toThrow(StoreFailedError);
+  await removeAll(/dbtmp$/);
+  const store = await openLevelStore({ directory });
+  expect(store.get(key(29))).toEqual(Buffer.alloc(2000, 2));
   await store.close();
 });
 

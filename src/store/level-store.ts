@@ -18,6 +18,7 @@ import {
   type StoreCursor,
   StoreFailedError,
   StoreLockedError,
+  StoreShortageError,
   type StoreSnapshot,
   StoreVersionError,
   type StoreWrite,
@@ -44,6 +45,8 @@ const BLOCK_BYTES = 8 << 10;
 const OTHER_FILES = 10;
 /** Files that are held open in order to be deleted gradually. */
 const GRADUAL_FILES = 128;
+/** The engine tells of ENOSPC, EDQUOT, EMFILE, ENFILE and ENOMEM in the system's words alone. */
+const SHORTAGE = /No space left on device|quota exceeded|Too many open files|Cannot allocate memory/;
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
@@ -74,7 +77,8 @@ export interface LevelStoreOptions {
 
 /**
  * @throws StoreLockedError when the directory is open elsewhere, StoreVersionError when a newer version
- * wrote it, StoreFailedError when it is damaged: then `destroyLevelStore` and build it anew.
+ * wrote it, StoreShortageError for want of disk space, descriptors or memory, StoreFailedError when it is
+ * damaged: then `destroyLevelStore` and build it anew.
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
   const level: Level = new ClassicLevel(options.directory, {
@@ -102,7 +106,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
   } catch (error) {
     await level.close();
     if (error instanceof StoreVersionError || error instanceof StoreFailedError) throw error;
-    throw new StoreFailedError(`${options.directory} cannot be read`, { cause: error });
+    throw openingError(error, options.directory);
   }
 }
 
@@ -120,7 +124,8 @@ function openingError(error: unknown, directory: string): Error {
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
   const reason = cause instanceof Error ? cause.message : String(cause);
   if (code === 'LEVEL_LOCKED') return new StoreLockedError(`${directory} is in use: ${reason}`, { cause });
-  return new StoreFailedError(`${directory} cannot be opened: ${reason}`, { cause });
+  const message = `${directory} cannot be opened: ${reason}`;
+  return new (SHORTAGE.test(reason) ? StoreShortageError : StoreFailedError)(message, { cause });
 }
 
 async function readReserved(level: Level): Promise<[Buffer, Buffer][]> {

@@ -26,6 +26,11 @@ export class StoreLockedError extends Error {
   override name = 'StoreLockedError';
 }
 
+/** The machine lacks what it takes to open the store. Nothing is damaged, so nothing may be destroyed. */
+export class StoreShortageError extends Error {
+  override name = 'StoreShortageError';
+}
+
 /**
  * Ordered key-value store for views that can be thrown away and made again from the log.
  * Every method rejects (or throws) with StoreFailedError once the engine reported damage, a full disk or the
