@@ -91,7 +91,7 @@ async function checkFormat(disk: Disk, path: string): Promise<void> {
 }
 
 /** What file systems allow a name. */
-const NAME_BYTES_MAX = 255;
+export const NAME_BYTES_MAX = 255;
 
 /** A file name for a region name: readable, and different for different names. */
 function slug(name: string): string {

@@ -38,6 +38,13 @@ test('what an earlier wipe left is no hindrance, nor a region without files', as
   expect(await readdir(folder)).toEqual([]);
 });
 
+test('a region whose folder has the longest name is wiped too', async () => {
+  const longest = join(folder, 'x'.repeat(255));
+  await mkdir(join(longest, 'log'), { recursive: true });
+  await wipeRegion(disk, longest, async () => undefined);
+  expect(await readdir(folder)).toEqual(['region']);
+});
+
 test('that a life has caught up is known until the next', async () => {
   expect(await caughtUpOrigin(disk, root)).toBeUndefined();
   await markCaughtUp(disk, root, 4);

@@ -1,19 +1,30 @@
+import { createHash } from 'node:crypto';
+import { basename, dirname } from 'node:path';
 import type { Origin } from '../causality/index.ts';
 import type { Disk } from '../runtime/index.ts';
+import { NAME_BYTES_MAX } from './data-directory.ts';
+
+const TRASH = '+wiped';
 
 /**
  * Deletes a region's durable state. `renew` must give the region a new origin: it comes first, since a region
  * that finds its disk empty would otherwise begin to number its writes anew under the old one.
  */
 export async function wipeRegion(disk: Disk, root: string, renew: () => Promise<unknown>): Promise<void> {
-  // With a character that no region's name has: this must not be the folder of another one.
-  const trash = `${root}+wiped`;
+  const trash = trashOf(root);
   await disk.removeTree(trash);
   await renew();
   await disk.makeDirectory(root);
   // In one step: half a log would be taken for damage.
   await disk.rename(root, trash);
   await disk.removeTree(trash);
+}
+
+/** With a character that no region's name has: this must not be the folder of another one. */
+function trashOf(root: string): string {
+  const name = basename(root);
+  if (name.length + TRASH.length <= NAME_BYTES_MAX) return root + TRASH;
+  return `${dirname(root)}/+${createHash('sha256').update(name).digest('hex')}${TRASH}`;
 }
 
 /** Beside the log, so that it goes with it. */
