@@ -56,7 +56,7 @@ const TAIL_CACHE_BYTES = 16 << 20;
  */
 export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
   const { disk, directory } = options;
-  await disk.makeDirectory(directory);
+  await disk.makeDirectory(directory, 'owner');
   const unlock = await disk.lock(join(directory, 'lock'));
   if (unlock === undefined) throw new LogLockedError(directory);
   try {

@@ -13,8 +13,11 @@ export interface Disk {
   open(path: string, mode: 'read' | 'write' | 'create', readers?: Readers): Promise<DiskFile>;
   /** Names (not paths) in the folder, sorted; empty when there is no such folder. */
   list(directory: string): Promise<string[]>;
-  /** Makes the folder and its parents, durably; no error when it exists. */
-  makeDirectory(directory: string): Promise<void>;
+  /**
+   * Makes the folder and its parents, durably; no error when it exists. `readers`: who may look into those
+   * that are made; all unless given.
+   */
+  makeDirectory(directory: string, readers?: Readers): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Removes a file; no error when it is missing. */
   remove(path: string): Promise<void>;

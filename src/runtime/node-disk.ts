@@ -6,6 +6,7 @@ import { lockFile } from './file-lock.ts';
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
+const FOLDER_PERMISSIONS = { all: 0o777, owner: 0o700 } as const;
 
 /** The disks of this machine. Files opened to write or create can be read as well. */
 export function createNodeDisk(): Disk {
@@ -20,8 +21,9 @@ export function createNodeDisk(): Disk {
         throw error;
       }
     },
-    makeDirectory: async (directory) => {
-      const first = await fs.promises.mkdir(directory, { recursive: true });
+    makeDirectory: async (directory, readers = 'all') => {
+      const mode = FOLDER_PERMISSIONS[readers];
+      const first = await fs.promises.mkdir(directory, { recursive: true, mode });
       // A folder is a name in its parent, and as easily lost.
       for (let path = resolve(directory); first !== undefined; path = dirname(path)) {
         await syncDirectory(dirname(path));

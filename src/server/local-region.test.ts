@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -13,7 +13,7 @@ const PATH = { database: 'd', container: 'c' };
 const runtime = createNodeRuntime();
 
 /** The only region of a Strong account; `onListen` takes place each time that it is about to be open. */
-async function openAlone(onListen: () => void): Promise<LocalRegion> {
+async function openAlone(onListen = (): void => undefined): Promise<{ local: LocalRegion; root: string }> {
   const root = await mkdtemp(join(tmpdir(), 'orrery-region-'));
   const initial = initialAccountState({
     id: 'tested',
@@ -54,12 +54,17 @@ async function openAlone(onListen: () => void): Promise<LocalRegion> {
     expect(fatal).toEqual([]);
   });
   await local.open();
-  return local;
+  return { local, root };
 }
+
+test.skipIf(process.platform === 'win32')('log and store are closed to other users', async () => {
+  const { root } = await openAlone();
+  for (const folder of ['log', 'store']) expect((await stat(join(root, folder))).mode & 0o077).toBe(0);
+});
 
 test('a region that is admitted while it builds its store anew serves once that is done', async () => {
   let onListen = (): void => undefined;
-  const local = await openAlone(() => onListen());
+  const { local } = await openAlone(() => onListen());
   onListen = () => local.admit();
   const forgetful = new ViewsForgetfulError('the views have forgotten too much');
   vi.spyOn(PartitionHost.prototype, 'collect').mockRejectedValueOnce(forgetful);

@@ -249,19 +249,19 @@ export class LocalRegion {
   /** The store is only a view: one that cannot be opened is thrown away and made again from the log. */
   async #openStore(): Promise<Store> {
     const { disk, paths } = this.#options;
-    await disk.makeDirectory(paths.root);
     const share = Math.floor(WRITE_BUFFER_BYTES / this.#options.regionsInProcess());
     const writeBufferBytes = Math.max(WRITE_BUFFER_BYTES_MIN, share);
     const options = { directory: paths.store, formatVersion: STORE_FORMAT, writeBufferBytes };
+    const open = () => disk.makeDirectory(paths.store, 'owner').then(() => openLevelStore(options));
     try {
-      return await openLevelStore(options);
+      return await open();
     } catch (error) {
       if (!(error instanceof StoreFailedError)) throw error;
       this.#options.log(
         `region ${this.name}: the store cannot be opened (${error.message}); building it anew from the log`,
       );
       await destroyLevelStore(paths.store);
-      return openLevelStore(options);
+      return open();
     }
   }
 
