@@ -54,7 +54,6 @@ export class Groups {
 
   /** Adds the row in the frame to its group. */
   add(frame: Frame, origin = 0): void {
-    const { accumulators } = this.#whole ?? this.#groupOf(frame, origin);
     const { aggregates, site } = this.#grouping;
     const values = this.#values;
     const identities = this.#identities;
@@ -65,6 +64,8 @@ export class Groups {
       values[i] = value;
       if (aggregate.isSet && value !== undefined) identities[i] = identityOf(value, site, frame);
     }
+    // Last: a new group is measured, a known one is not, and a replay must make the same calls at the site.
+    const { accumulators } = this.#whole ?? this.#groupOf(frame, origin);
     for (let i = 0; i < aggregates.length; i++) accumulators[i]?.add(values[i], identities[i]);
   }
 

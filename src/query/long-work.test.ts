@@ -267,3 +267,8 @@ describe('evaluation by replay', () => {
     expect(draws).toBe(1);
   });
 });
+
+test('a set of large values is made for a group with a large key', async () => {
+  const { rows } = await run('SELECT VALUE ARRAY_LENGTH(MAKESET(c.objects)) FROM c GROUP BY c.list');
+  expect(rows).toEqual([1]);
+});
