@@ -10,7 +10,14 @@ import { findFunction } from './functions/function-table.ts';
 import { compileLike, likeEffort, likeSteps, matchesLike } from './like-pattern.ts';
 import { isLiteral } from './literal.ts';
 import { LATER, LongWork } from './long-work.ts';
-import { compileBinary, compileCalculation, isArithmetic, isEqual, negate } from './operators.ts';
+import {
+  compileBetween,
+  compileBinary,
+  compileCalculation,
+  isArithmetic,
+  isEqual,
+  negate,
+} from './operators.ts';
 import {
   type ArrayNode,
   type BinaryNode,
@@ -26,7 +33,7 @@ import {
 } from './syntax.ts';
 import { withPath } from './touched-paths.ts';
 import { NO_FUNCTIONS } from './user-functions.ts';
-import { elementOf, emptyObject, isInheritedName, isPrimitive, memberOf, type Value } from './values.ts';
+import { elementOf, emptyObject, isInheritedName, isPrimitive, memberOf } from './values.ts';
 import { arrayOf, constantOf, literalArrayOf, literalOf, objectOf } from './whole-numbers.ts';
 
 /** Whether a row is kept: the expression is exactly true. */
@@ -197,9 +204,9 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       return negate(compileIn(expression, binder), expression.negated);
     case 'between': {
       const operand = compileExpression(expression.operand, binder);
-      const low = compileBinary('>=', operand, compileExpression(expression.low, binder), binder);
-      const high = compileBinary('<=', operand, compileExpression(expression.high, binder), binder);
-      return negate((frame) => both(low(frame), high(frame)), expression.negated);
+      const low = compileExpression(expression.low, binder);
+      const high = compileExpression(expression.high, binder);
+      return negate(compileBetween(operand, low, high), expression.negated);
     }
     case 'like':
       return negate(compileLikeNode(expression, binder), expression.negated);
@@ -268,11 +275,6 @@ function compileElement(object: Evaluator, index: Evaluator): Evaluator {
     if (typeof key === 'string') return memberOf(value, key);
     return typeof key === 'number' ? elementOf(value, key) : undefined;
   };
-}
-
-function both(a: Value, b: Value): Value {
-  if (a === false || b === false) return false;
-  return a === true && b === true ? true : undefined;
 }
 
 function compileUnary(node: UnaryNode, binder: Binder): Evaluator {

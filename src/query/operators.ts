@@ -74,10 +74,7 @@ export function compileBinary(
   const relational = RELATIONAL[operator];
   if (relational !== undefined) {
     return (frame) => {
-      const a = left(frame);
-      const b = right(frame);
-      noteComparison(a, b, frame);
-      const difference = compareRelational(a, b);
+      const difference = compared(left(frame), right(frame), frame);
       return difference === undefined ? undefined : relational(difference);
     };
   }
@@ -95,6 +92,22 @@ export function compileBinary(
       assert(operator === '||', 'the tables above hold all other operators');
       return compileJoin(left, right, binder);
   }
+}
+
+function compared(a: Value, b: Value, frame: Frame): number | undefined {
+  noteComparison(a, b, frame);
+  return compareRelational(a, b);
+}
+
+/** The operand is evaluated once: for each bound anew, every BETWEEN around it would double the work. */
+export function compileBetween(operand: Evaluator, low: Evaluator, high: Evaluator): Evaluator {
+  return (frame) => {
+    const value = operand(frame);
+    const aboveLow = compared(value, low(frame), frame);
+    const belowHigh = compared(high(frame), value, frame);
+    if ((aboveLow ?? 0) < 0 || (belowHigh ?? 0) < 0) return false;
+    return aboveLow === undefined || belowHigh === undefined ? undefined : true;
+  };
 }
 
 function compileJoin(left: Evaluator, right: Evaluator, binder: Binder): Evaluator {

@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { ArraySource, NO_POLICY, values } from '../../test/kit/array-source.ts';
+import { beginEnvironment } from './environment.ts';
+
+/** The rows, and how often chance was asked: it gives 0.1, 0.9, 0.1 and so on. */
+async function run(query: string, items = [{ id: '1' }]) {
+  let draws = 0;
+  const environment = beginEnvironment({ nowMs: () => 0, random: () => (draws++ % 2 === 0 ? 0.1 : 0.9) });
+  const rows = await values(new ArraySource(items, NO_POLICY), query, { environment });
+  return { rows, draws };
+}
+
+test('the operand of BETWEEN is evaluated once, however many of them stand inside each other', async () => {
+  expect((await run('SELECT VALUE RAND() BETWEEN 0 AND 0.5 FROM c')).rows).toEqual([true]);
+  const nested = `${'('.repeat(10)}RAND() < 2${' BETWEEN false AND true)'.repeat(10)}`;
+  expect(await run(`SELECT VALUE ${nested} FROM c`)).toEqual({ rows: [true], draws: 1 });
+});
