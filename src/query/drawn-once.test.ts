@@ -15,3 +15,8 @@ test('the operand of BETWEEN is evaluated once, however many of them stand insid
   const nested = `${'('.repeat(10)}RAND() < 2${' BETWEEN false AND true)'.repeat(10)}`;
   expect(await run(`SELECT VALUE ${nested} FROM c`)).toEqual({ rows: [true], draws: 1 });
 });
+
+test('a function of integers that has no value is evaluated once for its text', async () => {
+  const nested = `${'ToString(IntAdd('.repeat(10)}RAND()${', 1))'.repeat(10)}`;
+  expect(await run(`SELECT VALUE ${nested} FROM c`)).toEqual({ rows: [], draws: 1 });
+});

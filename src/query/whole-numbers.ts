@@ -166,5 +166,7 @@ export function integerCallOf(
 ): Evaluator {
   const [first = always(undefined), second = always(0n)] = operands.map(wholeOf);
   const whole: Whole = (frame) => reckon(operation, first(frame), second(frame));
-  return withWhole(operands.some(isKnownWhole) ? (frame) => toNumber(whole(frame)) : call, whole);
+  const evaluate: Evaluator = operands.some(isKnownWhole) ? (frame) => toNumber(whole(frame)) : call;
+  // Without an integer it has no value: to look again would double the work with each call around it.
+  return Object.assign(evaluate, { whole, write: (frame: Frame) => whole(frame)?.toString() });
 }
