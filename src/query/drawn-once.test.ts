@@ -20,3 +20,8 @@ test('a function of integers that has no value is evaluated once for its text', 
   const nested = `${'ToString(IntAdd('.repeat(10)}RAND()${', 1))'.repeat(10)}`;
   expect(await run(`SELECT VALUE ${nested} FROM c`)).toEqual({ rows: [], draws: 1 });
 });
+
+test('DISTINCT gives the draw that it has compared', async () => {
+  const items = ['1', '2', '3'].map((id) => ({ id }));
+  expect(await run('SELECT DISTINCT VALUE RAND() FROM c', items)).toEqual({ rows: [0.1, 0.9], draws: 3 });
+});

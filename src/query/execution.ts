@@ -16,6 +16,7 @@ import { parameterSize } from './parameters.ts';
 import { PostingMeter } from './posting-meter.ts';
 import { QueryMemory } from './query-memory.ts';
 import { RowCursor } from './row-levels.ts';
+import { rowText } from './row-text.ts';
 import type { ItemNumber, QuerySource, SourceItem } from './source.ts';
 
 /** The published minimum of a query, and prices in request units that keep its order of magnitude. */
@@ -399,16 +400,19 @@ export class Execution {
 
   /** Puts the row that the frame holds on the page, if it is one; nothing is changed before all is known. */
   #give(itemText: Buffer | undefined, isSeen = false): 'taken' | 'refused' {
-    const { projection } = this.compiled;
+    const { projection, drawsLots, block } = this.compiled;
     const distinct = this.#distinct;
     let identity: string | undefined;
+    let drawn: string | undefined;
     if (distinct !== undefined) {
       const value = projection.value(this.frame);
       identity = value === undefined ? undefined : distinct.unseen(value, this.frame);
       if (identity === undefined) return 'taken';
+      // Evaluated again it would be another row than the one that was compared.
+      if (drawsLots) drawn = rowText(value, block.site, this.frame);
     }
     const isGiven = !this.isReplaying && !isSeen;
-    const row = isGiven ? projection.project(this.frame, itemText) : undefined;
+    const row = isGiven ? (drawn ?? projection.project(this.frame, itemText)) : undefined;
     // The next page is handed the rows that were noted, and has to find one new that has no room here.
     if (row !== undefined && !this.page.offer(row)) return 'refused';
     if (identity !== undefined) distinct?.note(identity);
