@@ -408,3 +408,10 @@ test('every function survives every combination of odd arguments', () => {
   expect(({} as JsonObject).x).toBeUndefined();
   expect(Object.keys(Object.prototype)).toEqual([]);
 });
+
+test('a call has no more arguments than the stack takes', () => {
+  const call = (count: number) => `CONTAINS_ANY_CI(@t${',""'.repeat(count - 1)})`;
+  const parameters = { '@t': 'x'.repeat(200) };
+  expect(evaluate(call(16_000), parameters)).toBe('true');
+  expect(() => evaluate(call(60_000), parameters)).toThrow('more than 16000 arguments');
+});

@@ -66,6 +66,8 @@ const PARTS_MAX = 40_000;
 const SUBQUERY_PARTS = 50;
 /** The service publishes this limit. */
 const IN_VALUES_MAX = 16_000;
+/** They lie on the stack, several times over when one function hands them to the next. */
+const ARGUMENTS_MAX = 16_000;
 
 const SUBQUERY_WORDS = ['ARRAY', 'ALL', 'FIRST', 'LAST'] as const;
 
@@ -405,6 +407,9 @@ export class ExpressionParser {
   #parseCall(name: string, isUserDefined: boolean, location: { start: number; end: number }): Expression {
     this.#tokens.expectSymbol('(');
     const operands = this.#tokens.isSymbol(')') ? [] : this.parseList();
+    if (operands.length > ARGUMENTS_MAX) {
+      throw queryError('SC1001', `The call has more than ${ARGUMENTS_MAX} arguments.`, location);
+    }
     this.#tokens.expectSymbol(')');
     this.#height++;
     const span = { start: location.start, end: this.#tokens.peek(-1).end };
