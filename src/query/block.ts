@@ -9,6 +9,7 @@ import { rowReader } from './block-rows.ts';
 import { expressionSteps, type Predicate, predicateSteps } from './evaluate.ts';
 import type { Grouping } from './grouping.ts';
 import { type Projection, projectionSteps } from './projection.ts';
+import { PLACE_BYTES } from './query-memory.ts';
 import { allRows, COLLECTORS, valueOfRows } from './row-collector.ts';
 import { EFFORT_OF_STEP, type Level } from './row-levels.ts';
 import {
@@ -192,7 +193,7 @@ function* sourceSteps(source: Source, binder: Binder, isOutermost: boolean): Ste
   const site = binder.newSite();
   const reader = rowReader(block);
   const rows = (frame: Frame) => arrayOf(valueOfRows(reader, site, frame, allRows));
-  const all = iterates ? (frame: Frame) => rows(frame).flatMap(arrayOf) : rows;
+  const all = iterates ? (frame: Frame) => elementsOf(rows(frame), frame) : rows;
   // What reads the item is correlated with it, though no name around it was used.
   if (isCorrelated || isOutermost || changingCalls(binder) > changing) return all;
   const slot = binder.newSlot();
@@ -201,6 +202,16 @@ function* sourceSteps(source: Source, binder: Binder, isOutermost: boolean): Ste
     frame.slots[slot] ??= [...all(frame)] as Json[];
     return arrayOf(frame.slots[slot]);
   };
+}
+
+/** The elements of those rows that are arrays. @throws DatabaseError `BadRequest` when they are too many. */
+function elementsOf(rows: readonly Value[], { work }: Frame): readonly Value[] {
+  // Rows that take nothing may all be one long array. The list is kept only until the next one is made.
+  let bytes = 0;
+  for (const row of rows) bytes += PLACE_BYTES * arrayOf(row).length;
+  work.take(bytes);
+  work.release(bytes);
+  return rows.flatMap(arrayOf);
 }
 
 /** Calls that may give something else when they are evaluated again in the same execution. */

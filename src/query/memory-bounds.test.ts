@@ -124,3 +124,9 @@ describe('an order by long texts is read in passes that fit', () => {
     await expect(page(new ArraySource(alike, DEFAULT_POLICY), query)).rejects.toThrow(TOO_MUCH);
   });
 });
+
+test('arrays of a subquery that are joined count before they are put together', async () => {
+  const source = new ArraySource([{ few: count(90) }], NO_POLICY);
+  const query = 'SELECT TOP 1 VALUE y FROM c JOIN y IN (SELECT VALUE @list FROM x IN c.few)';
+  await expect(page(source, query, { parameters: { '@list': count(100_000) } })).rejects.toThrow(TOO_MUCH);
+});
