@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ArraySource, DEFAULT_POLICY, NO_POLICY, page } from '../../test/kit/array-source.ts';
 import type { JsonObject } from '../base/index.ts';
-import { QueryMemory } from './query-memory.ts';
+import { QueryMemory, sizeOf } from './query-memory.ts';
 
 const count = (length: number) => Array.from({ length }, (_, i) => i);
 const TOO_MUCH = /more than 64 MB/;
@@ -129,4 +129,11 @@ test('arrays of a subquery that are joined count before they are put together', 
   const source = new ArraySource([{ few: count(90) }], NO_POLICY);
   const query = 'SELECT TOP 1 VALUE y FROM c JOIN y IN (SELECT VALUE @list FROM x IN c.few)';
   await expect(page(source, query, { parameters: { '@list': count(100_000) } })).rejects.toThrow(TOO_MUCH);
+});
+
+test('a value is measured no further than any query may keep', () => {
+  // As of `[c.list, c.list, …]`, which is made in no time.
+  const size = sizeOf(count(100).map(() => LARGE.list ?? null));
+  expect(() => new QueryMemory().take(size)).toThrow(TOO_MUCH);
+  expect(size).toBeLessThan(70_000_000);
 });

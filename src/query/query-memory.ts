@@ -94,16 +94,32 @@ export const MEMBER_BYTES = 16;
 /** Bytes of an array or object without what is in it. */
 export const SHELL_BYTES = 32;
 
-/** About how many bytes a value takes in memory. */
+/**
+ * About how many bytes a value takes in memory; not told exactly above what an execution may keep. A value
+ * that has one array many times, in an array that it has many times, could not be gone through in years.
+ */
 export function sizeOf(value: Json): number {
+  return sizeUpTo(MEMORY_MAX, value);
+}
+
+function sizeUpTo(most: number, value: Json): number {
   switch (typeof value) {
     case 'string':
       return 24 + 2 * value.length;
     case 'object': {
       if (value === null) return 8;
       let size = SHELL_BYTES;
-      if (Array.isArray(value)) for (const element of value) size += PLACE_BYTES + sizeOf(element);
-      else for (const name of namesOf(value)) size += MEMBER_BYTES + sizeOf(value[name] as Json);
+      if (Array.isArray(value)) {
+        for (const element of value) {
+          if (size > most) break;
+          size += PLACE_BYTES + sizeUpTo(most - size, element);
+        }
+        return size;
+      }
+      for (const name of namesOf(value)) {
+        if (size > most) break;
+        size += MEMBER_BYTES + sizeUpTo(most - size, value[name] as Json);
+      }
       return size;
     }
     default:
