@@ -1,10 +1,9 @@
-import { assert, finish, type Json, SpreadMap, type Steps } from '../base/index.ts';
+import { assert, finish, type Json, SpreadMap } from '../base/index.ts';
 import type { Accumulator } from './aggregates.ts';
 import type { AggregateCall, Frame, GroupKey } from './binder.ts';
-import { canonicalSteps, effortOf, sizeSteps } from './long-values.ts';
+import { compactSteps, effortOf, IDENTITY_LENGTH_MAX, identitySteps, sizeSteps } from './long-values.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 import { ENTRY_BYTES, type MemoryCount, sizeOf } from './query-memory.ts';
-import { digestSteps } from './text-pieces.ts';
 import { canonicalText, type Value } from './values.ts';
 
 /** How the rows of a query become fewer. Without keys all of them become one, even if there are none. */
@@ -194,18 +193,7 @@ function sizeWithin(value: Json, site: number, frame: Frame): number {
   return Number(frame.work.valueOf(site, effort, () => finish(steps()), steps));
 }
 
-function* identitySteps(value: Json): Steps<string> {
-  return yield* compactSteps(yield* canonicalSteps(value));
-}
-
-const IDENTITY_LENGTH_MAX = 64;
-
 /** The text, or a digest that stands for one that is long: nobody has ever found two texts with one. */
 function compact(text: string): string {
   return text.length <= IDENTITY_LENGTH_MAX ? text : finish(compactSteps(text));
-}
-
-function* compactSteps(text: string): Steps<string> {
-  if (text.length <= IDENTITY_LENGTH_MAX) return text;
-  return `#${(yield* digestSteps(text)).digest('base64')}`;
 }

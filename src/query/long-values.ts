@@ -5,7 +5,7 @@ import { namesAtHand, namesOf } from './long-objects.ts';
 import { PIECE, sortedTexts } from './long-sort.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
 import { MEMBER_BYTES, PLACE_BYTES, SHELL_BYTES, sizeOf } from './query-memory.ts';
-import { endOfPiece } from './text-pieces.ts';
+import { digestSteps, endOfPiece } from './text-pieces.ts';
 import { canonicalText, deepEqual, VALUE_DEPTH_MAX, type Value } from './values.ts';
 
 /** Texts are looked at natively: so many characters are like one element. */
@@ -140,6 +140,19 @@ class TextMeter {
 /** As `canonicalText`. @throws DatabaseError as `checkRowLength`. */
 export function* canonicalSteps(value: Json): Steps<string> {
   return yield* textOf(value, true, new TextMeter());
+}
+
+/** A short text that only equal values have. @throws DatabaseError as `checkRowLength`. */
+export function* identitySteps(value: Json): Steps<string> {
+  return yield* compactSteps(yield* canonicalSteps(value));
+}
+
+export const IDENTITY_LENGTH_MAX = 64;
+
+/** The text, or a digest that stands for one that is longer. */
+export function* compactSteps(text: string): Steps<string> {
+  if (text.length <= IDENTITY_LENGTH_MAX) return text;
+  return `#${(yield* digestSteps(text)).digest('base64')}`;
 }
 
 /** As `JSON.stringify`. @throws DatabaseError as `checkRowLength`. */

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { ArraySource, DEFAULT_POLICY, NO_POLICY, page } from '../../test/kit/array-source.ts';
 import type { JsonObject } from '../base/index.ts';
 import { QueryMemory, sizeOf } from './query-memory.ts';
@@ -136,4 +136,15 @@ test('a value is measured no further than any query may keep', () => {
   const size = sizeOf(count(100).map(() => LARGE.list ?? null));
   expect(() => new QueryMemory().take(size)).toThrow(TOO_MUCH);
   expect(size).toBeLessThan(70_000_000);
+});
+
+test('elements of sets are told apart without keeping their texts', async () => {
+  const long = 'x'.repeat(100_000);
+  const added = vi.spyOn(Set.prototype, 'add');
+  const query = 'SELECT VALUE ARRAY_LENGTH(SetUnion([[@t, 1], [@t, 2]], [[@t, 1], [@t]]))';
+  const { rows } = await page(ONE, query, { parameters: { '@t': long } });
+  const kept = added.mock.calls.filter(([key]) => typeof key === 'string' && key.length > long.length).length;
+  added.mockRestore();
+  expect(rows).toEqual(['3']);
+  expect(kept).toBe(0);
 });

@@ -1,7 +1,7 @@
 import { finish, isJsonObject, type Json, type JsonObject, type Steps } from '../../base/index.ts';
 import { namesOf } from '../long-objects.ts';
 import { PIECE, sortedNumbers } from '../long-sort.ts';
-import { canonicalSteps, effortOf, equalSteps } from '../long-values.ts';
+import { effortOf, equalSteps, identitySteps } from '../long-values.ts';
 import { compareForOrder, deepEqual, isPrimitive, type Value } from '../values.ts';
 import {
   ARRAY_LENGTH_MAX,
@@ -212,7 +212,8 @@ function* forEachKey(array: readonly Json[], take: (element: Json, key: string) 
   let place = 0;
   for (const element of array) {
     const isOne = isPrimitive(element);
-    take(element, isOne ? '' : yield* canonicalSteps(element));
+    // Not the whole text: thousands of small elements may each have one string of megabytes.
+    take(element, isOne ? '' : yield* identitySteps(element));
     if (++place % (isOne ? PIECE : PIECE_OF_OBJECTS) === 0) yield;
   }
 }
