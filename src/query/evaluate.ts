@@ -9,7 +9,7 @@ import { lastPrepared } from './functions/built-in-function.ts';
 import { findFunction } from './functions/function-table.ts';
 import { compileLike, likeEffort, likeSteps, matchesLike } from './like-pattern.ts';
 import { isLiteral } from './literal.ts';
-import { LATER, LongWork } from './long-work.ts';
+import { EFFORT_OF_LARGE, LATER, LongWork } from './long-work.ts';
 import {
   compileBetween,
   compileBinary,
@@ -56,8 +56,10 @@ export function compileExpression(expression: Expression, binder: Binder): Evalu
   if (!isLiteral(expression)) return evaluator;
   const frame = frameOfText();
   const value = frame.work.attempt(() => evaluator(frame));
-  // What takes long is worked out once for each execution, while others have their turn.
-  return value === LATER ? onceInExecution(evaluator, binder) : constantOf(evaluator, value, frame);
+  // What takes long is worked out once for each execution, while others have their turn. So is what may be
+  // large: there its memory counts, and it is not kept with the text.
+  if (value === LATER || frame.work.effort > EFFORT_OF_LARGE) return onceInExecution(evaluator, binder);
+  return constantOf(evaluator, value, frame);
 }
 
 /** For what needs no row and no parameter. */

@@ -38,7 +38,7 @@ interface Done {
 }
 
 /** Values that took less are small. */
-const EFFORT_OF_LARGE = 1_024;
+export const EFFORT_OF_LARGE = 1_024;
 
 /** What a function's value takes besides what its operands have; the elements of an array may be theirs. */
 function bytesMade(value: Value): number {

@@ -148,3 +148,15 @@ test('elements of sets are told apart without keeping their texts', async () => 
   expect(rows).toEqual(['3']);
   expect(kept).toBe(0);
 });
+
+describe('texts that are much longer than what they are made of', () => {
+  const lengthOfMany = (expression: string, times: number) =>
+    `SELECT VALUE ARRAY_LENGTH([${count(times).map(() => expression)}]) FROM c`;
+
+  test.each([
+    'StringJoin(StringSplit(REPLICATE("a", 3000), "a"), REPLICATE("b", 3000))',
+    'REPLACE(REPLICATE("a", 5000), "a", REPLICATE("b", 2000))',
+  ])('count: %s', async (expression) => {
+    await expect(page(ONE, lengthOfMany(expression, 12))).rejects.toThrow(TOO_MUCH);
+  });
+});

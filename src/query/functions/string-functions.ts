@@ -229,6 +229,12 @@ function* replaceAll(text: Value, find: Value, replacement: Value): Steps<Value>
   return length > TEXT_LENGTH_MAX ? undefined : yield* joinedSteps(parts, replacement);
 }
 
+/** With the longest text that may come of it: what takes little effort is not counted as memory either. */
+function replaceEffort(text: Value, find: Value, replacement: Value): number {
+  const placesMax = lengthOf(text) / Math.max(1, lengthOf(find));
+  return lengthOf(text, find, replacement) + placesMax * copyingEffort(replacement);
+}
+
 function* joinedSteps(texts: readonly string[], separator: string): Steps<string> {
   if (texts.length <= PIECE) return texts.join(separator);
   const pieces: string[] = [];
@@ -339,7 +345,7 @@ export const STRING_FUNCTIONS: FunctionFamily = {
     stepwise(
       'REPLACE(text, find, replacement)',
       'with all occurrences replaced; `undefined` when `find` is empty',
-      { effort: lengthOf, steps: replaceAll },
+      { effort: replaceEffort, steps: replaceAll },
     ),
     pure('REPLICATE(text, times)', 'repeated; `undefined` above 10,000 characters', replicate),
     withLong(ofText('REVERSE', 'backwards', reversed), {
@@ -361,7 +367,7 @@ export const STRING_FUNCTIONS: FunctionFamily = {
       comparing((text, part) => text === part),
     ),
     stepwise('STRINGJOIN(array, separator)', 'the texts of an array in one', {
-      effort: lengthOf,
+      effort: (array, separator) => lengthOf(array, separator) + lengthOf(array) * copyingEffort(separator),
       steps: stringJoin,
     }),
     stepwise('STRINGSPLIT(text, separator)', 'an array of the texts between separators', {
