@@ -20,6 +20,7 @@ export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator
     const known = frame.slots[slot];
     if (Array.isArray(known)) return known[0];
     const value = evaluator(frame);
+    frame.work.keepConstant(value);
     frame.slots[slot] = value === undefined ? [] : [value];
     return value;
   });

@@ -110,6 +110,8 @@ export class LongWork {
   /** What values for the present row take is counted here. */
   memory = new QueryMemory();
   #taken = 0;
+  /** Apart from `memory`, which the next page may take over while it makes its constants anew. */
+  #constants: QueryMemory | undefined;
   #mayPostpone = false;
   #isReplay = false;
   #isLooking = false;
@@ -130,6 +132,12 @@ export class LongWork {
   take(bytes: number): void {
     this.#taken += bytes;
     this.memory.take(bytes);
+  }
+
+  /** Counts a value that is kept for all rows. @throws DatabaseError `BadRequest` when they take too much. */
+  keepConstant(value: Value): void {
+    this.#constants ??= new QueryMemory();
+    this.#constants.take(bytesMade(value));
   }
 
   /** Gives back what is kept no more; what belonged to a row before was given back with it. */

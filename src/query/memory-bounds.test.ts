@@ -160,3 +160,11 @@ describe('texts that are much longer than what they are made of', () => {
     await expect(page(ONE, lengthOfMany(expression, 12))).rejects.toThrow(TOO_MUCH);
   });
 });
+
+test('what is made of parameters once counts, also when an index is asked for it', async () => {
+  const source = new ArraySource([{ id: '1', a: 1 }], DEFAULT_POLICY);
+  const terms = count(40).map((i) => `c.a = CONCAT(@t, "${i}")`);
+  const parameters = { '@t': 'x'.repeat(2_000_000) };
+  const found = page(source, `SELECT * FROM c WHERE ${terms.join(' OR ')}`, { parameters });
+  await expect(found).rejects.toThrow(TOO_MUCH);
+});
