@@ -415,3 +415,8 @@ test('a call has no more arguments than the stack takes', () => {
   expect(evaluate(call(16_000), parameters)).toBe('true');
   expect(() => evaluate(call(60_000), parameters)).toThrow('more than 16000 arguments');
 });
+
+test('a number that no double can hold is not made of a text either', () => {
+  expect(evaluate('StringToArray("[1, [1e400]]")')).toBe('undefined');
+  expect(evaluate('IS_NUMBER(StringToObject(\'{"a": -1e400}\').a)')).toBe('false');
+});

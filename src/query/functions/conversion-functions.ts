@@ -32,7 +32,12 @@ function ofNested(name: string, about: string, isWanted: (value: Value) => boole
       if (typeof text !== 'string') return undefined;
       try {
         const value = yield* parseSteps(text);
-        return isWanted(value) && (yield* plainParts(value, () => undefined)) ? value : undefined;
+        let isInRange = true;
+        const look = (part: Json) => {
+          // `1e400` is read as infinity, which is no value: it would be written as null.
+          if (typeof part === 'number' && !Number.isFinite(part)) isInRange = false;
+        };
+        return isWanted(value) && (yield* plainParts(value, look)) && isInRange ? value : undefined;
       } catch (error) {
         if (!(error instanceof SyntaxError)) throw error;
         return undefined;
