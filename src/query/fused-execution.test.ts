@@ -92,3 +92,16 @@ describe('ORDER BY RANK in one request', () => {
     expect(longest).toBeLessThan(many.length / 2);
   });
 });
+
+describe('a plan that would be many times as long as its query is not made', () => {
+  const many = (text: string, times: number) => Array.from({ length: times }, () => text).join(', ');
+
+  test.each([
+    ['scores', `RRF(${many('FullTextScore(c.t, "lake")', 120)})`],
+    ['phrases', `FullTextScore(c.t, ${many('@long', 600)})`],
+  ])('of many %s', async (_, rank) => {
+    const parameters = { '@long': 'lake '.repeat(200_000) };
+    const found = rows(sources[0] as ArraySource, `SELECT * FROM c ORDER BY RANK ${rank}`, { parameters });
+    await expect(found).rejects.toThrow('too many or too long');
+  });
+});

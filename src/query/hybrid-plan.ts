@@ -27,6 +27,25 @@ const NO_TEXT_SCORE = -1;
 
 const PLACEHOLDER = 'documentdb-formattablehybridsearchquery';
 
+/**
+ * Characters of all texts that are made for one plan: four of the longest queries. That of each score has all
+ * scores, and parameters are written out wherever they stand, so a short query could fill the memory.
+ */
+const TEXTS_LENGTH_MAX = 2_097_152;
+
+/** Counts what is written for a plan. @throws DatabaseError `BadRequest` when it is too much. */
+type CountText = (length: number) => void;
+
+function textCounter({ compiled }: Planned): CountText {
+  let total = 0;
+  return (length) => {
+    total += length;
+    if (total <= TEXTS_LENGTH_MAX) return;
+    const message = 'The scores of the ORDER BY RANK clause are too many or too long.';
+    throw queryError('SC3020', message, { start: 0, end: compiled.text.length });
+  };
+}
+
 /** A query to be planned, with its parameters. */
 interface Planned {
   readonly compiled: CompiledQuery;
@@ -76,17 +95,22 @@ export function hybridPlan(planned: Planned): HybridPlan {
   const window = windowOf(compiled, frame);
   refuseUnsupported(compiled);
   const { calls, weights } = rankedScores(planned);
+  const countText = textCounter(planned);
   let textCount = 0;
   const components = calls.map((call, place) => {
     const isReversed = (weights[place] ?? 1) < 0;
     return isNamed(call, 'FULLTEXTSCORE')
-      ? textComponent(call, textCount++, isReversed, planned)
-      : vectorComponent(call, isReversed, planned);
+      ? textComponent(call, textCount++, isReversed, planned, countText)
+      : vectorComponent(call, isReversed, planned, countText);
   });
   const statistics = components.flatMap((component) => component.statistics ?? []);
   const wanted = window.skip + window.take;
   const count = Math.min(ROWS_MAX, Math.max(ROWS_MIN, 2 * wanted));
-  const queries = components.map((component) => componentQuery(compiled, components, component, count));
+  const queries = components.map((component) => {
+    const query = componentQuery(compiled, components, component, count);
+    countText(query.rewrittenQuery.length);
+    return query;
+  });
   for (const { rewrittenQuery } of queries) checkText(rewrittenQuery);
   return {
     globalStatisticsQuery:
@@ -189,19 +213,29 @@ function knownValue(expression: Expression, planned: Planned): Json | undefined 
 }
 
 /** `FullTextScore(path, phrase, …)`; phrases may also come as one list. `place`: among such scores. */
-function textComponent(call: CallNode, place: number, isReversed: boolean, planned: Planned): Component {
+function textComponent(
+  call: CallNode,
+  place: number,
+  isReversed: boolean,
+  planned: Planned,
+  countText: CountText,
+): Component {
   const { compiled } = planned;
   const [property, ...rest] = call.operands;
   const isPath = property !== undefined && (pathOf(property, itemAliases(compiled.tree))?.length ?? 0) > 0;
   if (!isPath) throw misuse('FullTextScore takes a path to a property first.', call.location);
-  const values = rest.map((phrase) => knownValue(phrase, planned));
-  const phrases = values.flatMap((value) => (Array.isArray(value) ? value : [value]));
-  const texts = phrases.map((phrase) => {
-    if (typeof phrase === 'string') return quote(phrase);
-    throw misuse('FullTextScore takes one or more texts to be looked for.', call.location);
+  const path = printExpression(property);
+  const texts = rest.flatMap((operand) => {
+    const value = knownValue(operand, planned);
+    return (Array.isArray(value) ? value : [value]).map((phrase) => {
+      if (typeof phrase !== 'string')
+        throw misuse('FullTextScore takes one or more texts to be looked for.', call.location);
+      // The statistics name the path for each phrase.
+      countText(path.length + phrase.length);
+      return quote(phrase);
+    });
   });
   if (texts.length === 0) throw misuse('FullTextScore takes texts to be looked for.', call.location);
-  const path = printExpression(property);
   const text =
     `_FullTextScore(${path}, [${texts.join(', ')}], {${PLACEHOLDER}-totaldocumentcount}, ` +
     `{${PLACEHOLDER}-totalwordcount-${place}}, {${PLACEHOLDER}-hitcountsarray-${place}})`;
@@ -219,9 +253,12 @@ function vectorComponent(
   call: CallNode,
   isReversed: boolean,
   { compiled, parameters, frame }: Planned,
+  countText: CountText,
 ): Component {
   const text = printExpression({ ...call, name: '_VectorScore' });
-  const alone = compileQuery(`SELECT *${fromText(compiled)} ORDER BY ${text}`);
+  const aloneText = `SELECT *${fromText(compiled)} ORDER BY ${text}`;
+  countText(aloneText.length);
+  const alone = compileQuery(aloneText);
   const isNearestHighest =
     alone.ranking?.isDescending(frameFor(alone, parameters, frame.environment)) ?? true;
   const isDescending = isNearestHighest !== isReversed;
