@@ -40,3 +40,11 @@ test('a text is compiled once, for each container by itself', () => {
   expect(one.compile(text)).toBe(one.compile(text));
   expect(other.compile(text)).not.toBe(one.compile(text));
 });
+
+test('a query may not grow without bounds by the definitions that it names', () => {
+  const query = `SELECT VALUE c.a = "${'x'.repeat(100_000)}" FROM c`;
+  const computed = compileComputedProperties([{ name: 'cp', query }]);
+  const naming = (times: number) => `SELECT VALUE [c.a${', c.cp'.repeat(times)}] FROM c`;
+  expect(() => computed.compile(naming(10))).not.toThrow();
+  expect(() => computed.compile(naming(11))).toThrow(/names computed properties too often/);
+});

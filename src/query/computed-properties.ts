@@ -41,19 +41,25 @@ interface Definition {
   readonly expression: Expression;
   /** The name of the item in it. */
   readonly alias: string;
+  /** Of its text. */
+  readonly length: number;
 }
 
 const CACHE_WEIGHT_MAX = 600_000;
+/** Characters of the definitions that one query names, each as often as it does: every mention is a copy. */
+const INSERTED_LENGTH_MAX = 1_048_576;
 
 /** @throws DatabaseError `BadRequest` for a definition that is none; its message names the property. */
 export function compileComputedProperties(properties: readonly ComputedProperty[]): ComputedProperties {
   const definitions = new Map(properties.map((property) => [property.name, define(property)]));
   const cache = new WeightedCache<string, CompiledQuery>(CACHE_WEIGHT_MAX);
   const compileParsed = function* (text: string, tree: Query): Steps<CompiledQuery> {
-    const rewritten = new Rewriter(definitions).query(tree);
+    const rewriter = new Rewriter(definitions);
+    const rewritten = rewriter.query(tree);
     yield;
     const compiled = yield* compileSteps(text, rewritten);
-    cache.set(text, compiled, text.length + 200);
+    // Who has compiled a long one piece by piece counts on finding it.
+    cache.set(text, compiled, Math.min(CACHE_WEIGHT_MAX, text.length + rewriter.insertedLength + 200));
     return compiled;
   };
   return {
@@ -92,7 +98,7 @@ function define({ name, query: text }: ComputedProperty): Definition {
     const isAllowed = !node.isUserDefined && findFunction(node.name)?.volatility === 'immutable';
     if (isAggregateName(node.name) || !isAllowed) throw refuse(`must not call ${node.name.toUpperCase()}`);
   });
-  return { expression: query.selection.expression, alias: aliasOf(source) ?? '' };
+  return { expression: query.selection.expression, alias: aliasOf(source) ?? '', length: text.length };
 }
 
 function isItem({ collection, iterates }: Source): boolean {
@@ -103,6 +109,8 @@ function isItem({ collection, iterates }: Source): boolean {
 type ItemNames = ReadonlySet<string>;
 
 class Rewriter {
+  /** Of the definitions that were put in. */
+  insertedLength = 0;
   readonly #definitions: ReadonlyMap<string, Definition>;
 
   constructor(definitions: ReadonlyMap<string, Definition>) {
@@ -164,7 +172,7 @@ class Rewriter {
         typeof step === 'string'
           ? { kind: 'member', object, name: step }
           : { kind: 'element', object, index: { kind: 'constant', value: step }, span: collection.location },
-      renamed(definition, collection.root, collection.location),
+      this.#inserted(definition, collection.root, collection.location),
     );
     const from = isOutermost
       ? [
@@ -191,10 +199,19 @@ class Rewriter {
     const name = this.#nameOf(expression, names);
     const definition = name === undefined ? undefined : this.#definitions.get(name);
     if (definition !== undefined && expression.kind === 'member' && expression.object.kind === 'name')
-      return renamed(definition, expression.object.name, expression.object.location);
+      return this.#inserted(definition, expression.object.name, expression.object.location);
     if (expression.kind === 'subquery')
       return { ...expression, query: this.#nested(expression.query, names) };
     return mapParts(expression, (part) => this.#expression(part, names));
+  }
+
+  #inserted(definition: Definition, name: string, location: Collection['location']): Expression {
+    this.insertedLength += definition.length;
+    if (this.insertedLength <= INSERTED_LENGTH_MAX) return renamed(definition, name, location);
+    const message =
+      'The query names computed properties too often: written out, they have more than ' +
+      `${INSERTED_LENGTH_MAX} characters.`;
+    throw new DatabaseError('BadRequest', message);
   }
 
   /** The computed property that the expression is; undefined for any other. */
