@@ -1,71 +1,55 @@
 import type { Steps } from '../base/index.ts';
 
-/** One character of the text (a UTF-16 unit, as LENGTH counts), or any run of them. */
-type Step =
-  | { readonly kind: 'run' }
-  | { readonly kind: 'any' }
-  | { readonly kind: 'unit'; readonly unit: number }
-  | {
-      readonly kind: 'set';
-      readonly isNegated: boolean;
-      readonly ranges: readonly (readonly [number, number])[];
-    };
-
-/** A LIKE pattern made ready to match. */
+/**
+ * A LIKE pattern that is known to be one. It is matched from its text: a pattern may have megabytes and stand
+ * in thousands of places, so nothing is kept for each of its characters.
+ */
 export interface LikePattern {
-  readonly steps: readonly Step[];
-  /** Most steps between two runs. */
+  readonly source: string;
+  /** The unit that takes the next one literally; -1 without one. */
+  readonly escapeUnit: number;
+  /** Most units of the source between two runs. */
   readonly longest: number;
 }
 
+const RUN = 0x25;
+const DASH = 0x2d;
+const OPENING = 0x5b;
+const CARET = 0x5e;
+const ANY = 0x5f;
+
 /**
- * `%` any run, `_` one character, `[a-d]` one of a set, `[^a-d]` one not in it; `escapeWith` takes the next
- * character literally. Undefined for a pattern that ends inside a set or behind its escape character.
+ * `%` any run, `_` one character (a UTF-16 unit, as LENGTH counts), `[a-d]` one of a set, `[^a-d]` one not in
+ * it; `escapeWith` takes the next character literally. Undefined for a pattern that ends inside a set or
+ * behind its escape character.
  */
-export function compileLike(pattern: string, escapeWith: string | undefined): LikePattern | undefined {
-  const steps: Step[] = [];
-  for (let i = 0; i < pattern.length; i++) {
-    const character = pattern.charAt(i);
-    if (character === escapeWith) {
-      i++;
-      if (i >= pattern.length) return undefined;
-      steps.push({ kind: 'unit', unit: pattern.charCodeAt(i) });
-    } else if (character === '%') {
-      if (steps[steps.length - 1]?.kind !== 'run') steps.push({ kind: 'run' });
-    } else if (character === '_') {
-      steps.push({ kind: 'any' });
-    } else if (character === '[') {
-      const close = pattern.indexOf(']', i + 1);
-      if (close < 0) return undefined;
-      steps.push(parseSet(pattern.slice(i + 1, close)));
-      i = close;
-    } else {
-      steps.push({ kind: 'unit', unit: pattern.charCodeAt(i) });
-    }
-  }
+export function compileLike(source: string, escapeWith: string | undefined): LikePattern | undefined {
+  const escapeUnit = escapeWith?.charCodeAt(0) ?? -1;
   let longest = 0;
-  let length = 0;
-  for (const { kind } of steps) {
-    length = kind === 'run' ? 0 : length + 1;
-    if (length > longest) longest = length;
+  let from = 0;
+  for (let i = 0; i < source.length; i++) {
+    const unit = source.charCodeAt(i);
+    if (unit === escapeUnit) i++;
+    else if (unit === OPENING) i = source.indexOf(']', i + 1);
+    else if (unit === RUN) from = i + 1;
+    if (i < 0 || i >= source.length) return undefined;
+    longest = Math.max(longest, i + 1 - from);
   }
-  return { steps, longest };
+  return { source, escapeUnit, longest };
 }
 
-function parseSet(body: string): Step {
-  const isNegated = body.startsWith('^');
-  const members = isNegated ? body.slice(1) : body;
-  const ranges: [number, number][] = [];
-  for (let i = 0; i < members.length; i++) {
-    const low = members.charCodeAt(i);
-    const isRange = members.charAt(i + 1) === '-' && i + 2 < members.length;
-    if (isRange) i += 2;
-    ranges.push([low, members.charCodeAt(i)]);
+/** Whether the unit is one of the set that stands between the brackets at two places. */
+function isInSet(source: string, open: number, close: number, unit: number): boolean {
+  const isNegated = source.charCodeAt(open + 1) === CARET;
+  for (let i = open + (isNegated ? 2 : 1); i < close; i++) {
+    const low = source.charCodeAt(i);
+    if (i + 2 < close && source.charCodeAt(i + 1) === DASH) i += 2;
+    if (low <= unit && unit <= source.charCodeAt(i)) return !isNegated;
   }
-  return { kind: 'set', isNegated, ranges };
+  return isNegated;
 }
 
-/** How far a match has come. */
+/** How far a match has come: `at` is a place in the text, `step` one in the pattern. */
 interface MatchPlace {
   at: number;
   step: number;
@@ -84,71 +68,65 @@ const CHARACTERS_PER_STEP = 32_768;
  */
 function matchFrom(
   place: MatchPlace,
-  steps: readonly Step[],
+  { source, escapeUnit }: LikePattern,
   text: string,
   most: number,
 ): boolean | undefined {
   let { at, step, runStep, runAt } = place;
-  for (let looks = 0; at < text.length; looks++) {
-    if (looks >= most) {
-      Object.assign(place, { at, step, runStep, runAt });
-      return undefined;
-    }
-    const current = steps[step];
-    if (current !== undefined && current.kind === 'run') {
-      runStep = step;
+  for (let looks = 0; looks < most; looks++) {
+    const unit = step < source.length ? source.charCodeAt(step) : undefined;
+    if (unit === RUN && unit !== escapeUnit) {
+      runStep = step++;
       runAt = at;
-      step++;
-    } else if (current !== undefined && matchesUnit(current, text.charCodeAt(at))) {
-      at++;
-      step++;
-    } else if (runStep >= 0) {
+      continue;
+    }
+    if (at >= text.length) return unit === undefined;
+    const given = text.charCodeAt(at++);
+    let matches = unit === given || unit === ANY;
+    if (unit === escapeUnit) matches = source.charCodeAt(++step) === given;
+    else if (unit === OPENING) {
+      const close = source.indexOf(']', step + 1);
+      matches = isInSet(source, step, close, given);
+      looks += close - step;
+      step = close;
+    }
+    if (matches) step++;
+    else if (runStep < 0) return false;
+    else {
       step = runStep + 1;
-      runAt++;
-      at = runAt;
-    } else {
-      return false;
+      at = ++runAt;
     }
   }
-  while (steps[step]?.kind === 'run') step++;
-  return step === steps.length;
+  Object.assign(place, { at, step, runStep, runAt });
+  return undefined;
 }
 
 /** Whether the whole text matches. */
-export function matchesLike({ steps }: LikePattern, text: string): boolean {
-  return matchFrom({ at: 0, step: 0, runStep: -1, runAt: 0 }, steps, text, Number.POSITIVE_INFINITY) === true;
+export function matchesLike(pattern: LikePattern, text: string): boolean {
+  const place: MatchPlace = { at: 0, step: 0, runStep: -1, runAt: 0 };
+  return matchFrom(place, pattern, text, Number.POSITIVE_INFINITY) === true;
 }
 
 /** The same in pieces. */
-export function* likeSteps({ steps }: LikePattern, text: string): Steps<boolean> {
+export function* likeSteps(pattern: LikePattern, text: string): Steps<boolean> {
   const place: MatchPlace = { at: 0, step: 0, runStep: -1, runAt: 0 };
   for (;;) {
-    const matches = matchFrom(place, steps, text, CHARACTERS_PER_STEP);
+    const matches = matchFrom(place, pattern, text, CHARACTERS_PER_STEP);
     if (matches !== undefined) return matches;
     yield;
   }
 }
 
 /**
- * Most work of a match, in looks: what stands between two runs may be compared at each place of the text.
+ * Most work of a match, in looks: the pattern is read, and what stands between two runs may be compared at
+ * each place of the text.
  */
-export function likeEffort({ longest }: LikePattern, text: string): number {
-  return (text.length * (1 + longest)) / LOOKS_LIKE_EFFORT;
+export function likeEffort({ source, longest }: LikePattern, text: string): number {
+  return (source.length + text.length * (1 + longest)) / LOOKS_LIKE_EFFORT;
 }
 
 /** A look takes some 5 ns. */
 const LOOKS_LIKE_EFFORT = 8;
-
-function matchesUnit(step: Exclude<Step, { kind: 'run' }>, unit: number): boolean {
-  switch (step.kind) {
-    case 'any':
-      return true;
-    case 'unit':
-      return step.unit === unit;
-    case 'set':
-      return step.ranges.some(([low, high]) => low <= unit && unit <= high) !== step.isNegated;
-  }
-}
 
 /** The text that every match starts with, and whether matching means just that. */
 export function likePrefix(
@@ -164,9 +142,14 @@ export function likePrefix(
 /** The only text that matches a pattern without wildcards; undefined for others. */
 export function exactText(pattern: string, escapeWith: string | undefined): string | undefined {
   let text = '';
-  for (const step of compileLike(pattern, escapeWith)?.steps ?? [{ kind: 'any' as const }]) {
-    if (step.kind !== 'unit') return undefined;
-    text += String.fromCharCode(step.unit);
+  let from = 0;
+  for (let i = 0; i < pattern.length; i++) {
+    const character = pattern.charAt(i);
+    if (character === escapeWith) {
+      text += pattern.slice(from, i);
+      from = ++i;
+      if (i >= pattern.length) return undefined;
+    } else if ('%_['.includes(character)) return undefined;
   }
-  return text;
+  return text + pattern.slice(from);
 }

@@ -272,3 +272,13 @@ test('a set of large values is made for a group with a large key', async () => {
   const { rows } = await run('SELECT VALUE ARRAY_LENGTH(MAKESET(c.objects)) FROM c GROUP BY c.list');
   expect(rows).toEqual([1]);
 });
+
+test('a long set in a pattern of LIKE is gone through while others have their turn', async () => {
+  let turns = 0;
+  const pause = async () => void turns++;
+  const parameters = { '@p': `%[${'0'.repeat(30_000)}]` };
+  const source = new ArraySource([{ text: 'x'.repeat(100) }], NO_POLICY);
+  const { rows } = await page(source, 'SELECT VALUE c.text LIKE @p FROM c', { parameters, pause });
+  expect(rows).toEqual(['false']);
+  expect(turns).toBeGreaterThan(20);
+});
