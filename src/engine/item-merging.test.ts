@@ -171,7 +171,7 @@ test('a patch that is not UTF-8 is refused as such an item is, and not stored as
   const body = Buffer.from('[{"op":"set","path":"/name","value":"M\xfcller"}]', 'latin1');
   await a.items.upsert({
     ...TARGET,
-    body: Buffer.from(JSON.stringify({ id: TARGET.id, pk: TARGET.partitionKey[0] })),
+    body: Buffer.from(JSON.stringify({ id: TARGET.id, pk: 'p' })),
   });
   await expect(a.items.patch(TARGET, body)).rejects.toMatchObject({ code: 'BadRequest' });
 });
