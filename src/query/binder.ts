@@ -119,8 +119,8 @@ export class Binder {
   readonly #prepared = new Map<Expression, Evaluator>();
   /** See `sizeOf`: all parts of a long expression are asked for theirs. */
   #sizes: Map<Expression, number> | undefined;
-  /** Of what was compiled. */
-  readonly #faults: QueryFault[] = [];
+  /** Of what was compiled, by code and place. */
+  readonly #faults = new Map<string, QueryFault>();
   readonly #parameters = new Map<string, number>();
   #scope = scopeIn(undefined);
   #slotCount = ITEM_SLOT + 1;
@@ -145,21 +145,19 @@ export class Binder {
    * does not matter: `check` refuses the query. One that stands where another does is not noted.
    */
   report(fault: QueryFault): void {
-    const isKnown = this.#faults.some(
-      ({ code, location }) => code === fault.code && location?.start === fault.location?.start,
-    );
-    if (!isKnown) this.#faults.push(fault);
+    const key = `${fault.code} ${fault.location?.start}`;
+    if (!this.#faults.has(key)) this.#faults.set(key, fault);
   }
 
   /** Notes a fault behind which nothing can be compiled. @throws DatabaseError `BadRequest` with all. */
   refuse(fault: QueryFault): never {
     this.report(fault);
-    throw queryErrors(this.#faults);
+    throw queryErrors([...this.#faults.values()]);
   }
 
   /** To be called before what was compiled is run. @throws DatabaseError `BadRequest` with all faults. */
   check(): void {
-    if (this.#faults.length > 0) throw queryErrors(this.#faults);
+    if (this.#faults.size > 0) throw queryErrors([...this.#faults.values()]);
   }
 
   /** Names of all parameters met, in the order of their numbers. */
