@@ -3,6 +3,7 @@ import { ArraySource, DEFAULT_POLICY, NO_POLICY, page } from '../../test/kit/arr
 import type { Json } from '../base/index.ts';
 import { EARTH, parseShape, type Shape, shapeArea, shapeDistance } from '../index/index.ts';
 import type { IndexingPolicy } from '../resource/index.ts';
+import { beginEnvironment, type GeospatialType } from './environment.ts';
 
 type Pair = [x: number, y: number];
 
@@ -95,4 +96,20 @@ test('a large geometry to be looked for in an index is read while others have th
   expect(indexed.rows).toEqual([]);
   // No item is near enough to be read: what takes turns is the search.
   expect(indexed.turns).toBeGreaterThan(2);
+});
+
+test('what one text gave on the Earth is not taken for a plane', async () => {
+  const line = { type: 'LineString', coordinates: ITEM.line.coordinates.slice(0, 100) };
+  const parameters = { '@line': line, '@point': { type: 'Point', coordinates: [-90, 43] } };
+  const distance = async (geospatialType: GeospatialType) => {
+    const environment = beginEnvironment({ nowMs: () => 0, random: () => 0 }, { geospatialType });
+    const source = new ArraySource([], NO_POLICY);
+    const { rows } = await page(source, 'SELECT VALUE ST_DISTANCE(@line, @point)', {
+      environment,
+      parameters,
+    });
+    return Number(rows[0]);
+  };
+  expect(await distance('Geography')).toBeGreaterThan(300_000);
+  expect(await distance('Geometry')).toBeCloseTo(3);
 });

@@ -15,7 +15,7 @@ import {
   shapesIntersect,
   shapesIntersectSteps,
 } from '../../index/index.ts';
-import type { QueryEnvironment } from '../environment.ts';
+import type { GeospatialType, QueryEnvironment } from '../environment.ts';
 import { effortOf } from '../long-values.ts';
 import { EFFORT_AT_ONCE } from '../long-work.ts';
 import type { Value } from '../values.ts';
@@ -107,7 +107,7 @@ function ofTwoShapes(
     const trial = new Trial();
     const atOnce = (environment: QueryEnvironment, first: Value, second: Value) => {
       if (first === undefined || second === undefined) return undefined;
-      if (trial.isOf(first, second) && trial.isDone) return trial.value;
+      if (trial.isOf(environment, first, second) && trial.isDone) return trial.value;
       const a = readFirst.read(environment, first);
       const b = readSecond.read(environment, second);
       return a.kind === 'shape' && b.kind === 'shape' ? evaluate(a.shape, b.shape) : undefined;
@@ -120,11 +120,11 @@ function ofTwoShapes(
           if (isFirstLong && isSecondLong) return effort + 2 * EFFORT_AT_ONCE;
           if (effort > EFFORT_AT_ONCE || !(isFirstLong || isSecondLong)) return effort;
           if (first === undefined || second === undefined) return effort;
-          if (trial.isOf(first, second)) return effort + trial.effort;
+          if (trial.isOf(environment, first, second)) return effort + trial.effort;
           const a = readFirst.read(environment, first);
           const b = readSecond.read(environment, second);
           if (a.kind !== 'shape' || b.kind !== 'shape') return effort;
-          return effort + trial.begin(first, second, steps(a.shape, b.shape));
+          return effort + trial.begin(environment, first, second, steps(a.shape, b.shape));
         },
         *steps(environment: QueryEnvironment, first: Value, second: Value): Steps<Value> {
           if (first === undefined || second === undefined) return undefined;
@@ -146,6 +146,7 @@ const EFFORT_OF_PIECE = 1_024;
  * long now and then: to tell, one has to begin.
  */
 class Trial {
+  #geospatialType: GeospatialType | undefined;
   #first: Value;
   #second: Value;
   isDone = false;
@@ -153,12 +154,13 @@ class Trial {
   /** Of what was done; more than may be done at once when that did not suffice. */
   effort = 0;
 
-  isOf(first: Json, second: Json): boolean {
-    return this.#first === first && this.#second === second;
+  isOf({ geospatialType }: QueryEnvironment, first: Json, second: Json): boolean {
+    return this.#first === first && this.#second === second && this.#geospatialType === geospatialType;
   }
 
   /** Does some of the steps, and gives the effort. Other executions of the text have the same trial. */
-  begin(first: Json, second: Json, steps: Steps<Value>): number {
+  begin({ geospatialType }: QueryEnvironment, first: Json, second: Json, steps: Steps<Value>): number {
+    this.#geospatialType = geospatialType;
     [this.#first, this.#second, this.isDone] = [first, second, false];
     this.effort = 2 * EFFORT_AT_ONCE;
     for (let piece = 1; piece <= PIECES_TRIED; piece++) {
