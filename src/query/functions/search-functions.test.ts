@@ -78,6 +78,13 @@ describe('full text', () => {
     expect(value('_FullTextScore(c.missing, ["a"], 1, 1, [1])')).toBeUndefined();
   });
 
+  test.each(['10, 100, [-0.5]', '10, 100, [-1]', '1e308, 1, [0]'])(
+    'the statistics %s give no score',
+    (given) => {
+      expect(value(`IS_DEFINED(_FullTextScore(c.text, ["bicycle"], ${given}))`)).toBe(false);
+    },
+  );
+
   test('phrases may come as parameters', () => {
     expect(value('FullTextContains(c.text, @p)', [{ name: '@p', value: 'lake' }])).toBe(true);
   });

@@ -147,7 +147,10 @@ function* score(text: AnalyzedText, reader: PropertyReader, operands: readonly V
   if (!isNumbers(hitCounts) || hitCounts.length !== phrases.length) return undefined;
   const occurrences: number[] = [];
   for (const phrase of phrases) occurrences.push(yield* occurrenceSteps(text, yield* reader.phrase(phrase)));
-  return bm25Score({ wordCount: countWords(text), occurrences }, { documentCount, wordCount, hitCounts });
+  const all = { documentCount, wordCount, hitCounts };
+  const found = bm25Score({ wordCount: countWords(text), occurrences }, all);
+  // Anybody can write statistics that no texts have.
+  return Number.isFinite(found) ? found : undefined;
 }
 
 function isNumbers(value: Json | undefined): value is number[] {
