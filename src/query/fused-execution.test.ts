@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { ArraySource, DEFAULT_POLICY, NO_POLICY, pages, rows, values } from '../../test/kit/array-source.ts';
+import { beginEnvironment } from './environment.ts';
 
 /** `t` has the word once among ever more others, `u` the other way round; `v` turns away from [1, 0]. */
 const objects = Array.from({ length: 12 }, (_, n) => ({
@@ -66,6 +67,15 @@ describe('ORDER BY RANK in one request', () => {
     const query = 'SELECT * FROM c WHERE c.n > 99 ORDER BY RANK FullTextScore(c.t, "lake")';
     for (const source of [...sources, new ArraySource([], DEFAULT_POLICY)])
       expect(await rows(source, query)).toEqual([]);
+  });
+
+  test('a row to which chance gives no value is left out', async () => {
+    let draws = 0;
+    const environment = beginEnvironment({ nowMs: () => 0, random: () => (++draws ** 2 % 11) / 11 });
+    const query =
+      'SELECT VALUE RAND() < 0.5 ? c.id : undefined FROM c ORDER BY RANK FullTextScore(c.t, "lake")';
+    const found = await values(sources[0] as ArraySource, query, { environment });
+    expect(found).toEqual(rising.filter((id) => found.includes(id)));
   });
 
   test('many rows are sorted in pieces', async () => {

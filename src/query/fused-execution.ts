@@ -25,7 +25,7 @@ type Execute = (compiled: CompiledQuery, options: ExecuteOptions) => Promise<Que
 
 interface ScoredRow {
   readonly _rid: string;
-  readonly payload: { readonly payload: Json; readonly componentScores: readonly number[] };
+  readonly payload: { readonly payload?: Json; readonly componentScores: readonly number[] };
 }
 
 /** A page that goes on behind `start.after` rows: each page ranks anew, and nothing is kept between them. */
@@ -83,7 +83,8 @@ async function rank(
   for (const component of plan.componentQueryInfos) {
     for (const row of await run(withStatistics(component.rewrittenQuery, statistics))) {
       const scored = row as unknown as ScoredRow;
-      if (!found.has(scored._rid)) found.set(scored._rid, scored);
+      // With RAND() a row may have a value when the condition asks, and none when it is written.
+      if (scored.payload.payload !== undefined && !found.has(scored._rid)) found.set(scored._rid, scored);
       counter.add();
       if (counter.isDue()) await turn();
     }
