@@ -22,6 +22,7 @@ import {
   type SubqueryNode,
 } from './syntax.ts';
 import { unsupported } from './syntax-error.ts';
+import { checkValueDepth } from './value-depth.ts';
 import { withPath } from './touched-paths.ts';
 import { elementOf, memberOf, type Value } from './values.ts';
 
@@ -66,6 +67,7 @@ export function* blockSteps(
   binder: Binder,
   { readsItem }: { readonly readsItem: boolean },
 ): Steps<Block> {
+  checkValueDepth(query);
   const from = yield* fromSteps(query.from ?? [], binder, readsItem);
   checkSelection(query, binder);
   const { predicate, levels } = yield* whereSteps(query.where, from, binder);
