@@ -12,6 +12,8 @@ export interface LikePattern {
   readonly longest: number;
 }
 
+/** Behind the pattern; no unit, nor what stands for no escape unit. */
+const END = -2;
 const RUN = 0x25;
 const DASH = 0x2d;
 const OPENING = 0x5b;
@@ -74,13 +76,15 @@ function matchFrom(
 ): boolean | undefined {
   let { at, step, runStep, runAt } = place;
   for (let looks = 0; looks < most; looks++) {
-    const unit = step < source.length ? source.charCodeAt(step) : undefined;
+    const unit = step < source.length ? source.charCodeAt(step) : END;
     if (unit === RUN && unit !== escapeUnit) {
       runStep = step++;
+      // A run at the end takes whatever is left.
+      if (step === source.length) return true;
       runAt = at;
       continue;
     }
-    if (at >= text.length) return unit === undefined;
+    if (at >= text.length) return unit === END;
     const given = text.charCodeAt(at++);
     let matches = unit === given || unit === ANY;
     if (unit === escapeUnit) matches = source.charCodeAt(++step) === given;
