@@ -22,8 +22,8 @@ import {
   type SubqueryNode,
 } from './syntax.ts';
 import { unsupported } from './syntax-error.ts';
-import { checkValueDepth } from './value-depth.ts';
 import { withPath } from './touched-paths.ts';
+import { checkValueDepth } from './value-depth.ts';
 import { elementOf, memberOf, type Value } from './values.ts';
 
 /** A query made ready to read rows. */

@@ -71,7 +71,7 @@ describe('ORDER BY RANK in one request', () => {
 
   test('a row to which chance gives no value is left out', async () => {
     let draws = 0;
-    const environment = beginEnvironment({ nowMs: () => 0, random: () => (++draws ** 2 % 11) / 11 });
+    const environment = beginEnvironment({ nowMs: () => 0, random: () => ((++draws) ** 2 % 11) / 11 });
     const query =
       'SELECT VALUE RAND() < 0.5 ? c.id : undefined FROM c ORDER BY RANK FullTextScore(c.t, "lake")';
     const found = await values(sources[0] as ArraySource, query, { environment });
