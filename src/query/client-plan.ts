@@ -94,7 +94,7 @@ function* planSteps(
   const query: PlannedQuery = {
     compiled,
     window: windowOf(compiled, frame),
-    isDescending: compiled.ranking?.isDescending(frame),
+    isDescending: yield* frame.work.settled(() => compiled.ranking?.isDescending(frame)),
     // A client sorts by score whatever ranges there are, and leaves out what OFFSET says.
     isSinglePoint: compiled.ranking === undefined && isSinglePoint(queryRanges),
     isCombining: compiled.isGathering || compiled.block.isDistinct,

@@ -7,6 +7,7 @@ import {
   type Condition,
   type IndexedPath,
   indexedPath,
+  type PrefixCondition,
   type TypeCheck,
   type ValuesCondition,
 } from './condition.ts';
@@ -117,7 +118,7 @@ function findValues(
   expression: Expression,
   names: PathNames,
   binder: Binder,
-  within: Condition | undefined,
+  within: PrefixCondition | undefined,
 ): ValuesCondition | undefined {
   const property = onlyPathIn(expression, itemsAmong(names));
   if (property === undefined) return undefined;
@@ -214,7 +215,7 @@ function findLike(node: LikeNode, names: PathNames, binder: Binder): Condition {
     const text = pattern(frame);
     return typeof text === 'string' ? likePrefix(text, node.escape) : undefined;
   };
-  const prefix: Condition = { kind: 'prefix', path, value: (frame) => beginning(frame)?.prefix };
+  const prefix: PrefixCondition = { kind: 'prefix', path, value: (frame) => beginning(frame)?.prefix };
   const matching = () =>
     findValues(node, names, binder, prefix) ?? ({ kind: 'opaque', narrowed: prefix } as const);
   if (node.pattern.kind === 'constant') {

@@ -19,7 +19,7 @@ export type Condition = (
   | { readonly kind: 'in'; readonly path: IndexedPath; readonly values: readonly Evaluator[] }
   /** Equal to an element of an array that only the execution knows. */
   | { readonly kind: 'among'; readonly path: IndexedPath; readonly array: Evaluator }
-  | { readonly kind: 'prefix'; readonly path: IndexedPath; readonly value: Evaluator }
+  | PrefixCondition
   | TypeCondition
   | WordsCondition
   | CellsCondition
@@ -68,7 +68,13 @@ export interface ValuesCondition {
   readonly property: DocumentPath;
   readonly holds: Predicate;
   /** What is known of the value beforehand. */
-  readonly within: Condition | undefined;
+  readonly within: PrefixCondition | undefined;
+}
+
+export interface PrefixCondition {
+  readonly kind: 'prefix';
+  readonly path: IndexedPath;
+  readonly value: Evaluator;
 }
 
 export type Comparison = '=' | '<' | '<=' | '>' | '>=';

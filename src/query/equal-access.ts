@@ -49,18 +49,16 @@ export function equalToAny(path: IndexedPath, values: readonly Value[], indexes:
   return union(values.map((value) => equalTo(path, value, indexes)));
 }
 
-/** The same of any number of values, which `evaluate` makes of a list. */
-export function* equalToManySteps<T>(
+/** The same of any number of values. */
+export function* equalToManySteps(
   path: IndexedPath,
-  list: readonly T[],
-  evaluate: (one: T) => Value,
+  list: readonly Value[],
   { indexes, steps }: { readonly indexes: IndexCoverage; readonly steps: StepCounter },
 ): Steps<Access> {
   const wanted = new PointValues();
   const shapes = new Shapes(path);
   let isWhole = true;
-  for (const one of list) {
-    const sought = evaluate(one);
+  for (const sought of list) {
     // Nothing is equal to these.
     if (sought === undefined || Number.isNaN(sought)) continue;
     steps.add();

@@ -376,7 +376,12 @@ function compileCall(node: CallNode, binder: Binder): Evaluator {
   }
   const found = findFunction(node.name);
   const operands = node.operands.map((operand) => compileExpression(operand, binder));
-  const fault = faultOfCall(node, found, (place) => operands[place]?.(frameOfText()));
+  const fault = faultOfCall(node, found, (place) => {
+    const frame = frameOfText();
+    const options = frame.work.attempt(() => operands[place]?.(frame));
+    // Options that take long are checked when they are used, as those in parameters are.
+    return options === LATER ? undefined : options;
+  });
   if (fault !== undefined) binder.report(fault);
   if (found === undefined || fault !== undefined) return () => undefined;
   if (found.name === 'TOSTRING' && first?.kind === 'name' && isInfinite(first, binder))

@@ -14,6 +14,7 @@ import { pathOf } from './document-path.ts';
 import { compileExpression } from './evaluate.ts';
 import { exactText } from './like-pattern.ts';
 import { isFalse, isLiteral } from './literal.ts';
+import { LATER } from './long-work.ts';
 import type { CallNode, Expression, InNode, LikeNode } from './syntax.ts';
 import { isPrimitive, type Value } from './values.ts';
 
@@ -108,7 +109,8 @@ class KeyFinder {
 
   /** Of anything but a chain of conditions. */
   *#find(expression: Expression): Steps<Keys> {
-    if (isLiteral(expression, 'parameters')) return this.#valueOf(expression) === true ? ALL_KEYS : [];
+    if (isLiteral(expression, 'parameters'))
+      return (yield* this.#valueSteps(expression)) === true ? ALL_KEYS : [];
     switch (expression.kind) {
       case 'member':
         return yield* this.#keysOf(expression, () => [true]);
@@ -125,7 +127,7 @@ class KeyFinder {
       case 'call':
         return yield* this.#keysOfCall(expression);
       case 'like': {
-        const text = expression.negated ? undefined : this.#onlyTextLike(expression);
+        const text = expression.negated ? undefined : yield* this.#onlyTextLike(expression);
         return text === undefined ? ALL_KEYS : yield* this.#keysOf(expression.operand, () => [text]);
       }
       default:
@@ -139,7 +141,7 @@ class KeyFinder {
     const values: Value[] = [];
     for (const item of items) {
       if (!isLiteral(item, 'parameters')) return ALL_KEYS;
-      values.push(this.#valueOf(item));
+      values.push(yield* this.#valueSteps(item));
       this.steps.add();
       if (this.steps.isDue()) yield;
     }
@@ -151,9 +153,9 @@ class KeyFinder {
     const isMagnitude =
       expression.kind === 'call' && !expression.isUserDefined && expression.name.toUpperCase() === 'ABS';
     const operand = isMagnitude ? expression.operands[0] : expression;
-    if (operand === undefined) return ALL_KEYS;
+    if (operand === undefined || this.#componentOf(operand) === undefined) return ALL_KEYS;
+    const value = yield* this.#valueSteps(literal);
     return yield* this.#keysOf(operand, () => {
-      const value = this.#valueOf(literal);
       if (!isMagnitude) return [value];
       if (typeof value !== 'number' || value < 0) return [];
       return value === 0 ? [0] : [value, -value];
@@ -161,8 +163,8 @@ class KeyFinder {
   }
 
   /** The text that alone is like a pattern without wildcards. */
-  #onlyTextLike({ pattern, escape: escapeWith }: LikeNode): string | undefined {
-    const text = isLiteral(pattern, 'parameters') ? this.#valueOf(pattern) : undefined;
+  *#onlyTextLike({ pattern, escape: escapeWith }: LikeNode): Steps<string | undefined> {
+    const text = isLiteral(pattern, 'parameters') ? yield* this.#valueSteps(pattern) : undefined;
     return typeof text === 'string' ? exactText(text, escapeWith) : undefined;
   }
 
@@ -175,15 +177,16 @@ class KeyFinder {
     if (named === 'IS_BOOL') return yield* this.#keysOf(first, () => [false, true]);
     if (named !== 'ARRAY_CONTAINS' || second === undefined || !isLiteral(first, 'parameters'))
       return ALL_KEYS;
-    if (!isFalse(isPartial)) return ALL_KEYS;
-    return yield* this.#keysOf(second, () => {
-      const array = this.#valueOf(first);
-      return Array.isArray(array) ? array : [];
-    });
+    if (!isFalse(isPartial) || this.#componentOf(second) === undefined) return ALL_KEYS;
+    const array = yield* this.#valueSteps(first);
+    return yield* this.#keysOf(second, () => (Array.isArray(array) ? array : []));
   }
 
-  #valueOf(expression: Expression): Value {
-    return compileExpression(expression, this.#binder)(this.#frame);
+  *#valueSteps(expression: Expression): Steps<Value> {
+    const evaluator = compileExpression(expression, this.#binder);
+    const evaluate = () => evaluator(this.#frame);
+    const value = this.#frame.work.attempt(evaluate);
+    return value === LATER ? yield* this.#frame.work.settled(evaluate) : value;
   }
 
   #componentOf(expression: Expression): number | undefined {

@@ -34,7 +34,7 @@ import {
   union,
   unionSteps,
 } from './access.ts';
-import { type Frame, ITEM_SLOT } from './binder.ts';
+import { type Evaluator, type Frame, ITEM_SLOT } from './binder.ts';
 import type { CompiledQuery } from './compiled-query.ts';
 import { compositePart } from './composite-access.ts';
 import {
@@ -48,7 +48,7 @@ import {
 import { type DocumentPath, itemWith } from './document-path.ts';
 import { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
 import type { Constants } from './last-access.ts';
-import { LongWork } from './long-work.ts';
+import { LATER, LongWork } from './long-work.ts';
 import { narrowed } from './narrowing.ts';
 import { type OrderKey, orderPaths } from './order-key.ts';
 import { cellsSteps, wordsSteps } from './search-access.ts';
@@ -74,7 +74,8 @@ export function* accessSteps(
   if (last !== undefined) return last;
   const binding = bindingTo(indexes, frame);
   const constants = lastAccess.constantsFor(indexes) ?? (yield* constantSteps(condition, binding));
-  const access = bindAgain(condition, constants, binding) ?? (yield* bindSteps(condition, binding));
+  const again = frame.work.attempt(() => bindAgain(condition, constants, binding));
+  const access = again === undefined || again === LATER ? yield* bindSteps(condition, binding) : again;
   lastAccess.keep(access, constants, indexes, frame.parameters);
   return access;
 }
@@ -140,7 +141,7 @@ function bindingTo(indexes: IndexCoverage, frame: Frame): Binding {
 }
 
 function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
-  const { steps } = binding;
+  const { steps, frame } = binding;
   steps.add();
   switch (condition.kind) {
     case 'and':
@@ -149,7 +150,8 @@ function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
       for (const term of condition.terms) {
         if (isSimple(term)) {
           steps.add();
-          terms.push(bindOne(term, binding));
+          const bound = frame.work.attempt(() => bindOne(term, binding));
+          terms.push(bound === LATER ? yield* bindOneSteps(term, binding) : bound);
         } else terms.push(yield* bindSteps(term, binding));
         if (steps.isDue()) yield;
       }
@@ -167,24 +169,36 @@ function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
     case 'words':
       return yield* wordsSteps(condition, binding.indexes, binding.frame);
     case 'in':
-      if (condition.values.length <= POINTS_MIN) return bindOne(condition, binding);
-      return yield* equalToManySteps(
-        condition.path,
-        condition.values,
-        (value) => value(binding.frame),
-        binding,
-      );
+      if (condition.values.length <= POINTS_MIN) return yield* bindOneSteps(condition, binding);
+      return yield* equalToManySteps(condition.path, yield* valueSteps(condition.values, binding), binding);
     case 'among': {
       const { path, array } = condition;
-      const elements = array(binding.frame);
+      const elements = yield* frame.work.settled(() => array(frame));
       // Nothing is in what is no array.
       if (!Array.isArray(elements)) return NOTHING;
       if (elements.length <= POINTS_MIN) return equalToAny(path, elements, binding.indexes);
-      return yield* equalToManySteps(path, elements, (element) => element, binding);
+      return yield* equalToManySteps(path, elements, binding);
     }
     default:
-      return bindOne(condition, binding);
+      return yield* bindOneSteps(condition, binding);
   }
+}
+
+/** What a property is compared with needs no row, and may take long all the same. */
+function bindOneSteps(condition: SimpleCondition, binding: Binding): Steps<Access> {
+  return binding.frame.work.settled(() => bindOne(condition, binding));
+}
+
+function* valueSteps(evaluators: readonly Evaluator[], { frame, steps }: Binding): Steps<Value[]> {
+  const values: Value[] = [];
+  for (const evaluator of evaluators) {
+    const evaluate = () => evaluator(frame);
+    const value = frame.work.attempt(evaluate);
+    values.push(value === LATER ? yield* frame.work.settled(evaluate) : value);
+    steps.add();
+    if (steps.isDue()) yield;
+  }
+  return values;
 }
 
 type SimpleCondition = Exclude<Condition, { kind: 'and' | 'or' | 'opaque' | 'cells' | 'words' | 'among' }>;
@@ -206,7 +220,8 @@ function isSimple(condition: Condition): condition is SimpleCondition {
   }
 }
 
-function bindOne(condition: SimpleCondition, { indexes, frame }: Binding): Access {
+function bindOne(condition: SimpleCondition, binding: Binding): Access {
+  const { indexes, frame } = binding;
   switch (condition.kind) {
     case 'fixed':
       return condition.value(frame) === true ? EVERYTHING : NOTHING;
@@ -228,7 +243,7 @@ function bindOne(condition: SimpleCondition, { indexes, frame }: Binding): Acces
     case 'type':
       return typeAccess(condition, indexes);
     case 'values':
-      return valuesAccess(condition, indexes, frame);
+      return valuesAccess(condition, binding);
     default:
       return unreachable(condition);
   }
@@ -245,17 +260,21 @@ function typeAccess({ path, type, isNegated }: TypeCondition, indexes: IndexCove
 }
 
 /** Values are looked at one by one, each once for all items that have it. */
-function valuesAccess(condition: ValuesCondition, indexes: IndexCoverage, frame: Frame): Access {
+function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
+  const { indexes, frame } = binding;
   const { path, property, holds, within } = condition;
-  const known = within === undefined ? UNKNOWN : bindCondition(within, indexes, frame);
+  const known = within === undefined ? UNKNOWN : bindOne(within, binding);
   if (known.kind === 'nothing' || !indexes.coverage(path.segments).indexed) return known;
   // Others are in the middle of a row.
   const own: Frame = { ...frame, slots: [...frame.slots], work: new LongWork() };
   const holdsFor = (value: Json | undefined): boolean | undefined => {
     own.slots[ITEM_SLOT] = itemWith(property, value);
     own.work.beginRow();
+    own.work.effort = 0;
     try {
-      return holds(own);
+      // What takes long is left to the rows, which can wait for it.
+      const isHeld = own.work.attempt(() => holds(own));
+      return isHeld === LATER ? undefined : isHeld;
     } catch (error) {
       // A row says so, if there is one.
       if (error instanceof DatabaseError) return undefined;

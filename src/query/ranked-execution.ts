@@ -108,7 +108,8 @@ async function rank(
   count: number,
 ): Promise<Float64Array> {
   if (count <= 0 || access.kind === 'nothing') return new Float64Array(0);
-  const scored = new ScoredItems(execution, ranking, count);
+  const isDescending = await execution.evaluate(() => ranking.isDescending(execution.frame));
+  const scored = new ScoredItems(execution, ranking.score, isDescending, count);
   const { vector, texts } = ranking;
   const { meter } = execution;
   const isIndexed =
@@ -207,10 +208,10 @@ async function rankByIndex(
   scored: ScoredItems,
 ): Promise<boolean> {
   const { source, epkRange, meter, frame } = execution;
-  const vector = readVector(search.vector(frame));
-  const options = search.options(frame);
+  const vector = readVector(await execution.evaluate(() => search.vector(frame)));
+  const options = await execution.evaluate(() => search.options(frame));
   if (vector === undefined || source.nearest === undefined) return false;
-  if (!search.isNearestFirst(frame)) return false;
+  if (!(await execution.evaluate(() => search.isNearestFirst(frame)))) return false;
   // An index knows who is near by the function of its policy; by another one others are.
   const embedding = embeddingAt(frame.environment, search.path);
   if (embedding !== undefined && embedding.distanceFunction !== options.distanceFunction) return false;
@@ -233,7 +234,7 @@ async function rankByIndex(
   const seen = new Set<ItemNumber>();
   // A filter that no index knows, or items that expired, may leave too few of those found.
   let count = scored.countMax;
-  let isExact = members !== undefined || search.bruteForce(frame) === true;
+  let isExact = members !== undefined || (await execution.evaluate(() => search.bruteForce(frame))) === true;
   for (;;) {
     const found = await source.nearest({ ...request, count, isExact });
     if (found === undefined) return false;
@@ -255,11 +256,11 @@ class ScoredItems {
   #best: Scored[] = [];
   #takenFor = 0;
 
-  constructor(execution: Execution, ranking: Ranking, countMax: number) {
+  constructor(execution: Execution, score: Ranking['score'], isDescending: boolean, countMax: number) {
     this.#execution = execution;
     this.countMax = countMax;
-    this.#score = ranking.score;
-    const sign = ranking.isDescending(execution.frame) ? -1 : 1;
+    this.#score = score;
+    const sign = isDescending ? -1 : 1;
     this.#compare = (a, b) => sign * (a.score - b.score) || a.number - b.number;
   }
 

@@ -32,10 +32,10 @@ export function* cellsSteps(
   const { indexed, grid } = indexes.coverage(path.segments);
   if (!indexed || grid === undefined) return UNKNOWN;
   const isEarth = frame.environment.geospatialType === 'Geography';
-  const value = shape(frame);
+  const value = yield* frame.work.settled(() => shape(frame));
   // Whether its rings cross is seen by the function, which then has no value for any item.
   const parsed = value === undefined ? undefined : yield* readShapeSteps(value, isEarth ? EARTH : PLANE);
-  const limit = reach === undefined ? 0 : reach(frame);
+  const limit = reach === undefined ? 0 : yield* frame.work.settled(() => reach(frame));
   if (parsed?.kind !== 'shape' || typeof limit !== 'number' || limit < 0) return NOTHING;
   const found = searchCells(parsed.shape, isEarth ? limit / EARTH_RADIUS_LEAST : limit, grid);
   if (found === undefined) return UNKNOWN;
@@ -56,7 +56,7 @@ export function* wordsSteps(
 ): Steps<Access> {
   if (!indexes.coverage(path.segments).indexed) return UNKNOWN;
   const analyzer = analyzerFor(languageOf(frame.environment, property));
-  const values = phrases.map((phrase) => phrase(frame));
+  const values = yield* frame.work.settled(() => phrases.map((phrase) => phrase(frame)));
   // As the functions have it: one that is no text leaves all without a value.
   if (!values.every((value) => typeof value === 'string')) return NOTHING;
   const found: Access[] = [];
