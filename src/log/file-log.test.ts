@@ -513,6 +513,17 @@ describe('a scrub', () => {
     await log.close();
   });
 
+  test('finds a header that has rotted, with which the log would not open again', async () => {
+    const disk = newDisk();
+    const log = await openOn(disk);
+    await fill(log, 1, 30);
+    disk.flipBit(segmentPath(DIRECTORY, 1), 25);
+    const finding = 'log segment 000000000001.segment is damaged at offset 0: its header does not check out';
+    expect((await log.scrub()).map(({ message }) => message)).toEqual([finding]);
+    await log.close();
+    await expect(openOn(disk)).rejects.toThrow(finding);
+  });
+
   test('does not miss a segment that is deleted meanwhile, and ends with the log', async () => {
     const disk = newDisk({ latency: { readMs: [2, 2] } });
     const log = await openOn(disk);

@@ -8,8 +8,7 @@ import { decodeTrailer, encodeFooter, isSameExtent, TRAILER_BYTES, type Trailer 
 import {
   DATA_START,
   damage,
-  decodeSegmentHeader,
-  HEADER_BYTES,
+  readHeader,
   type SegmentHeader,
   segmentName,
   segmentNumber,
@@ -185,13 +184,6 @@ async function rebuildFooter(
   const segment = SealedSegment.of(header, extent, footer);
   segment.points = undefined;
   return segment;
-}
-
-async function readHeader(file: DiskFile, number: number): Promise<SegmentHeader> {
-  const name = segmentName(number);
-  const header = decodeSegmentHeader(await file.read(0, HEADER_BYTES), name);
-  if (header.number !== number) throw damage(name, 0, `it says that it is segment ${header.number}`);
-  return header;
 }
 
 async function readTrailer(window: FileWindow, header: SegmentHeader): Promise<Trailer | undefined> {

@@ -3,7 +3,7 @@ import { LogDamagedError } from './log.ts';
 import { collectRows } from './replay.ts';
 import type { SealedSegment } from './sealed-segment.ts';
 import type { SegmentFiles } from './segment-files.ts';
-import { segmentName } from './segment-header.ts';
+import { readHeader, segmentName } from './segment-header.ts';
 
 /** 4 MiB a second: a full segment takes 16 seconds, and nobody waits for it. */
 const BYTES_PER_MS = 4096;
@@ -43,7 +43,10 @@ export class Scrub {
 
   async #check(segment: SealedSegment): Promise<LogDamagedError | undefined> {
     try {
-      await collectRows(this.#paced(segment), segment.header, segment.extent);
+      const file = this.#paced(segment);
+      // Reads go by the header in memory, but the next start needs the one on disk.
+      await readHeader(file, segment.number);
+      await collectRows(file, segment.header, segment.extent);
       return undefined;
     } catch (error) {
       // One that is being deleted cannot be read, and need not be.

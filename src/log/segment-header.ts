@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import type { DiskFile } from '../runtime/index.ts';
 import type { SegmentMark } from './frame.ts';
 import { LogDamagedError, LogVersionError } from './log.ts';
 
@@ -17,7 +18,7 @@ export interface SegmentHeader extends SegmentMark {
 }
 
 const SEGMENT_FORMAT = 1;
-export const HEADER_BYTES = 64;
+const HEADER_BYTES = 64;
 /** Where the first group stands: on a page that later writes never share with the header. */
 export const DATA_START = 4096;
 
@@ -38,8 +39,7 @@ export function encodeSegmentHeader(
   return bytes;
 }
 
-/** @throws LogVersionError for a newer format, LogDamagedError for anything else than a header. */
-export function decodeSegmentHeader(bytes: Buffer, name: string): SegmentHeader {
+function decodeSegmentHeader(bytes: Buffer, name: string): SegmentHeader {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC)) {
     throw damage(name, 0, 'it does not start as a segment does');
   }
@@ -54,6 +54,14 @@ export function decodeSegmentHeader(bytes: Buffer, name: string): SegmentHeader 
     seed: seedOf(mark),
     logId: Buffer.from(bytes.subarray(30, 46)),
   };
+}
+
+/** @throws LogVersionError for a newer format, LogDamagedError unless it is the header of that segment. */
+export async function readHeader(file: Pick<DiskFile, 'read'>, number: number): Promise<SegmentHeader> {
+  const name = segmentName(number);
+  const header = decodeSegmentHeader(await file.read(0, HEADER_BYTES), name);
+  if (header.number !== number) throw damage(name, 0, `it says that it is segment ${header.number}`);
+  return header;
 }
 
 export function seedOf(mark: Buffer): number {
