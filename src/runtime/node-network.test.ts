@@ -142,6 +142,19 @@ describe('channels', () => {
     expect(heard).toEqual(['last', 'closed']);
   });
 
+  test('deliver it also when they close before the other side has shown its proof', async () => {
+    const heard: string[] = [];
+    const { address } = await listen((channel) => {
+      channel.onFrame((frame) => heard.push(frame.toString()));
+      channel.onClose(() => heard.push('closed'));
+    });
+    const channel = await network.connect(address);
+    channel.send(Buffer.from('last'));
+    channel.close();
+    await until(() => heard.includes('closed'));
+    expect(heard).toEqual(['last', 'closed']);
+  });
+
   test('close when the connection breaks', async () => {
     const sockets: Socket[] = [];
     const server = createServer((socket) => sockets.push(socket));
@@ -211,6 +224,20 @@ describe('strangers', () => {
     channel.send(Buffer.from('echo'));
     await until(() => heard.length > 0);
     expect(heard).toEqual(['closed']);
+  });
+
+  test('that listen are told nothing but the proof, though the channel is closed', async () => {
+    const server = createServer();
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    opened.push({ close: () => server.close() });
+    const called = once(server, 'connection');
+    const { port } = server.address() as { port: number };
+    const channel = await network.connect(`127.0.0.1:${port}`);
+    channel.send(Buffer.from('a query'));
+    channel.close();
+    const [socket] = (await called) as [Socket];
+    socket.write(Buffer.alloc(32));
+    expect(Buffer.concat(await socket.toArray())).toEqual(proofAt(port));
   });
 });
 

@@ -14,8 +14,8 @@ const PROOF_TIMEOUT_MS = 10_000;
  * Frames over TCP: each is its length (4 bytes, big-endian) and its bytes. Nagle's delay is off, since
  * senders batch by themselves. Addresses are `host:port`, IPv6 hosts in brackets.
  *
- * Only networks with the same `secret` hear each other: both sides begin with a proof of it. The caller sends
- * its frames right behind its own, so that costs no round trip. Nothing is encrypted.
+ * Only networks with the same `secret` hear each other: both sides begin with a proof of it, and send no
+ * frame before they have the other's. Nothing is encrypted.
  */
 export function createTcpNetwork(secret: string): Network {
   return {
@@ -124,16 +124,20 @@ class TcpChannel implements Channel {
   #onFrame: ((frame: Buffer) => void) | undefined;
   #onClose: (() => void) | undefined;
 
-  /** Frames are given out only behind the other side's `proof`. */
+  /** Frames are given out, and leave, only behind the other side's `proof`. */
   constructor(socket: Socket, proof: Buffer, onProven?: () => void) {
     this.#socket = socket;
     // 'close' follows every error and is where we act.
     socket.on('error', () => undefined);
     socket.on('end', () => socket.destroy());
     socket.on('close', () => this.#closed());
+    // Whoever has taken the port of a process that died must not read what is asked of that one.
+    socket.cork();
     awaitProof(socket, proof, () => {
       this.#isProven = true;
-      this.#flow();
+      socket.uncork();
+      if (this.#isClosed) this.#end();
+      else this.#flow();
       onProven?.();
     });
   }
@@ -172,8 +176,13 @@ class TcpChannel implements Channel {
     if (this.#isClosed) return;
     this.#isClosed = true;
     // Finishes what was sent, then closes; a peer that does not read must not keep the socket for ever.
-    this.#socket.end();
     this.#socket.setTimeout(CONNECT_TIMEOUT_MS, () => this.#socket.destroy());
+    if (this.#isProven) this.#end();
+  }
+
+  /** Not before the proof: ending a socket uncorks it. */
+  #end(): void {
+    this.#socket.end();
     this.#socket.resume();
   }
 
