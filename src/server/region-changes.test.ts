@@ -382,4 +382,27 @@ describe('when the server ends in the middle', () => {
     await planet.run(5_000);
     expect(planet.names).toEqual(['A', 'C']);
   });
+
+  /** C has a write that nobody can get. */
+  async function beginCutOff(): Promise<void> {
+    await begin({ multipleWriteRegions: true });
+    planet.isolate('C');
+    await planet.until(planet.write('C', 'x', 1));
+  }
+
+  async function interruptRemoval(how: { readonly isForced: boolean }): Promise<void> {
+    planet.changes.remove('C', how).catch(() => undefined);
+    await planet.run(100);
+    await planet.restartChanges();
+    await planet.run(31_000);
+  }
+
+  test('a region that was offline is so again when its removal fails', async () => {
+    await beginCutOff();
+    await planet.until(planet.changes.takeOffline('C'));
+    const before = planet.directory.state.regions;
+    await interruptRemoval({ isForced: false });
+    expect(planet.directory.state.regions).toEqual(before);
+    expect(planet.failures.splice(0)).toEqual([expect.stringContaining("'C' stays")]);
+  });
 });

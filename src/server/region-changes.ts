@@ -113,7 +113,9 @@ export class RegionChanges {
     const isDrained = isThere && (await this.#isDrained(region, others, REMOVAL_MS));
     if (!isDrained && !isForced) {
       // Clients must not be sent to a region that was given up only because it cannot be removed.
-      const wasOffline = before?.phase === 'offline';
+      // If it was leaving already, as after a restart, only the mark tells whether it had served.
+      const wasOffline =
+        before?.phase === 'offline' || (before?.phase === 'leaving' && !before.isInterrupted);
       await directory.execute({ kind: wasOffline ? 'takeOffline' : 'bringOnline', region });
       if (!wasOffline) await hosts.join(region);
       throw new DatabaseError(

@@ -123,7 +123,7 @@ export class RegionPlanet {
   readonly random: SeededRandom;
   readonly failures: unknown[] = [];
   /** What the account's regions go through; here a region takes part once `changes` says so. */
-  readonly changes: RegionChanges;
+  changes: RegionChanges;
   readonly #options: RegionPlanetOptions;
   readonly #nodes = new Map<string, Node>();
   readonly #admission: AdmissionOptions;
@@ -141,12 +141,7 @@ export class RegionPlanet {
     this.directory = parts.directory;
     this.random = parts.random;
     const runtime = this.runtime.forRegion('server');
-    this.changes = new RegionChanges({
-      runtime,
-      directory: this.directory,
-      hosts: this.#hosts(),
-      log: (line) => this.failures.push(line),
-    });
+    this.changes = this.#newChanges();
     const latest = (region: string) => this.#statusOf(region);
     const marks = {
       get: async (region: string) => this.#caughtUp.get(region),
@@ -154,6 +149,22 @@ export class RegionPlanet {
     };
     const ask = async (region: string) => latest(region);
     this.#admission = { runtime, directory: this.directory, marks, latest, ask };
+  }
+
+  #newChanges(): RegionChanges {
+    return new RegionChanges({
+      runtime: this.runtime.forRegion('server'),
+      directory: this.directory,
+      hosts: this.#hosts(),
+      log: (line) => this.failures.push(line),
+    });
+  }
+
+  /** The change that is under way gives up as when the server ends, and is resumed as by the next one. */
+  restartChanges(): Promise<void> {
+    this.changes.stop();
+    this.changes = this.#newChanges();
+    return this.until(this.changes.resume());
   }
 
   #statusOf(name: string): RegionStatus | undefined {
