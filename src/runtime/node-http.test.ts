@@ -375,6 +375,13 @@ describe('limits', () => {
     expect(await raw(port, text).catch(() => 'cut off')).toMatch(/refused":431|cut off/);
   });
 
+  test('no header is lost behind many others: a page could hide so what its browser adds', async () => {
+    const { port } = await listen();
+    const many = Object.fromEntries(Array.from({ length: 2_100 }, (_, n) => [`h${n}`, '1']));
+    const answer = await ask(port, { headers: { ...many, 'x-custom': 'last' } });
+    expect(JSON.parse(answer.text).custom).toBe('last');
+  });
+
   test('without a refusal of its own the listener says it plainly', async () => {
     const listener = await listenHttp({ host: '127.0.0.1', port: 0, handler: mirror, bodyBytesMax: 10 });
     open.push(listener);

@@ -61,6 +61,8 @@ class NodeHttpListener {
     // A client that has said all it has to say still wants its answer; without this node ends the connection
     // at once, and a write that happened looks like one that did not. Node has it, its types do not.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
+    // Or node drops all beyond a thousand in silence, and a page could so hide the `Origin` of its browser.
+    this.#server.maxHeadersCount = 0;
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket) =>
       this.#refuseSocket(error, socket as Socket),
     );
