@@ -4,5 +4,5 @@ export { type Environment, type Reading, readFlags, type Source } from './flags.
 export { describeOptions } from './help.ts';
 export { endpointUrl, managementUrl } from './management-url.ts';
 export { flagOf, type Option, type OptionTable, type Values } from './option.ts';
-export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, RANGE_OPTIONS } from './options.ts';
+export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, RANGE_OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 export { type Latency, readOptions, type StartOptions, type StartOptionsResult } from './start-options.ts';

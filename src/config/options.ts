@@ -1,7 +1,7 @@
 import type { OptionTable } from './option.ts';
 
 /** The key that every emulator of this protocol publishes: a convenience for development, never a secret. */
-const WELL_KNOWN_KEY =
+export const WELL_KNOWN_KEY =
   'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
 
 /**

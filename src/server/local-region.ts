@@ -18,6 +18,7 @@ import {
   type SqlApi,
 } from '../api/sql/index.ts';
 import { AssertionError, Slots } from '../base/index.ts';
+import { WELL_KNOWN_KEY } from '../config/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { type FileLog, type LogDamagedError, openFileLog } from '../log/index.ts';
 import { ViewsForgetfulError } from '../partition/index.ts';
@@ -237,6 +238,7 @@ export class LocalRegion {
       engine: region.engine,
       runtime: region.runtime,
       keys: () => keys,
+      isKeyPublic: keys.primary === WELL_KNOWN_KEY,
       endpoints,
       onFault: (error) => {
         if (isOver()) return;

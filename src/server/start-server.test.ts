@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
+import { get, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -53,4 +55,16 @@ test("a staleness bound that is not the account's is refused, and none need be n
   }
   await startAndClose('--staleness', '20,10');
   await startAndClose();
+});
+
+test.each([
+  ['is refused with the well-known key', [], 403],
+  ['is asked to sign in with any other key', ['--key', 'AAAA'], 401],
+])('a page whose name was pointed at this machine %s', async (_, flags, status) => {
+  const { server } = await start(['--ephemeral', ...flags]);
+  onTestFinished(() => server.close());
+  const headers = { host: 'evil.example:8081', 'accept-language': '' };
+  const asked = get(`${server.endpoint}dbs`, { headers, agent: false });
+  const [answer] = (await once(asked, 'response')) as [IncomingMessage];
+  expect(answer.resume().statusCode).toBe(status);
 });

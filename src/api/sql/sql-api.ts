@@ -19,12 +19,15 @@ import { isQuery, isQueryPlan } from './query-request.ts';
 import { handleRanges } from './range-handlers.ts';
 import { type Route, routeOf } from './route.ts';
 import { handleScript, handleScripts } from './script-handlers.ts';
+import { refuseReboundPage } from './web-pages.ts';
 
 export interface SqlApiOptions {
   readonly engine: Engine;
   readonly runtime: Runtime;
   /** Asked on each request: give another object when a key changes, the same one otherwise. */
   readonly keys: () => AccountKeys;
+  /** Everybody knows a key, so a signature does not tell that the caller is no stranger's web page. */
+  readonly isKeyPublic?: boolean;
   /** Endpoints of the account's regions, as this client can reach them. */
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
   /** Told of every failure that is our own fault; the client has got a 500 by then. */
@@ -40,7 +43,7 @@ export interface SqlApi {
 
 /** The NoSQL protocol over HTTP; a failure of any kind is an answer with the protocol's status and body. */
 export function createSqlApi(options: SqlApiOptions): SqlApi {
-  const { engine, runtime, keys, endpoints, onFault } = options;
+  const { engine, runtime, keys, isKeyPublic = false, endpoints, onFault } = options;
   const service: Service = { engine, runtime, endpoints };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
@@ -54,6 +57,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
     const activityId = activityIds.next();
     try {
       const startedMs = runtime.monotonicMs();
+      if (isKeyPublic) refuseReboundPage(request);
       const route = routeOf(request.target);
       if (route === undefined) throw unknownRoute(request);
       const grant = authentication.check(request, route);
