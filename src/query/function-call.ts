@@ -1,5 +1,5 @@
 /** Calls of functions as closures. */
-import { assert, type Json } from '../base/index.ts';
+import { assert, finish, type Json } from '../base/index.ts';
 import type { Binder, Evaluator, Frame } from './binder.ts';
 import type {
   BuiltInFunction,
@@ -66,7 +66,8 @@ function longCallOf(
     frame.work.valueOf(
       site,
       effort(...values),
-      () => evaluate(...values),
+      // `evaluate` would compile a second time the pattern that `effort` has just compiled.
+      () => (isAlwaysCounted ? finish(steps(...values)) : evaluate(...values)),
       () => steps(...values),
     );
   if (isAlwaysCounted) {

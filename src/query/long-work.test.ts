@@ -1,11 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { ArraySource, NO_POLICY, page } from '../../test/kit/array-source.ts';
 import { finish, type Json, type JsonObject, type Steps } from '../base/index.ts';
+import { NO_ENVIRONMENT } from './environment.ts';
 import { FUNCTION_FAMILIES } from './functions/function-table.ts';
 import { parseSteps } from './long-json.ts';
 import { canonicalSteps, effortOf, equalSteps, jsonSteps, sizeSteps } from './long-values.ts';
 import { LATER, LongWork } from './long-work.ts';
 import { sizeOf } from './query-memory.ts';
+import { matchesCondition } from './resource-query.ts';
 import { canonicalText, deepEqual, type Value } from './values.ts';
 
 const count = (length: number) => Array.from({ length }, (_, i) => i);
@@ -281,4 +283,51 @@ test('a long set in a pattern of LIKE is gone through while others have their tu
   const { rows } = await page(source, 'SELECT VALUE c.text LIKE @p FROM c', { parameters, pause });
   expect(rows).toEqual(['false']);
   expect(turns).toBeGreaterThan(20);
+});
+
+describe('making regular expressions ready counts as work', () => {
+  const large = (i: number) => `a{500}${i}`;
+  const patterns = count(24).map(large);
+  async function turnsOf(query: string, items: JsonObject[]): Promise<number> {
+    let turns = 0;
+    await page(new ArraySource(items, NO_POLICY), query, { pause: async () => void turns++ });
+    return turns;
+  }
+
+  test.each<[string, string, JsonObject[]]>([
+    ['of items', 'SELECT VALUE RegexMatch("", c.p) FROM c', patterns.map((p) => ({ p }))],
+    [
+      'of elements',
+      'SELECT VALUE ARRAY(SELECT VALUE RegexMatch("", p) FROM p IN c.ps) FROM c',
+      [{ ps: patterns }],
+    ],
+    [
+      'of many calls in one row',
+      `SELECT VALUE [${patterns.map((p) => `RegexExtract(c.t, "${p}")`)}] FROM c`,
+      [{ t: '' }],
+    ],
+    [
+      'that turn out to be none',
+      'SELECT VALUE RegexMatch("", c.p) FROM c',
+      count(24).map((i) => ({ p: `${'a'.repeat(500)}${i}(` })),
+    ],
+    [
+      'with changing modifiers',
+      'SELECT VALUE RegexMatch("", "b{500}", c.m) FROM c',
+      count(24).map((i) => ({ m: i % 2 === 0 ? 'i' : 's' })),
+    ],
+  ])('patterns %s', async (_, query, items) => {
+    expect(await turnsOf(query, items)).toBeGreaterThan(5);
+  });
+
+  test('a pattern that stays counts once', async () => {
+    const items = count(24).map(() => ({ p: large(0) }));
+    expect(await turnsOf('SELECT VALUE RegexMatch("", c.p) FROM c', items)).toBeLessThan(2);
+  });
+
+  test('one pattern does not put off a condition, which a batch would have to refuse', () => {
+    expect(matchesCondition('FROM c WHERE RegexMatch(c.t, "c{900}")', { t: 'c' }, NO_ENVIRONMENT)).toBe(
+      false,
+    );
+  });
 });

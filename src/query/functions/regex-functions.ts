@@ -101,14 +101,22 @@ function ofRegex(
   isTest = false,
 ): BuiltInFunction {
   return bound(signature, about, () => {
+    /** Of the compiling that was done for the present call. */
+    let compiling = 0;
+    const preparer = (modifiers: string) =>
+      lastPrepared((pattern: string) => {
+        const regex = compileRegex(pattern, modifiers, isTest);
+        compiling = effortOfCompiling(pattern, regex);
+        return regex;
+      });
     let modifiersOfLast = '';
-    let prepare = lastPrepared((pattern: string) => compileRegex(pattern, '', isTest));
+    let prepare = preparer('');
     const callOf = ([text, pattern, modifiers = '', group = 0]: readonly Value[]): Call => {
       if (typeof text !== 'string' || typeof pattern !== 'string' || typeof modifiers !== 'string')
         return undefined;
       if (modifiers !== modifiersOfLast) {
         modifiersOfLast = modifiers;
-        prepare = lastPrepared((each) => compileRegex(each, modifiers, isTest));
+        prepare = preparer(modifiers);
       }
       const regex = prepare(pattern);
       if (regex === undefined || !isWholeNumber(group) || group < 0 || group > groupCountOf(regex))
@@ -125,12 +133,14 @@ function ofRegex(
       return call && (yield* search(call.regex, call.text, call.group));
     }
     function effort(...operands: Value[]): number {
+      compiling = 0;
       const call = checked(operands);
-      if (call === undefined) return 0;
+      if (call === undefined) return compiling;
       const { regex, text, group } = call;
-      if (isAutomaton(regex)) return effortOf(regex, text, group);
+      if (isAutomaton(regex)) return compiling + effortOf(regex, text, group);
       // Nobody knows beforehand how many ways there are: most searches end within the first piece.
-      return search(regex, text, group).next().done === true ? EFFORT_OF_PIECE : 2 * EFFORT_AT_ONCE;
+      const isBrief = search(regex, text, group).next().done === true;
+      return compiling + (isBrief ? EFFORT_OF_PIECE : 2 * EFFORT_AT_ONCE);
     }
     return { effort, steps, isAlwaysCounted: true };
   });
@@ -153,6 +163,19 @@ function worstOf(regex: RE2JS, text: string, group: number): number {
 const LOOKS_LIKE_EFFORT = 4;
 /** Of a search that tries one way after the other and ends soon. */
 const EFFORT_OF_PIECE = EFFORT_AT_ONCE / 16;
+
+/** Of compiling, for a character of the pattern or an instruction: about a microsecond when measured. */
+const EFFORT_OF_COMPILED_PART = 24;
+
+/**
+ * What it took to make a pattern ready, or to find that it is none. It is over when it is counted, so it is
+ * never by itself a reason to put off its call, for which a batch may have to refuse a condition.
+ */
+function effortOfCompiling(pattern: string, regex: Regex | undefined): number {
+  const instructions =
+    regex === undefined ? 0 : isAutomaton(regex) ? regex.programSize() : regex.program.length;
+  return Math.min(EFFORT_OF_COMPILED_PART * (pattern.length + instructions), 0.75 * EFFORT_AT_ONCE);
+}
 
 /** What a search takes at the worst. */
 function effortOf(regex: RE2JS, text: string, group: number): number {
