@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { DatabaseError } from '../errors/index.ts';
-import { compileComputedProperties } from './computed-properties.ts';
+import { type ComputedProperties, compileComputedProperties } from './computed-properties.ts';
+import { NO_ENVIRONMENT } from './environment.ts';
+import { matchesCondition } from './resource-query.ts';
 
 test.each<[query: string, why: RegExp]>([
   ['SELECT VALUE', /is not valid/],
@@ -47,4 +49,25 @@ test('a query may not grow without bounds by the definitions that it names', () 
   const naming = (times: number) => `SELECT VALUE [c.a${', c.cp'.repeat(times)}] FROM c`;
   expect(() => computed.compile(naming(10))).not.toThrow();
   expect(() => computed.compile(naming(11))).toThrow(/names computed properties too often/);
+});
+
+test('conditions of patches are kept by their size with the definitions that they name', () => {
+  const query = `SELECT VALUE c.a = "${'x'.repeat(50_000)}" FROM c`;
+  const properties = compileComputedProperties([{ name: 'cp', query }]);
+  let compiled = 0;
+  const computed: ComputedProperties = {
+    ...properties,
+    inFilter(filter) {
+      compiled++;
+      return properties.inFilter(filter);
+    },
+  };
+  const compiledOfTwoRounds = (name: string) => {
+    compiled = 0;
+    for (let i = 0; i < 20; i++)
+      matchesCondition(`FROM c WHERE c.${name} = ${i % 10}`, {}, NO_ENVIRONMENT, computed);
+    return compiled;
+  };
+  expect(compiledOfTwoRounds('a'), 'small ones are all kept').toBe(10);
+  expect(compiledOfTwoRounds('cp'), 'large ones give way').toBeGreaterThan(15);
 });

@@ -33,8 +33,8 @@ export interface ComputedProperties {
   compile(text: string): CompiledQuery;
   /** As `prepareQuery`. */
   prepare(text: string, turn: () => Promise<void>): Promise<void> | undefined;
-  /** The condition of a partial update, over items that have them. */
-  inFilter(filter: ItemFilter): ItemFilter;
+  /** The condition of a partial update, over items that have them, and the characters that it grew by. */
+  inFilter(filter: ItemFilter): ItemFilter & { readonly insertedLength: number };
 }
 
 interface Definition {
@@ -70,7 +70,11 @@ export function compileComputedProperties(properties: readonly ComputedProperty[
         await finishInTurns(compileParsed(text, tree), turn);
       });
     },
-    inFilter: (filter) => new Rewriter(definitions).filter(filter),
+    inFilter(filter) {
+      const rewriter = new Rewriter(definitions);
+      const { from, where } = rewriter.filter(filter);
+      return { from, where, insertedLength: rewriter.insertedLength };
+    },
   };
 }
 

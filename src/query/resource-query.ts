@@ -85,6 +85,8 @@ function* rowsOver(compiled: CompiledQuery, frame: Frame, resources: readonly Js
 interface ItemCondition {
   readonly holds: Predicate;
   readonly slotCount: number;
+  /** Of its text and of the definitions of computed properties, as often as it names them: each is a copy. */
+  readonly length: number;
 }
 
 type Conditions = WeightedCache<string, ItemCondition>;
@@ -110,7 +112,7 @@ export function matchesCondition(
   let condition = conditions.get(text);
   if (condition === undefined) {
     condition = compileCondition(text, computed);
-    conditions.set(text, condition, text.length + 200);
+    conditions.set(text, condition, condition.length + 200);
   }
   const slots = new Array<Value>(condition.slotCount).fill(undefined);
   slots[ITEM_SLOT] = item;
@@ -132,7 +134,7 @@ function conditionsOf(computed: ComputedProperties | undefined): Conditions {
 
 function compileCondition(text: string, computed: ComputedProperties | undefined): ItemCondition {
   const parsed = parseCondition(text);
-  const { from, where } = computed?.inFilter(parsed) ?? parsed;
+  const { from, where, insertedLength } = computed?.inFilter(parsed) ?? { ...parsed, insertedLength: 0 };
   const binder = new Binder(subquerySteps);
   const [source, joined] = from;
   const isItem =
@@ -141,5 +143,5 @@ function compileCondition(text: string, computed: ComputedProperties | undefined
   for (const name of itemAliases({ from })) binder.declare(name, ITEM_SLOT, { start: 0, end: 0 });
   const holds = where === undefined ? () => true : compilePredicate(where, binder);
   binder.check();
-  return { holds, slotCount: binder.slotCount };
+  return { holds, slotCount: binder.slotCount, length: text.length + insertedLength };
 }
