@@ -164,6 +164,22 @@ describe('the graph', () => {
     expect(numbers).toHaveLength(50);
     expect(numbers.every((number) => number % 3 === 1)).toBe(true);
   });
+
+  // Done in a moment; with a copy of all holders for each item it takes minutes.
+  test('an item comes and goes at the same cost however many have its vector', () => {
+    const index = indexOf('euclidean', 2, randomFrom(1));
+    const items = 100_000;
+    const first = () => nearest(index, [1, 0], { count: 3, beam: 10, isExact: false }).numbers;
+    for (let number = 0; number < items; number++) index.set(number, [1, 0]);
+    expect(first()).toEqual([0, 1, 2]);
+    for (let number = 0; number < items; number++) if (number !== 7) index.set(number, undefined);
+    expect(first()).toEqual([7]);
+    index.set(8, [1, 0]);
+    index.set(7, undefined);
+    expect(first()).toEqual([8]);
+    index.set(8, undefined);
+    expect(first()).toEqual([]);
+  });
 });
 
 describe('exact search', () => {

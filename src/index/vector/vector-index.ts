@@ -55,7 +55,7 @@ export class VectorIndex {
    * several.
    */
   #numbers = new Float64Array(0);
-  readonly #sharers = new Map<Slot, number[]>();
+  readonly #sharers = new Map<Slot, Set<number>>();
   readonly #byFingerprint = new Map<number, Slot>();
   /** Items whose vector has the right length but does not fit into the arrays. */
   readonly #odd = new Set<number>();
@@ -104,7 +104,8 @@ export class VectorIndex {
     const equal = this.#byFingerprint.get(fingerprint);
     if (equal !== undefined && this.#set.holds(equal, vector)) {
       this.#slots.set(number, equal);
-      this.#sharers.set(equal, [...this.#holders(equal), number]);
+      const sharers = this.#sharers.get(equal) ?? new Set(this.#holders(equal));
+      this.#sharers.set(equal, sharers.add(number));
       return;
     }
     const slot = this.#set.add(vector);
@@ -119,7 +120,7 @@ export class VectorIndex {
     if (this.#graph !== undefined) this.#waiting.add(slot);
   }
 
-  #holders(slot: Slot): readonly number[] {
+  #holders(slot: Slot): Iterable<number> {
     return this.#sharers.get(slot) ?? [this.#numbers[slot] as number];
   }
 
@@ -128,11 +129,12 @@ export class VectorIndex {
     const slot = this.#slots.get(number);
     if (slot === undefined) return;
     this.#slots.delete(number);
-    const [first, ...others] = this.#holders(slot).filter((holder) => holder !== number);
-    if (first !== undefined) {
-      this.#numbers[slot] = first;
-      if (others.length === 0) this.#sharers.delete(slot);
-      else this.#sharers.set(slot, [first, ...others]);
+    const sharers = this.#sharers.get(slot);
+    if (sharers !== undefined) {
+      sharers.delete(number);
+      if (sharers.size > 1) return;
+      for (const last of sharers) this.#numbers[slot] = last;
+      this.#sharers.delete(slot);
       return;
     }
     const fingerprint = fingerprintOf(this.#set.elements(slot));
@@ -235,7 +237,8 @@ export class VectorIndex {
     const numbers: number[] = [];
     for (const slot of slots) {
       for (const number of this.#holders(slot)) {
-        if (numbers.length < count && members?.has(number) !== false) numbers.push(number);
+        if (numbers.length >= count) return numbers;
+        if (members?.has(number) !== false) numbers.push(number);
       }
     }
     return numbers;
