@@ -184,6 +184,19 @@ describe('indexing policies', () => {
     [{ compositeIndexes: [[{ path: '/a' }, { path: '/b', order: 'up' }]] }, 'order'],
     [{ spatialIndexes: [{ path: '/l/*', types: ['Circle'] }] }, 'types'],
   ])('%j is refused', (indexingPolicy, reason) => refused({ indexingPolicy }, reason));
+
+  test('spatial and full-text indexes are at most 1,500 together', () => {
+    const paths = (length: number, ending = '') =>
+      Array.from({ length }, (_, n) => ({ path: `/p${n}${ending}` }));
+    const indexes = (spatial: number, texts: number) => ({
+      fullTextPolicy: { fullTextPaths: paths(texts) },
+      indexingPolicy: { spatialIndexes: paths(spatial, '/*'), fullTextIndexes: paths(texts) },
+    });
+    expect(() => define(indexes(750, 750))).not.toThrow();
+    refused(indexes(1501, 0), 'More than 1500 spatial and full-text indexes');
+    refused(indexes(0, 1501), 'More than 1500 spatial and full-text indexes');
+    refused(indexes(751, 750), 'More than 1500 spatial and full-text indexes');
+  });
 });
 
 describe('vectors and full text', () => {

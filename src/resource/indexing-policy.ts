@@ -17,6 +17,11 @@ export interface IndexingContext {
 }
 
 const PATHS_MAX = 1500;
+/**
+ * Spatial and full-text indexes together. The original publishes no limit; ours is that of other paths, since
+ * every step of each takes memory in every region, and a request can name a million steps.
+ */
+const SPECIAL_INDEXES_MAX = 1500;
 const COMPOSITES_MAX = 100;
 const COMPOSITE_PATHS_MIN = 2;
 const COMPOSITE_PATHS_MAX = 8;
@@ -36,6 +41,7 @@ export function parseIndexingPolicy(body: JsonObject = {}, context: IndexingCont
     if (automatic) throw refuse("Indexing mode 'none' needs 'automatic' to be false.");
     return { indexingMode, automatic, includedPaths: [], excludedPaths: [] };
   }
+  checkSpecialCount(body);
   return {
     indexingMode,
     automatic,
@@ -45,6 +51,12 @@ export function parseIndexingPolicy(body: JsonObject = {}, context: IndexingCont
     ...optional('vectorIndexes', parseVectorIndexes(body, context.vectorDimensions)),
     ...optional('fullTextIndexes', parseFullTextIndexes(body, context.fullTextPaths)),
   };
+}
+
+function checkSpecialCount(body: JsonObject): void {
+  const countOf = (name: string) => listAt(body, name)?.length ?? 0;
+  if (countOf('spatialIndexes') + countOf('fullTextIndexes') > SPECIAL_INDEXES_MAX)
+    throw refuse(`More than ${SPECIAL_INDEXES_MAX} spatial and full-text indexes.`);
 }
 
 function optional<K extends string, V>(name: K, value: V | undefined): { [name in K]?: V } {
