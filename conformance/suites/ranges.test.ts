@@ -1,4 +1,4 @@
-import type { Container, CosmosClient } from '@azure/cosmos';
+import type { Container, CosmosClient, FeedOptions } from '@azure/cosmos';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { connect, makeContainer, makeDatabase, SDKS, type Sdk } from '../harness/sdks.ts';
 import { runCommand, ServerProcess } from '../harness/server-process.ts';
@@ -79,6 +79,44 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
       });
       expect(sorted(found), query).toEqual(sorted(expected));
     }
+  });
+
+  test('get the rest of an order from a token of query control after a split, or are refused', async () => {
+    const made = await makeContainer(await makeDatabase(client), { throughput: 12_000 });
+    await fill(made, 27);
+    const iterate = (container: Container, more: FeedOptions = {}) =>
+      container.items.query<string>('SELECT VALUE c.id FROM c ORDER BY c.g', {
+        enableQueryControl: true,
+        maxItemCount: 4,
+        ...more,
+      });
+    const rows: string[] = [];
+    const places: { readonly continuationToken: string; readonly given: number }[] = [];
+    for (const iterator = iterate(made); iterator.hasMoreResults(); ) {
+      const { resources = [], continuationToken } = await iterator.fetchNext();
+      rows.push(...resources);
+      if (continuationToken !== undefined) places.push({ continuationToken, given: rows.length });
+    }
+    for (let left = 2; left > 0; left--) await change('split', server.management, made);
+    // One that knows of the split: others go on naming the old ranges, and are answered.
+    const container = connect(sdk, { endpoint: server.endpoint })
+      .database(made.database.id)
+      .container(made.id);
+    const outcomes = new Set<string>();
+    for (const { continuationToken, given } of places) {
+      const rest: string[] = [];
+      try {
+        for (const iterator = iterate(container, { continuationToken }); iterator.hasMoreResults(); )
+          rest.push(...((await iterator.fetchNext()).resources ?? []));
+      } catch (error) {
+        expect(error).toMatchObject({ code: 400 });
+        outcomes.add('refused');
+        continue;
+      }
+      expect(sorted(rest)).toEqual(sorted(rows.slice(given)));
+      outcomes.add('answered');
+    }
+    expect(outcomes).toEqual(new Set(['answered', 'refused']));
   });
 
   test('find the same in ranges that were made one as in those that they were', async () => {
