@@ -3,7 +3,14 @@ import type { Directory, PartitionRecord, ScriptRecord } from '../account/index.
 import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
 import type { Dot, HybridTime } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { epkOf, holdersOf, type ItemKey, type OpenConflict, type Partition } from '../partition/index.ts';
+import {
+  epkOf,
+  hasGivenWay,
+  holdersOf,
+  type ItemKey,
+  type OpenConflict,
+  type Partition,
+} from '../partition/index.ts';
 import { extractPartitionKey, partitionKeyRange } from '../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../script/index.ts';
 import type { ContainerHandle } from './container-handle.ts';
@@ -130,9 +137,7 @@ function argumentsOf(conflict: PlacedConflict, transaction: ScriptTransaction): 
     const put = transaction.get(holder);
     if (put !== undefined) others.push(itemOf(put.body));
   }
-  if (visible === undefined) {
-    return [incoming, null, loser.isTombstone === true || others.length === 0, others];
-  }
+  if (visible === undefined) return [incoming, null, !hasGivenWay(partition, conflict), others];
   const existing = itemOf(visible.body);
   // What it was a version of is gone; another item has its id by now.
   if (loser.isTombstone === true) return [incoming, null, true, [existing, ...others]];

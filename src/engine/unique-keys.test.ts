@@ -305,3 +305,50 @@ describe('two regions that took one value', () => {
     }
   });
 });
+
+describe('a merge procedure is told that the item is gone', () => {
+  const NOTING = `function (incoming, existing, isTombstone, conflicting) {
+    var told = [incoming.id, existing, isTombstone, conflicting.map(function (one) { return one.id; })];
+    __.upsertDocument(__.getSelfLink(), { id: 'note', pk: 'p', first: 'note', mail: 'note', told: told });
+  }`;
+
+  beforeEach(async () => {
+    const conflictResolutionPolicy = { mode: 'Custom', conflictResolutionProcedure: 'merge' };
+    await planet.makeContainer({ ...UNIQUE, conflictResolutionPolicy });
+    await west.engine.scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'merge', body: NOTING });
+  });
+
+  /** West writes the first and East the second, which wins; only East knows both. */
+  async function clash(loser: JsonObject, winner: JsonObject): Promise<void> {
+    await upsert(west, loser);
+    planet.skewMs += 5;
+    await upsert(east, winner);
+    await east.pull(west);
+  }
+
+  async function told(): Promise<Json | undefined> {
+    await west.pull(east);
+    return (await vi.waitFor(() => read(west, 'note'), { timeout: 5_000, interval: 5 })).told;
+  }
+
+  test.each([
+    ['changed', () => replace(east, person('b', { mail: 'n' }))],
+    ['deleted', () => east.items.delete(target('b'))],
+  ])('not when it gave way to another that was %s since', async (_, change) => {
+    await clash(person('a', { mail: 'm' }), person('b', { mail: 'm' }));
+    await change();
+    expect(await told()).toEqual(['a', null, false, []]);
+  });
+
+  test.each(['creates', 'replaces'])(
+    'when it was deleted after two %s, whoever has its values',
+    async (kind) => {
+      if (kind === 'replaces') await create(west, person('a'));
+      await meet();
+      await clash(person('a', { mail: 'm' }), person('a', { mail: 'n' }));
+      await east.items.delete(target('a'));
+      await create(east, person('b', { mail: 'm' }));
+      expect(await told()).toEqual(['a', null, true, ['b']]);
+    },
+  );
+});

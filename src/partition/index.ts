@@ -24,6 +24,7 @@ export {
   conflictsIn,
   contendersOf,
   contestedItems,
+  hasGivenWay,
   holdersOf,
   type OpenConflict,
   openConflicts,

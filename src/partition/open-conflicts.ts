@@ -25,6 +25,20 @@ export function holdersOf(partition: Partition, { key, loser }: OpenConflict): r
   return [...holders];
 }
 
+/**
+ * Of a loser whose item is not shown: whether that gave way to another over a unique value, and was neither
+ * deleted nor has expired. Who has the values now does not tell: they may have changed hands since.
+ */
+export function hasGivenWay(partition: Partition, { key, loser }: OpenConflict): boolean {
+  const item = partition.lookup(key);
+  if (partition.unique === undefined || item === undefined || loser.isTombstone === true) return false;
+  const { siblings, dead } = item.state;
+  if (dead.some(({ incarnation }) => incarnation === loser.incarnation)) return false;
+  // What gave way and was ended is carried as a create. So is the loser of two creates, of whose item no
+  // trace may be left: in doubt it gave way, since procedures drop a write whose item they are told is gone.
+  return isSuppressed(item) || (loser.isCreate && siblings.length === 0);
+}
+
 /** The loser's item, and those that claim one of its unique values, shown or not. */
 export function contestedItems({ unique }: Partition, { key, loser }: OpenConflict): readonly ItemKey[] {
   const others = unique?.valuesOf(key, loser.body).flatMap((value) => unique.claimants(value)) ?? [];
