@@ -470,3 +470,19 @@ describe('triggers', () => {
     await expect(engine().items.delete(stale)).rejects.toEqual(refused('PreconditionFailed'));
   });
 });
+
+test('scripts write to the partition key -0, though its sign does not come through the sandbox', async () => {
+  await script('trigger', 'pre', 'function () {}', { triggerType: 'Pre', triggerOperation: 'All' });
+  const write = { path: PATH, partitionKey: [-0], body: Buffer.from('{"id":"i","k":-0}') };
+  const created = await engine().items.create({ ...write, triggers: { pre: ['pre'], post: [] } });
+  expect(String(created.body)).toContain('{"id":"i","k":-0,');
+  const changing = `function (more) {
+    __.readDocument(__.getAltLink() + '/docs/i', function (error, item) {
+      __.replaceDocument(item._self, Object.assign(item, more));
+    });
+  }`;
+  await run(changing, [{ n: 0 }], [-0]);
+  const { body } = await engine().items.read({ ...target('i'), partitionKey: [-0] });
+  expect(String(body)).toContain('{"id":"i","k":-0,"n":0,');
+  await expect(run(changing, [{ k: 1 }], [-0])).rejects.toEqual(refused('BadRequest', 'does not match'));
+});

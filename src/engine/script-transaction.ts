@@ -3,7 +3,7 @@
  * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
  */
 import type { PartitionRecord } from '../account/index.ts';
-import { asBuffer, isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject, stringifyJson } from '../base/index.ts';
 import type { Dot } from '../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../errors/index.ts';
 import {
@@ -23,6 +23,8 @@ import {
   type PartitionKey,
   type ReadItem,
   readItem,
+  setAt,
+  valueAt,
 } from '../resource/index.ts';
 import { type Runtime, Turns } from '../runtime/index.ts';
 import { type HostAnswer, type HostRequest, outOfTime, ThreadWaits } from '../script/index.ts';
@@ -214,7 +216,8 @@ export class ScriptTransaction {
 
   #item(body: JsonObject): { readonly item: ReadItem; readonly key: ItemKey } {
     const { handle, key, epk } = this.#scope;
-    const item = readItem(Buffer.from(JSON.stringify(body)), handle.wanted);
+    signZeros(body, handle.keyPaths, key);
+    const item = readItem(Buffer.from(stringifyJson(body)), handle.wanted);
     matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
     this.#writtenBytes += item.text.length;
     if (this.#writtenBytes > WRITTEN_BYTES_MAX) {
@@ -306,6 +309,17 @@ export class ScriptTransaction {
 /** In linear time: without the look behind, each slash of a long run would begin another search. */
 export function trimSlashes(link: string): string {
   return link.replace(/^\/+|(?<!\/)\/+$/g, '');
+}
+
+/**
+ * Gives a zero in the partition key of `body` the sign that it has in `key`. All that enters or leaves the
+ * sandbox is JSON as JavaScript writes it, with 0 for -0, and as partition key values the two differ.
+ */
+function signZeros(body: JsonObject, paths: ContainerHandle['keyPaths'], key: PartitionKey): void {
+  for (const [place, path] of paths.entries()) {
+    const component = key[place];
+    if (component === 0 && valueAt(body, path) === 0) setAt(body, path, component);
+  }
 }
 
 function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {
