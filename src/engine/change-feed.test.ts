@@ -376,4 +376,25 @@ describe('all versions and deletes', () => {
       'delete y= 6<6',
     ]);
   });
+
+  test('the log is searched once for a page of writes whose items are gone, and not for each', async () => {
+    await planet.makeContainer(history);
+    const ids = Array.from({ length: 30 }, (_, n) => `i${n}`);
+    for (const id of ids) await put(a, id, { n: 0 });
+    await b.pull(a);
+    for (const id of ids) await put(a, id, { n: 1 });
+    for (const id of ids.slice(0, 20)) await remove(b, id);
+    const { etag } = await changes(b, NOW, ALL);
+    await b.pull(a);
+    for (const id of ids.slice(20)) await remove(b, id);
+    const reading = vi.spyOn(b.log, 'read');
+    const found = told(await changes(b, etag, ALL)).map((one) => one.split('=')[0]);
+    expect(found).toEqual([
+      ...ids.slice(0, 20).flatMap((id) => [`replace ${id}`, `delete ${id}`]),
+      ...ids.slice(20).map((id) => `replace ${id}`),
+      ...ids.slice(20).map((id) => `delete ${id}`),
+    ]);
+    // Short reads are those for the versions before.
+    expect(reading.mock.calls.filter(([, , bytesMax]) => bytesMax >= 64 << 10)).toHaveLength(2);
+  });
 });

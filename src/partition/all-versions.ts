@@ -11,7 +11,7 @@ import type { Incarnation, ItemOperation, StoredPut } from '../merge/index.ts';
 import type { Store } from '../store/index.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { holds } from './descent.ts';
-import { type Change, decodeEntry, type EntryHead, peekEntry } from './entry.ts';
+import { decodeEntry, type EntryHead, peekDot } from './entry.ts';
 import { candidateOf } from './item-cache.ts';
 import type { ItemKey } from './item-key.ts';
 import { glance, isAhead } from './newest-versions.ts';
@@ -53,6 +53,7 @@ interface Told extends Omit<ItemVersion, 'previous'> {
  * A write to an item that is not there now: a delete that its origin had not seen may have been told before.
  */
 interface Doubt {
+  readonly key: ItemKey;
   readonly incarnation: Incarnation;
   /** What its origin had seen. */
   readonly context: VersionVector;
@@ -68,10 +69,12 @@ export async function readVersions(
 ): Promise<ItemVersions> {
   const scan = new AllVersions(partition, store, request);
   const scanned = await scanChanges(partition, request, scan);
+  const doubts = scan.told.flatMap(({ doubt }) => doubt ?? []);
+  const ended = await findEnded(partition, doubts, request.turn);
   const versions: ItemVersion[] = [];
   for (const { replaced, doubt, ...version } of scan.told) {
     versions.push({ ...version, previous: replaced && (await scan.previousOf(version, replaced)) });
-    if (doubt !== undefined && (await scan.wasEnded(version.key, doubt))) versions.push(endOf(version));
+    if (doubt !== undefined && ended.has(doubt)) versions.push(endOf(version));
     await request.turn();
   }
   return { ...scanned, versions, bytes: scan.bytes };
@@ -108,7 +111,7 @@ class AllVersions implements ChangeScan {
       const shown = candidateOf(item);
       if (operation.kind !== 'settle') {
         const isNew = replaced !== undefined && replaced[place] === undefined;
-        const doubt = shown === undefined ? doubtIn(operation, this.#request.seen) : undefined;
+        const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
         this.#tell({ ...toldOf(operation, isNew), key: itemKey, lsn, replaced: replaced?.[place], doubt });
       }
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
@@ -133,27 +136,51 @@ class AllVersions implements ChangeScan {
     const put = changes.findLast((one) => one.itemKey === key && one.operation.kind === 'put')?.operation;
     return { lsn, body: put?.kind === 'put' ? put.body : undefined };
   }
+}
 
-  /**
-   * Whether the reader was told before that the item had been deleted, by somebody who did not see the write.
-   */
-  async wasEnded(key: ItemKey, { incarnation, context, told }: Doubt): Promise<boolean> {
-    const isEnd = ({ itemKey, operation }: Change) =>
-      itemKey === key && operation.kind === 'delete' && operation.incarnations.includes(incarnation);
-    let lsn = this.#partition.coveredLsn(context);
-    for (let left = told.total() - lsn; left > 0; ) {
-      const entries = await this.#partition.read(lsn + 1, READ_BYTES);
-      if (entries.length === 0) return false;
-      for (const bytes of entries) {
-        const { dot } = peekEntry(bytes);
-        if (!told.covers(dot)) continue;
-        left -= 1;
-        if (!context.covers(dot) && decodeEntry(bytes).changes.some(isEnd)) return true;
-      }
-      lsn += entries.length;
-    }
-    return false;
+/**
+ * Those of whose items the reader was told before that they had been deleted, by somebody who did not see the
+ * write. One search for all of a page: after a cut each would go through all that was written here meanwhile.
+ */
+async function findEnded(
+  partition: Partition,
+  doubts: readonly Doubt[],
+  turn: ChangesRequest['turn'],
+): Promise<ReadonlySet<Doubt>> {
+  const ended = new Set<Doubt>();
+  // It only grows along a page.
+  const told = doubts.at(-1)?.told;
+  if (told === undefined) return ended;
+  const byKey = new Map<ItemKey, Doubt[]>();
+  let lsn = told.total();
+  for (const doubt of doubts) {
+    const others = byKey.get(doubt.key);
+    if (others === undefined) byKey.set(doubt.key, [doubt]);
+    else others.push(doubt);
+    lsn = Math.min(lsn, partition.coveredLsn(doubt.context));
   }
+  for (let left = told.total() - lsn; left > 0 && ended.size < doubts.length; ) {
+    const entries = await partition.read(lsn + 1, READ_BYTES);
+    if (entries.length === 0) break;
+    for (const bytes of entries) {
+      if (!told.covers(peekDot(bytes))) continue;
+      left -= 1;
+      for (const { itemKey, operation } of decodeEntry(bytes).changes) {
+        if (operation.kind !== 'delete') continue;
+        for (const doubt of byKey.get(itemKey) ?? []) if (ends(operation, doubt)) ended.add(doubt);
+      }
+    }
+    lsn += entries.length;
+    await turn();
+  }
+  return ended;
+}
+
+function ends(
+  { dot, incarnations }: Extract<ItemOperation, { kind: 'delete' }>,
+  { incarnation, context, told }: Doubt,
+): boolean {
+  return told.covers(dot) && !context.covers(dot) && incarnations.includes(incarnation);
 }
 
 /** How an operation on an item is told. */
@@ -175,9 +202,9 @@ function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {
 /**
  * `seen`: what the reader is told of with this operation. Undefined when its origin had seen all the rest.
  */
-function doubtIn(operation: ItemOperation, seen: VersionVector): Doubt | undefined {
+function doubtIn(key: ItemKey, operation: ItemOperation, seen: VersionVector): Doubt | undefined {
   if (operation.kind !== 'put' || operation.context.total() >= seen.total() - 1) return undefined;
-  return { incarnation: operation.incarnation, context: operation.context, told: seen.clone() };
+  return { key, incarnation: operation.incarnation, context: operation.context, told: seen.clone() };
 }
 
 /** Whether it is what the operation wrote, and nothing else. */
