@@ -1,5 +1,5 @@
 // What a host does in the background, and what meets it there: other policies, splits, drops, transactions.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { EVERYTHING, makeFolder, PartitionNode } from '../../test/kit/partition-node.ts';
 import { VersionVector } from '../causality/index.ts';
 import { compileIndexingPolicy } from '../index/index.ts';
@@ -236,6 +236,35 @@ test('an heir that still grows when it is to succeed applies each entry once', a
   };
   await Promise.all([growing, host.succeed(1, heirs())]);
   expect(host.get(2)?.applied.lsn).toBe(2);
+});
+
+test('an heir that was split before it served here leaves no views behind', async () => {
+  // Views of what was split are kept for some seconds.
+  const after: typeof real.after = (ms, task) => real.after(Math.min(ms, 5), task);
+  const { host, partition, store } = await PartitionNode.open({
+    number: 1,
+    host: { runtime: { ...real, after } },
+  });
+  await fill({ host, partition }, 3);
+  const [skipped, other] = heirs() as [Heir, Heir];
+  await host.grow(skipped);
+  await host.drain();
+  expect(await storedPartitions(store)).toEqual([1, 2]);
+  const halves = [
+    { min: '', max: '40' },
+    { min: '40', max: '80' },
+  ].map((range, half) => ({
+    ...skipped,
+    number: 4 + half,
+    rules: { descent: { ancestors: [1, 2], share: 2 * half, range } },
+  }));
+  await host.succeed(1, [...halves, other]);
+  await host.drain();
+  expect(host.get(4)?.applied.itemCount).toBe(3);
+  await vi.waitFor(async () => expect(await storedPartitions(store)).toEqual([3, 4, 5]), {
+    timeout: 3_000,
+    interval: 5,
+  });
 });
 
 test('collection that meets a drop breaks no invariant', async () => {

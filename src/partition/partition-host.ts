@@ -229,9 +229,10 @@ export class PartitionHost implements PartitionTable {
   async succeed(parent: PartitionNumber, heirs: readonly Heir[]): Promise<void> {
     const before = this.#partitions.get(parent);
     assert(before !== undefined, 'only what is open is succeeded');
+    const moved = new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
+    await this.#retireSkipped(heirs, moved);
     // Nearly all of the work, while it still serves.
     for (const heir of heirs) await this.grow(heir);
-    const moved = new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
     await before.seal(moved);
     const ready: Partition[] = [];
     for (const { number } of heirs) {
@@ -248,6 +249,18 @@ export class PartitionHost implements PartitionTable {
     }
     this.#leave(before, moved);
     this.#retire(before);
+  }
+
+  /** A region that hears of two splits at once has grown partitions for the first that will never serve. */
+  async #retireSkipped(heirs: readonly Heir[], reason: DatabaseError): Promise<void> {
+    for (const number of heirs.flatMap(({ rules }) => rules.descent?.ancestors ?? [])) {
+      const growing = this.#growing.get(number);
+      if (growing === undefined) continue;
+      const { partition } = await growing;
+      if (this.#isStopped || partition.isEnded) continue;
+      this.#leave(partition, reason);
+      this.#retire(partition);
+    }
   }
 
   /** Who still reads from it finds everything in its place for a while. */
