@@ -216,6 +216,62 @@ test('a batch ends at the patch with which its edits outgrow an entry of the log
   expect(isCommitted, 'edits that were overwritten do not count').toBe(true);
 });
 
+describe('a batch that patches a large item again and again', () => {
+  const counting = text({ operations: [{ op: 'incr', path: '/n', value: 1 }] });
+  const patch: BatchOperation = { kind: 'patch', id: 'x', body: counting };
+  const patches: BatchOperation[] = Array(11).fill(patch);
+  /** Takes place as soon as the batch lets others have their turn. */
+  const meanwhile = <T>(work: () => Promise<T>) => new Promise(setImmediate).then(work);
+
+  beforeEach(async () => {
+    await run(create('x', { text: 'x'.repeat(2_000_000), n: 0 }), create('old'));
+    await a.host.drain();
+  });
+
+  test('lets others write, and answers with the versions that the log has', async () => {
+    const reading = (id: string): BatchOperation => ({ kind: 'read', id });
+    const [answer] = await Promise.all([
+      run(create('y'), reading('y'), reading('old'), ...patches),
+      meanwhile(() => {
+        planet.skewMs += 2_000;
+        return run(create('between'));
+      }),
+    ]);
+    const [x, y, old, between] = await Promise.all(['x', 'y', 'old', 'between'].map((id) => read(a, id)));
+    expect(x?.n).toBe(11);
+    expect(x?._ts, 'it came after the other').toBeGreaterThanOrEqual(Number(between?._ts));
+    const results = answer.results as unknown as ItemAnswer[];
+    expect(results.slice(0, 3).map(({ body }) => JSON.parse(String(body)))).toEqual([y, y, old]);
+    expect(results.map(({ etag }) => etag)).toEqual(
+      [y, y, old, ...patches.map(() => x)].map((one) => one?._etag),
+    );
+  });
+
+  test('is decided again when they write what it had read', async () => {
+    const [answer, other] = await Promise.all([run(...patches), meanwhile(() => run(patch))]);
+    expect(answer.isCommitted).toBe(true);
+    expect(JSON.parse(String((other.results[0] as ItemAnswer).body)).n).toBe(1);
+    expect((await read(a, 'x'))?.n).toBe(12);
+  });
+
+  test('does not fail over what it read before and after their write', async () => {
+    const [answer] = await Promise.all([
+      run({ kind: 'read', id: 'old' }, ...patches, create('new')),
+      meanwhile(() => run({ kind: 'delete', id: 'old' }, create('new'))),
+    ]);
+    expect(statuses(answer)[0]).toBe('NotFound');
+  });
+
+  test('ends with its time, and has written nothing then', async () => {
+    const late = meanwhile(async () => {
+      planet.stoodStillMs += 6_000;
+    });
+    await expect(run(...patches)).rejects.toMatchObject({ code: 'RequestTimeout' });
+    await late;
+    expect((await read(a, 'x'))?.n).toBe(0);
+  });
+});
+
 test('half a surrogate pair names no item, not even the one that UTF-8 would make of it', async () => {
   await run(create('\ufffd'));
   await a.host.drain();

@@ -5,7 +5,8 @@
 import type { Directory } from '../account/index.ts';
 import { asBuffer } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { etagOf, itemKey, type Transaction } from '../partition/index.ts';
+import { ENTRY_BYTES_MAX } from '../log/index.ts';
+import { etagOf, itemKey, type Transaction, type TransactionOutcome } from '../partition/index.ts';
 import {
   completeKey,
   effectivePartitionKey,
@@ -14,6 +15,7 @@ import {
   parsePatch,
   type ReadItem,
   readItem,
+  withVersionOf,
 } from '../resource/index.ts';
 import { AnswerError } from './answer-error.ts';
 import { AnswerRoom } from './answer-room.ts';
@@ -69,9 +71,25 @@ interface Attempt {
   readonly transaction: Transaction;
   readonly room: AnswerRoom;
   readonly allEdits: BatchEdits;
+  /** Of the items that patches have parsed and written anew so far. */
+  patchedBytes: number;
+}
+
+interface Surroundings {
+  readonly head: (charge: number) => AnswerHead;
+  /** Lets others have their turn. @throws DatabaseError when the batch cannot go on after that. */
+  readonly pause: () => Promise<void>;
 }
 
 type Success = Extract<BatchResult, { status: unknown }>;
+
+/**
+ * From here on others have their turn between operations, and may make the batch void. As much as an entry
+ * holds: only a batch that patches large items again and again gets there, and it would take many seconds.
+ */
+const PATCHED_AT_ONCE_BYTES = ENTRY_BYTES_MAX;
+/** How often such a batch is decided while other writes keep getting in between. */
+const ATTEMPTS_MAX = 10;
 
 /**
  * @throws DatabaseError for what is wrong with the request as a whole: an item of another partition key, a
@@ -93,37 +111,85 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const record = partitionFor(handle, epk);
   const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
   const { partition } = await items.openForTransaction(handle, record, epk, request);
-  return items.patience.decide(() => {
-    containers.requireOpen(handle, record, partition);
-    const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
-    return decideBatch(partition.begin(epk), prepared, head);
-  });
+  const requireOpen = () => containers.requireOpen(handle, record, partition);
+  const turn = items.patience.begin();
+  const surroundings: Surroundings = {
+    head: (charge) => headOf(directory.state, handle, record, partition, charge),
+    pause: () => turn().then(requireOpen),
+  };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await items.patience.decide(() => {
+        requireOpen();
+        return decideBatch(partition.begin(epk), prepared, surroundings);
+      });
+    } catch (error) {
+      const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';
+      if (!isVoid || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
 }
 
-/** All in one synchronous step up to the commit, so that nobody comes in between. */
+/**
+ * In one synchronous step up to the commit, so that nobody comes in between, unless it has very much to do.
+ * @throws DatabaseError `RetryWith` when somebody did come, and wrote what the batch had looked at.
+ */
 async function decideBatch(
   transaction: Transaction,
   prepared: readonly Prepared[],
-  head: (charge: number) => AnswerHead,
+  { head, pause }: Surroundings,
 ): Promise<BatchAnswer> {
   const done: Success[] = [];
-  const attempt = { transaction, room: new AnswerRoom(), allEdits: new BatchEdits() };
-  try {
-    for (const operation of prepared) done.push(perform(attempt, operation, prepared.slice(0, done.length)));
-  } catch (error) {
-    if (!(error instanceof DatabaseError)) throw error;
-    // What the failure tells must not be taken back by a crash.
-    await transaction.rollBack();
-    const results = prepared.map((_, place) => (place === done.length ? { error } : 'failed dependency'));
-    return { ...head(LOOKUP_CHARGE), isCommitted: false, results };
+  const attempt = { transaction, room: new AnswerRoom(), allEdits: new BatchEdits(), patchedBytes: 0 };
+  let hasWaited = false;
+  for (const operation of prepared) {
+    if (attempt.patchedBytes > PATCHED_AT_ONCE_BYTES) {
+      hasWaited = true;
+      await pause();
+    }
+    try {
+      done.push(perform(attempt, operation, prepared.slice(0, done.length)));
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      const isOutdated = hasWaited && transaction.isOutdated;
+      // What the failure tells must not be taken back by a crash.
+      await transaction.rollBack();
+      if (isOutdated)
+        throw new DatabaseError('RetryWith', 'Another write changed what this batch is based on.');
+      const results = prepared.map((_, place) => (place === done.length ? { error } : 'failed dependency'));
+      return { ...head(LOOKUP_CHARGE), isCommitted: false, results };
+    }
   }
   try {
-    await transaction.commit();
+    const outcome = await transaction.commit({ hasWaited });
     const charge = done.reduce((sum, each) => sum + each.charge, 0);
-    return { ...head(Math.round(charge * 100) / 100), isCommitted: true, results: done };
+    const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
+    return { ...head(Math.round(charge * 100) / 100), isCommitted: true, results };
   } catch (error) {
     throw AnswerError.withHead(error, head(LOOKUP_CHARGE));
   }
+}
+
+/** Where other writes took their place in the log first, what the batch wrote has another etag and time. */
+function asCommitted(
+  done: readonly Success[],
+  prepared: readonly Prepared[],
+  { puts }: TransactionOutcome,
+): readonly Success[] {
+  // All of one entry have the same.
+  const put = [...puts.values()].find((one) => one !== undefined);
+  if (put === undefined) return done;
+  const { etag, body } = textOf(put);
+  return done.map((result, place) => {
+    const operation = prepared[place];
+    if (operation === undefined || operation.kind === 'faulty' || result.etag === undefined) return result;
+    if (!writes(prepared.slice(0, place + 1), operation.id)) return result;
+    return { ...result, etag, body: result.body && withVersionOf(result.body, body) };
+  });
+}
+
+function writes(operations: readonly Prepared[], id: string): boolean {
+  return operations.some((each) => each.kind === 'write' && each.id === id);
 }
 
 function prepare(scope: Scope, operation: BatchOperation): Prepared {
@@ -172,11 +238,8 @@ function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buff
   return item;
 }
 
-function perform(
-  { transaction, room, allEdits }: Attempt,
-  operation: Prepared,
-  before: readonly Prepared[],
-): Success {
+function perform(attempt: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
+  const { transaction, room, allEdits } = attempt;
   if (operation.kind === 'faulty') throw operation.error;
   const key = itemKey(transaction.epk, operation.id);
   const visible = transaction.get(key);
@@ -192,6 +255,7 @@ function perform(
   const { status, intent } = decideOne(operation, visible, before);
   const edits = intent.kind === 'put' ? intent.edits : undefined;
   allEdits.add(operation.id, edits);
+  if (edits !== undefined) attempt.patchedBytes += oldBytes;
   const put = transaction.write(key, intent);
   const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
   const text = put === undefined ? { etag: undefined, body: undefined } : textOf(put);
@@ -208,8 +272,7 @@ function decideOne(
     return decide(visible);
   } catch (error) {
     // What the batch makes of an item is another version each time that the batch is decided.
-    const isOwn = before.some((each) => each.kind === 'write' && each.id === id);
-    if (!isOwn || !(error instanceof ConditionPostponed)) throw error;
+    if (!writes(before, id) || !(error instanceof ConditionPostponed)) throw error;
     const message = 'The condition of a patch takes too long for an item that the same batch has written.';
     throw new DatabaseError('BadRequest', message);
   }

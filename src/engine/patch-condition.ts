@@ -71,6 +71,19 @@ export class PatientWrites {
   }
 
   /**
+   * For a write that begins now: what it asks resolves when others have had their turn.
+   * @throws DatabaseError `RequestTimeout` from then on when nobody waits for its answer.
+   */
+  begin(): () => Promise<void> {
+    const endMs = this.#runtime.monotonicMs() + this.#timeoutMs;
+    const turn = this.#turns.begin();
+    return async () => {
+      await turn();
+      if (this.#runtime.monotonicMs() > endMs) throw tooLate(this.#timeoutMs);
+    };
+  }
+
+  /**
    * Takes a step, and takes it again after each condition that was put off in it.
    * @throws DatabaseError `RequestTimeout` when that takes too long, as what `step` throws
    */

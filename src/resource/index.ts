@@ -28,6 +28,7 @@ export {
   type WantedMembers,
   wantedMembers,
   withSystemProperties,
+  withVersionOf,
 } from './item-text.ts';
 export { checkJson, NESTING_MAX } from './json-check.ts';
 export {

@@ -152,6 +152,12 @@ export function withSystemProperties(text: Buffer, { rid, self, etag, ts }: Syst
   return complete;
 }
 
+/** A complete item with the `_etag` and `_ts` of another: both as `withSystemProperties` made them. */
+export function withVersionOf(complete: Buffer, other: Buffer): Buffer {
+  const at = (item: Buffer) => item.lastIndexOf('"_etag":');
+  return Buffer.concat([complete.subarray(0, at(complete)), other.subarray(at(other))]);
+}
+
 /** Longer than what `withSystemProperties` writes from the etag on. */
 const ETAG_TAIL_BYTES = 120;
 
