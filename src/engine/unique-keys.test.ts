@@ -352,3 +352,22 @@ describe('a merge procedure is told that the item is gone', () => {
     },
   );
 });
+
+test.each([
+  ['without', {}],
+  ['with', { defaultTtl: -1 }],
+])('a value that is taken while a long batch pauses stays taken, %s a time to live', async (_, more) => {
+  await planet.makeContainer({ ...UNIQUE, ...more });
+  await create(west, person('large', { mail: 'l', text: 'x'.repeat(2_000_000) }));
+  await west.host.drain();
+  const counting = bytes({ operations: [{ op: 'incr', path: '/n', value: 1 }] });
+  const patches: BatchOperation[] = Array(11).fill({ kind: 'patch', id: 'large', body: counting });
+  const taking: BatchOperation = { kind: 'create', body: bytes(person('a', { mail: 'm' })) };
+  const [results] = await Promise.all([
+    // It looks at the other item only when that is there.
+    batch(west, taking, ...patches, { kind: 'read', id: 'b' }),
+    new Promise(setImmediate).then(() => create(west, person('b', { mail: 'm' }))),
+  ]);
+  expect(await found(west)).toEqual(['b', 'large']);
+  expect(results[0]).toBe('Conflict: Unique index constraint violation.');
+});

@@ -310,11 +310,16 @@ export class Transaction {
     return true;
   }
 
-  /** Whether an item that this transaction knows nothing of has the value now. */
+  /**
+   * Whether an item that this transaction leaves as it is has the value now. To have read it is not enough:
+   * it may have got the value after the transaction took it, and before the first look at it.
+   */
   #isTaken(value: UniqueValue, unique: UniqueIndex): boolean {
-    return unique
-      .claimants(value)
-      .some((key) => !this.#touched.has(key) && this.#host.shown(this.#host.lookup(key)) !== undefined);
+    return unique.claimants(value).some((key) => {
+      const touched = this.#touched.get(key);
+      if (touched !== undefined) return touched.shown !== undefined && touched.intent === undefined;
+      return this.#host.shown(this.#host.lookup(key)) !== undefined;
+    });
   }
 
   /** Forgets all writes; resolves when everything that was read is durable, so that it may be told. */
