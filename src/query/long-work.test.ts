@@ -330,4 +330,13 @@ describe('making regular expressions ready counts as work', () => {
       false,
     );
   });
+
+  test.each([
+    'RegexMatch(c.long, "^[a-z]{1,255}$")',
+    'RegexMatch(c.short, "^[a-z]{1,200}$") AND RegexMatch(c.short, "^[a-y]{1,200}$")',
+  ])('%s is put off no more the first time than later', (where) => {
+    const item = { long: 'a'.repeat(40), short: 'a' };
+    const holds = () => matchesCondition(`FROM c WHERE ${where}`, item, NO_ENVIRONMENT);
+    expect([holds(), holds()]).toEqual([true, true]);
+  });
 });

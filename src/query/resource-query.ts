@@ -114,9 +114,19 @@ export function matchesCondition(
     condition = compileCondition(text, computed);
     conditions.set(text, condition, condition.length + 200);
   }
-  const slots = new Array<Value>(condition.slotCount).fill(undefined);
+  const found = attemptCondition(condition, item, environment);
+  // It may have been put off only for compiling its patterns, which stay. A batch has to refuse what is put
+  // off, and should not refuse the first time what it takes ever after.
+  return typeof found === 'boolean' ? found : attemptCondition(condition, item, environment);
+}
+
+function attemptCondition(
+  { holds, slotCount }: ItemCondition,
+  item: JsonObject,
+  environment: QueryEnvironment,
+): boolean | Steps<boolean> {
+  const slots = new Array<Value>(slotCount).fill(undefined);
   slots[ITEM_SLOT] = item;
-  const { holds } = condition;
   const work = new LongWork();
   const frame = { slots, parameters: [], environment, functions: NO_FUNCTIONS, work };
   const found = work.attempt(() => holds(frame));
