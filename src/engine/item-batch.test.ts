@@ -270,6 +270,13 @@ describe('a batch that patches a large item again and again', () => {
     await late;
     expect((await read(a, 'x'))?.n).toBe(0);
   });
+
+  test('has its time from the request on, whatever it waited for before it was decided', async () => {
+    const running = run(...patches);
+    planet.stoodStillMs += 6_000;
+    await expect(running).rejects.toMatchObject({ code: 'RequestTimeout' });
+    expect((await read(a, 'x'))?.n).toBe(0);
+  });
 });
 
 test('half a surrogate pair names no item, not even the one that UTF-8 would make of it', async () => {

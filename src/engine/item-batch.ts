@@ -112,7 +112,7 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
   const { partition } = await items.openForTransaction(handle, record, epk, request);
   const requireOpen = () => containers.requireOpen(handle, record, partition);
-  const turn = items.patience.begin();
+  const turn = items.patience.begin(request.requestedAtMs);
   const surroundings: Surroundings = {
     head: (charge) => headOf(directory.state, handle, record, partition, charge),
     pause: () => turn().then(requireOpen),

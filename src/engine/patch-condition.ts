@@ -71,11 +71,11 @@ export class PatientWrites {
   }
 
   /**
-   * For a write that begins now: what it asks resolves when others have had their turn.
+   * For a write that was asked for then: what it asks resolves when others have had their turn.
    * @throws DatabaseError `RequestTimeout` from then on when nobody waits for its answer.
    */
-  begin(): () => Promise<void> {
-    const endMs = this.#runtime.monotonicMs() + this.#timeoutMs;
+  begin(requestedAtMs = this.#runtime.monotonicMs()): () => Promise<void> {
+    const endMs = requestedAtMs + this.#timeoutMs;
     const turn = this.#turns.begin();
     return async () => {
       await turn();

@@ -109,10 +109,10 @@ export class TimedItems implements Items {
   }
 
   batch(request: BatchRequest): Promise<BatchAnswer> {
-    return this.run('batch', request, (inward) => this.#inner.batch(inward));
+    return this.run('batch', this.dated(request), (inward) => this.#inner.batch(inward));
   }
 
-  /** With the moment from which its deadline counts: scripts must know it, so as not to write after it. */
+  /** With the moment from which its deadline counts: what may take long must not write after it. */
   dated<R extends RequestContext>(request: R): R {
     return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
   }
