@@ -26,8 +26,8 @@ export function holdersOf(partition: Partition, { key, loser }: OpenConflict): r
 }
 
 /**
- * Of a loser whose item is not shown: whether that gave way to another over a unique value, and was neither
- * deleted nor has expired. Who has the values now does not tell: they may have changed hands since.
+ * Of a loser whose item is not shown: whether that gave way to another over a unique value, and is not known
+ * to be deleted. Who has the values now does not tell: they may have changed hands since.
  */
 export function hasGivenWay(partition: Partition, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
