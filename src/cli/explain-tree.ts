@@ -25,7 +25,7 @@ interface OperatorTime {
   readonly ms: number;
 }
 
-/** What the server tells of one page of a query; see docs/operating.md. */
+/** What the server tells of one page of a query; see docs/indexing.md. */
 export interface Explanation {
   readonly rows: number;
   readonly requestUnits: number;
