@@ -17,8 +17,8 @@ import { orderPaths } from './order-key.ts';
 import { FIRST_RANGE, isSinglePoint, type PlanRange, partitionKeyRanges } from './partition-key-ranges.ts';
 import { printExpression, printOrder, printOrderAsWritten, printQuery, quote } from './printer.ts';
 import { outputNames } from './projection.ts';
+import type { QuerySpec } from './query-spec.ts';
 import { FILTER_PLACEHOLDER, fromText, payloadText, rowAlias, whereText } from './rewritten-query.ts';
-import type { QuerySpec } from './source.ts';
 import { type CallNode, COUNT_MAX, type Expression, type OrderItem, type Query } from './syntax.ts';
 
 /**

@@ -24,8 +24,8 @@ import { parameterSize } from './parameters.ts';
 import { parseInTurns, parseQuery, TEXT_AT_ONCE } from './parser.ts';
 import { printQuery } from './printer.ts';
 import { outputNames, type Projection } from './projection.ts';
+import type { QuerySpec } from './query-spec.ts';
 import { compileRanking, isScore, type Ranking } from './ranking.ts';
-import type { QuerySpec } from './source.ts';
 import {
   COUNT_MAX,
   type Collection,

@@ -6,8 +6,8 @@ import { prefixEnd } from '../base/index.ts';
 import { type CompositeIndex, compositeValue, placeBytesMax } from '../index/index.ts';
 import type { Access, ScanAccess } from './access.ts';
 import { intersection } from './access.ts';
-import { indexedPath } from './condition.ts';
-import type { IndexCoverage } from './plan.ts';
+import type { IndexCoverage } from './indexed-path.ts';
+import { indexedPath } from './indexed-path.ts';
 import type { ValueRange } from './source.ts';
 
 /** Which terms of a condition a composite index answers, and where its entries stand. */

@@ -1,9 +1,10 @@
 import { type CompositeIndex, compositeIndex } from '../index/index.ts';
 import type { Access, ScanAccess } from './access.ts';
 import { compositePart } from './composite-access.ts';
-import { type Condition, indexedPath } from './condition.ts';
+import { type Condition } from './condition.ts';
 import type { DocumentPath } from './document-path.ts';
-import type { IndexCoverage } from './plan.ts';
+import type { IndexCoverage } from './indexed-path.ts';
+import { indexedPath } from './indexed-path.ts';
 
 /** The policy takes no more. */
 const PATHS_MAX = 8;

@@ -5,8 +5,6 @@ import { onlyPathIn } from './column-paths.ts';
 import {
   type Comparison,
   type Condition,
-  type IndexedPath,
-  indexedPath,
   type PrefixCondition,
   type TypeCheck,
   type ValuesCondition,
@@ -14,6 +12,7 @@ import {
 import { type DocumentPath, pathOf } from './document-path.ts';
 import { existsSteps, type PathNames } from './element-condition.ts';
 import { compileExpression, compilePredicate } from './evaluate.ts';
+import { type IndexedPath, indexedPath } from './indexed-path.ts';
 import { likePrefix } from './like-pattern.ts';
 import { isFalse, isLiteral } from './literal.ts';
 import { type CallNode, type Expression, forEachPart, type LikeNode } from './syntax.ts';

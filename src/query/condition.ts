@@ -1,7 +1,8 @@
-import { type IndexedType, type PathSegment, pathId } from '../index/index.ts';
+import { type IndexedType, type PathSegment } from '../index/index.ts';
 import type { Evaluator } from './binder.ts';
 import { type DocumentPath, isSamePath } from './document-path.ts';
 import type { Predicate } from './evaluate.ts';
+import type { IndexedPath } from './indexed-path.ts';
 
 /**
  * What of a WHERE clause an index could answer, found once per query text. Which index there is, and what the
@@ -80,16 +81,6 @@ export interface PrefixCondition {
 export type Comparison = '=' | '<' | '<=' | '>' | '>=';
 
 export type TypeCheck = 'defined' | Exclude<IndexedType, 'undefined'>;
-
-/** A property, or the elements of an array property, as indexes know it. */
-export interface IndexedPath {
-  readonly segments: readonly PathSegment[];
-  readonly id: Buffer;
-}
-
-export function indexedPath(segments: readonly PathSegment[]): IndexedPath {
-  return { segments, id: pathId(segments) };
-}
 
 /** Whether it means the same for all parameters, as far as is known. */
 export function isConstant(condition: Condition): boolean {

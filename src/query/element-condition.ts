@@ -5,7 +5,8 @@
 import type { Steps } from '../base/index.ts';
 import { ARRAY_ELEMENT, type PathSegment } from '../index/index.ts';
 import { isAggregating } from './block.ts';
-import { type Condition, elementDemands, indexedPath } from './condition.ts';
+import { type Condition, elementDemands } from './condition.ts';
+import { indexedPath } from './indexed-path.ts';
 import type { Expression, Query, Source, SubqueryNode } from './syntax.ts';
 
 /** Names and the paths that they stand for: none for the item, one with `[]` for elements of an array. */

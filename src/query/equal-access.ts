@@ -10,8 +10,8 @@ import {
   type PathStep,
 } from '../index/index.ts';
 import { type Access, intersection, NOTHING, PointValues, UNKNOWN, union } from './access.ts';
-import { type IndexedPath, indexedPath } from './condition.ts';
-import type { IndexCoverage } from './plan.ts';
+import type { IndexCoverage } from './indexed-path.ts';
+import { type IndexedPath, indexedPath } from './indexed-path.ts';
 import type { Value } from './values.ts';
 
 /** Parts by which an array or object is looked for. */

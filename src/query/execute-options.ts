@@ -2,10 +2,11 @@
 import type { EpkRange } from '../resource/index.ts';
 import type { CarryOvers } from './carry-over.ts';
 import type { QueryEnvironment } from './environment.ts';
+import type { IndexCoverage } from './indexed-path.ts';
 import type { PageLimits } from './page-rows.ts';
-import type { IndexCoverage } from './plan.ts';
+import type { QuerySpec } from './query-spec.ts';
 import type { QueryTrace } from './query-trace.ts';
-import type { QuerySource, QuerySpec } from './source.ts';
+import type { QuerySource } from './source.ts';
 import type { FunctionCaller } from './user-functions.ts';
 
 export interface ExecuteOptions extends PageLimits {

@@ -7,10 +7,10 @@ import { allRange, decodeIndexValue, definedRange, isExact } from '../index/inde
 import type { Access } from './access.ts';
 import type { ColumnScan } from './column-scan.ts';
 import type { CompiledQuery } from './compiled-query.ts';
-import { indexedPath } from './condition.ts';
 import { type DocumentPath, itemWith } from './document-path.ts';
 import type { Execution } from './execution.ts';
 import { gatherCandidates } from './gathering.ts';
+import { indexedPath } from './indexed-path.ts';
 import type { ColumnItem } from './item-columns.ts';
 import { parseItem } from './item-reader.ts';
 import type { IndexScope, ItemNumber, Posting } from './source.ts';

@@ -176,7 +176,7 @@ export async function executeGathering(
     }
   }
   await first.finish();
-  execution.meter.noteGathered(last.rows);
+  execution.meter.noteGathered(last.rows.groups?.size ?? last.rows.texts.length);
   if (last.groups !== undefined && execution.compiled.order.length > 0)
     await sortGroups(execution, last.groups);
   return giveRows(execution, last.rows, start);

@@ -12,8 +12,8 @@ import { type CompiledQuery, compileQuery, compileTree, frameFor, windowOf } fro
 import { pathOf } from './document-path.ts';
 import { parseQuery } from './parser.ts';
 import { printExpression, quote } from './printer.ts';
+import type { QuerySpec } from './query-spec.ts';
 import { FILTER_PLACEHOLDER, fromText, payloadText, rowAlias } from './rewritten-query.ts';
-import type { QuerySpec } from './source.ts';
 import type { CallNode, Expression } from './syntax.ts';
 import { type Location, queryError, unsupported } from './syntax-error.ts';
 

@@ -12,7 +12,7 @@ import {
 import type { Access } from './access.ts';
 import type { Accumulator } from './aggregates.ts';
 import type { AggregateCall } from './binder.ts';
-import { type IndexedPath, indexedPath } from './condition.ts';
+import { type IndexedPath, indexedPath } from './indexed-path.ts';
 import type { PostingMeter } from './posting-meter.ts';
 import type { IndexScope, QuerySource } from './source.ts';
 import type { Expression } from './syntax.ts';

@@ -27,6 +27,7 @@ export { parseSteps, textSteps } from './long-json.ts';
 export { isTooDeep } from './long-values.ts';
 export { prepareParameters } from './parameters.ts';
 export { queryAdvice } from './query-advice.ts';
+export type { QuerySpec } from './query-spec.ts';
 export { evaluateOverResources, matchesCondition, resourceSteps } from './resource-query.ts';
 export type {
   Estimate,
@@ -38,7 +39,6 @@ export type {
   Posting,
   PostingCursor,
   QuerySource,
-  QuerySpec,
   SourceItem,
   ValueCursor,
   ValuePostings,

@@ -5,9 +5,9 @@
  */
 import type { JsonObject } from '../base/index.ts';
 import { allRange, decodeIndexValue, isExact } from '../index/index.ts';
-import { indexedPath } from './condition.ts';
 import type { DocumentPath } from './document-path.ts';
 import type { Execution } from './execution.ts';
+import { indexedPath } from './indexed-path.ts';
 import { rankOf } from './number-stream.ts';
 import type { ItemNumber, QuerySource, ValuePostings } from './source.ts';
 import type { Value } from './values.ts';

@@ -7,7 +7,7 @@ import { assert, murmur3x86Hash32 } from '../base/index.ts';
 import { placesOf } from '../index/index.ts';
 import type { Continuation, EarlierItem, OrderPosition } from './continuation.ts';
 import type { Execution } from './execution.ts';
-import type { SortedPlace } from './order-key.ts';
+import type { SortedPlace } from './ordered-entries.ts';
 import type { Value } from './values.ts';
 
 export const KNOWN_MAX = 6;

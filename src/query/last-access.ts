@@ -1,5 +1,5 @@
 import type { Access } from './access.ts';
-import type { IndexCoverage } from './plan.ts';
+import type { IndexCoverage } from './indexed-path.ts';
 import type { Value } from './values.ts';
 
 /** Longer texts are not held on to. */

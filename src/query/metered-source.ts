@@ -1,4 +1,4 @@
-import { indexedPath } from './condition.ts';
+import { indexedPath } from './indexed-path.ts';
 import type { QueryTrace, Read } from './query-trace.ts';
 import type {
   IndexScope,

@@ -1,6 +1,6 @@
 import type { Evaluator } from './binder.ts';
 import type { DocumentPath } from './document-path.ts';
-import type { ItemNumber } from './source.ts';
+import type { SortedPlace } from './ordered-entries.ts';
 import { orderError } from './syntax-error.ts';
 import { compareForOrder, type Value } from './values.ts';
 
@@ -32,12 +32,6 @@ export function compareKeys(a: readonly Value[], b: readonly Value[], order: rea
     if (difference !== 0) return order[i]?.isDescending === true ? -difference : difference;
   }
   return 0;
-}
-
-/** Where an item stands in an order of several terms. */
-export interface SortedPlace {
-  readonly number: ItemNumber;
-  readonly keys: readonly Value[];
 }
 
 /** Items that come next in the order; unless `isAll`, others come after them. */

@@ -1,10 +1,22 @@
 import { compareBytes, prefixEnd } from '../base/index.ts';
 import { encodePlace, indexValueAt, isExact } from '../index/index.ts';
-import type { Continuation } from './continuation.ts';
-import type { SortedPlace } from './order-key.ts';
 import type { PostingMeter } from './posting-meter.ts';
 import type { ItemNumber, Posting, PostingCursor, QuerySource, SourceItem, ValueRange } from './source.ts';
 import { compareForOrder, type Value } from './values.ts';
+
+/** Where the previous page of an ordered scan ended. */
+export interface OrderedStart {
+  /** The last item that was consumed; -1 before the first. */
+  readonly after: ItemNumber;
+  /** The encoded sort value of that item; absent on the first page. */
+  readonly order?: { readonly value: Buffer };
+}
+
+/** Where an item stands in an order of several terms. */
+export interface SortedPlace {
+  readonly number: ItemNumber;
+  readonly keys: readonly Value[];
+}
 
 /** An item's place in the result of an ordered query. */
 export interface OrderedEntry {
@@ -67,7 +79,7 @@ export type IsConsumed = (entry: OrderedEntry) => boolean;
  * there is none, and long strings leave it open who came first, rows may come twice rather than not at all.
  */
 export function consumedIn(
-  { after, order }: Continuation,
+  { after, order }: OrderedStart,
   known: SortedPlace | undefined,
   isDescending: boolean,
 ): IsConsumed | undefined {
@@ -86,7 +98,7 @@ export interface IndexOrder {
   readonly pathId: Buffer;
   readonly range: ValueRange;
   readonly isDescending: boolean;
-  readonly start: Continuation;
+  readonly start: OrderedStart;
   readonly isConsumed: IsConsumed | undefined;
   /** Reads the sort values of items, in their order. */
   readonly readKeys: (numbers: readonly ItemNumber[]) => Promise<KeyedItem[]>;

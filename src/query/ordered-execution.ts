@@ -5,7 +5,7 @@ import type { Execution } from './execution.ts';
 import { gatherCandidates, gatherMax } from './gathering.ts';
 import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
 import { hasOneRowEach } from './one-row-each.ts';
-import type { SortedPlace } from './order-key.ts';
+import type { SortedPlace } from './ordered-entries.ts';
 import {
   consumedIn,
   IndexEntries,

@@ -2,7 +2,7 @@
 import { finish, finishInTurns, type Json, type Steps } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { plainParts } from './long-values.ts';
-import type { QuerySpec } from './source.ts';
+import type { QuerySpec } from './query-spec.ts';
 
 type Parameters = QuerySpec['parameters'];
 

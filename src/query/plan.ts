@@ -13,7 +13,6 @@ import {
   type CompositeIndex,
   decodeIndexValue,
   definedRange,
-  type Indexer,
   type IndexRange,
   isExact,
   orderIn,
@@ -40,13 +39,14 @@ import { compositePart } from './composite-access.ts';
 import {
   type Comparison,
   type Condition,
-  indexedPath,
   isConstant,
   type TypeCondition,
   type ValuesCondition,
 } from './condition.ts';
 import { type DocumentPath, itemWith } from './document-path.ts';
 import { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
+import type { IndexCoverage } from './indexed-path.ts';
+import { indexedPath } from './indexed-path.ts';
 import type { Constants } from './last-access.ts';
 import { LATER, LongWork } from './long-work.ts';
 import { narrowed } from './narrowing.ts';
@@ -54,9 +54,6 @@ import { type OrderKey, orderPaths } from './order-key.ts';
 import { cellsSteps, wordsSteps } from './search-access.ts';
 import type { ValueRange } from './source.ts';
 import type { Value } from './values.ts';
-
-/** What an execution needs to know of a container's indexes. */
-export type IndexCoverage = Pick<Indexer, 'coverage' | 'composites'>;
 
 /** The condition as numbers to be found, for these parameters and indexes. */
 export function planAccess(compiled: CompiledQuery, indexes: IndexCoverage, frame: Frame): Access {

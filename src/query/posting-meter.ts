@@ -1,7 +1,4 @@
 import { sortInTurns } from '../base/index.ts';
-import type { GatheredRows } from './grouping.ts';
-import type { QueryMemory } from './query-memory.ts';
-import type { QueryTrace } from './query-trace.ts';
 
 /** Postings, or numbers, that are read before others are asked whether they have waited for long. */
 const POSTINGS_PER_TURN = 512;
@@ -11,17 +8,32 @@ const SCAN_POSTINGS = 256;
 /** What it costs to look at a value with a common condition, in postings. */
 const LOOK_POSTINGS = 2;
 
+/** The memory limit that a scan charges its gathered item numbers to, in bytes. */
+export interface MemoryBudget {
+  readonly used: number;
+  /** Throws when the limit is exceeded. */
+  take(bytes: number): void;
+  release(bytes: number): void;
+}
+
+/** Records the steps of a scan for a query plan. */
+export interface ScanTrace {
+  gatheredCount: number | undefined;
+  readonly operators: { waiting<T>(name: 'sort', work: () => Promise<T>): Promise<T> } | undefined;
+  attempt<T>(work: () => Promise<T>): Promise<T>;
+}
+
 export interface PostingMeterOptions {
   /** Lets others run, if they have waited for long enough. */
   readonly turn?: () => Promise<void>;
   /** Too much time is gone to look up what the page could do without. */
   readonly isLate?: () => boolean;
   /** What is gathered counts there. */
-  readonly memory?: QueryMemory;
+  readonly memory?: MemoryBudget;
   /** What it costs to look at an item, or one value, with the query's condition; 1 for a common one. */
   readonly weight?: number;
   /** Takes note of what is done. */
-  readonly trace?: QueryTrace | undefined;
+  readonly trace?: ScanTrace | undefined;
 }
 
 /** Counts what a query reads of indexes, and lets others run when that takes long. */
@@ -30,9 +42,9 @@ export class PostingMeter {
   /** All work that was noted, in postings. */
   spent = 0;
   readonly turn: () => Promise<void>;
-  readonly memory: QueryMemory | undefined;
+  readonly memory: MemoryBudget | undefined;
   readonly weight: number;
-  readonly #trace: QueryTrace | undefined;
+  readonly #trace: ScanTrace | undefined;
   readonly #isLate: (() => boolean) | undefined;
   #sinceTurn = 0;
 
@@ -75,8 +87,8 @@ export class PostingMeter {
   }
 
   /** Tells whoever asks for the plan what came of all items together. */
-  noteGathered({ groups, texts }: GatheredRows): void {
-    if (this.#trace !== undefined) this.#trace.gatheredCount = groups?.size ?? texts.length;
+  noteGathered(count: number): void {
+    if (this.#trace !== undefined) this.#trace.gatheredCount = count;
   }
 
   /** Sorts; long lists piece by piece, while others have their turn. */

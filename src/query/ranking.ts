@@ -5,11 +5,12 @@
 import { isSimilarity, TEXT_WORDS } from '../index/index.ts';
 import type { Binder, Evaluator, Frame } from './binder.ts';
 import { itemAliases } from './block.ts';
-import { indexedPath, type WordsCondition } from './condition.ts';
+import { type WordsCondition } from './condition.ts';
 import { type DocumentPath, pathOf } from './document-path.ts';
 import { compileExpression } from './evaluate.ts';
 import { embeddingAt } from './functions/search-functions.ts';
 import { type VectorOptions, vectorOptionsReader } from './functions/vector-options.ts';
+import { indexedPath } from './indexed-path.ts';
 import { isLiteral } from './literal.ts';
 import { type CallNode, type Expression, forEachPart, type OrderItem, type Query } from './syntax.ts';
 import { queryErrors, unsupported } from './syntax-error.ts';

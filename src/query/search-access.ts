@@ -18,7 +18,7 @@ import { type Access, intersection, NOTHING, UNKNOWN, union } from './access.ts'
 import type { Frame } from './binder.ts';
 import type { CellsCondition, WordsCondition } from './condition.ts';
 import { languageOf } from './functions/search-functions.ts';
-import type { IndexCoverage } from './plan.ts';
+import type { IndexCoverage } from './indexed-path.ts';
 
 /** On the Earth a path of so many metres turns the direction from the centre by one radian at the most. */
 const EARTH_RADIUS_LEAST = 6_356_752;

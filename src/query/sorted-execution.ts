@@ -12,8 +12,8 @@ import type { QueryPage } from './execute-options.ts';
 import type { Execution } from './execution.ts';
 import { gatherCandidates } from './gathering.ts';
 import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
-import { packPlaces, type SortedPlace, type SortedRest, unpackPlaces } from './order-key.ts';
-import { isCutString } from './ordered-entries.ts';
+import { packPlaces, type SortedRest, unpackPlaces } from './order-key.ts';
+import { isCutString, type SortedPlace } from './ordered-entries.ts';
 import type { CompositeScan } from './plan.ts';
 import { ENTRY_BYTES, sizeOf } from './query-memory.ts';
 import {

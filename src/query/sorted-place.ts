@@ -1,8 +1,8 @@
 import { compareBytes } from '../base/index.ts';
 import { placesOf } from '../index/index.ts';
 import type { Execution } from './execution.ts';
-import { compareKeys, type KeyPlaces, type SortedPlace } from './order-key.ts';
-import { isCutString } from './ordered-entries.ts';
+import { compareKeys, type KeyPlaces } from './order-key.ts';
+import { isCutString, type SortedPlace } from './ordered-entries.ts';
 import { sizeOf } from './query-memory.ts';
 import type { ItemNumber, SourceItem } from './source.ts';
 import type { Value } from './values.ts';

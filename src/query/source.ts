@@ -1,4 +1,3 @@
-import type { Json } from '../base/index.ts';
 import type { Indexer } from '../index/index.ts';
 import type { EffectivePartitionKey, EpkRange } from '../resource/index.ts';
 
@@ -142,9 +141,4 @@ export interface Nearest {
   readonly numbers: ItemNumber[];
   /** Whether no other item (of the members) has a vector. */
   readonly isComplete: boolean;
-}
-
-export interface QuerySpec {
-  readonly query: string;
-  readonly parameters: readonly { readonly name: string; readonly value: Json }[];
 }

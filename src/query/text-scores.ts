@@ -20,11 +20,11 @@ import {
   TEXT_REPEATS,
   type TextAnalyzer,
 } from '../index/index.ts';
-import { type IndexedPath, indexedPath } from './condition.ts';
 import type { DocumentPath } from './document-path.ts';
 import type { Execution } from './execution.ts';
 import { languageOf } from './functions/search-functions.ts';
 import { type Gathered, VALUES_PER_LOAD } from './gathering.ts';
+import { type IndexedPath, indexedPath } from './indexed-path.ts';
 import { parseItemSteps } from './item-reader.ts';
 import { rankOf } from './number-stream.ts';
 import type { TextSearch } from './ranking.ts';
