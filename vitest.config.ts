@@ -11,7 +11,7 @@ export default defineConfig({
     maxWorkers: '100%',
     projects: [
       // Generous: what hangs is found all the same, and a loaded machine fails nothing.
-      project('unit', ['src/**/*.test.ts', 'test/semantics/**/*.test.ts', 'test/checkers/*.test.ts'], {
+      project('unit', ['src/**/*.test.ts', 'test/{integration,semantics,checkers}/**/*.test.ts'], {
         setupFiles: ['test/kit/properties.ts'],
         // Modules keep nothing but caches, so files may share them: to load them for each doubles the time.
         isolate: false,

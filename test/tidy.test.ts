@@ -11,8 +11,8 @@ import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
 
 /** Top to bottom: imports point downward only. */
 const ORDER = [
-  ...['cli', 'server', 'config', 'api', 'engine', 'account', 'replication', 'partition', 'merge', 'query'],
-  ...['index', 'script', 'resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
+  ...['cli', 'server', 'config', 'api', 'engine', 'account', 'replication', 'partition', 'merge', 'sql'],
+  ...['scan', 'index', 'script', 'resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
 ];
 
 /** Every allowed arrow between modules; all may use `errors` and `base`. The server wires, so it may use all. */
@@ -20,13 +20,25 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['server', 'config'],
   server: ORDER.slice(ORDER.indexOf('server') + 1),
   config: ['account'],
-  api: ['engine', 'account', 'replication', 'query', 'resource', 'causality', 'runtime'],
-  engine: ['account', 'partition', 'query', 'index', 'script', 'resource', 'log', 'causality', 'runtime'],
+  api: ['engine', 'account', 'replication', 'sql', 'scan', 'resource', 'causality', 'runtime'],
+  engine: [
+    'account',
+    'partition',
+    'sql',
+    'scan',
+    'index',
+    'script',
+    'resource',
+    'log',
+    'causality',
+    'runtime',
+  ],
   account: ['resource', 'log', 'store', 'causality', 'runtime'],
   replication: ['partition', 'log', 'causality', 'runtime'],
-  partition: ['merge', 'query', 'index', 'resource', 'log', 'store', 'causality', 'runtime'],
+  partition: ['merge', 'scan', 'index', 'resource', 'log', 'store', 'causality', 'runtime'],
   merge: ['resource', 'causality'],
-  query: ['index', 'script', 'resource'],
+  sql: ['scan', 'index', 'script', 'resource'],
+  scan: ['index', 'resource'],
   index: ['resource'],
   script: ['resource', 'runtime'],
   resource: ['causality'],
@@ -67,7 +79,7 @@ const BANNED: readonly Ban[] = [
     use: 'the Disk, Network and HTTP faces of runtime',
   },
   { text: /'node:(child_process|cluster)'/, only: ['runtime', 'server'], use: 'runtime' },
-  { text: /from 'classic-level'/, only: ['store', 'runtime/file-lock.ts'], use: 'Store' },
+  { text: /from 'classic-level'/, only: ['store', 'runtime/disk/file-lock.ts'], use: 'Store' },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   { text: /\bprocess\.exit\(/, only: ['cli', 'server'], use: 'an error that reaches the composition root' },
   { text: /\bnew Error\(/, only: ['base', 'errors'], use: 'DatabaseError, assert, or a named class' },
@@ -138,7 +150,8 @@ function moduleOf(path: string): string | undefined {
 
 /** What only its `index.ts` may be imported of from outside: a module, or one front door of `api`. */
 function roomOf(path: string): string {
-  return /^src\/(api\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? 'test';
+  // The integration tests of a module count as part of it.
+  return /^(?:src|test\/integration)\/(api\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? 'test';
 }
 
 /** `path:line` of each match. */

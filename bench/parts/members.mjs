@@ -1,5 +1,5 @@
 // What a query looks at of an item, read from its bytes, against parsing the item. No server.
-import { MemberReader } from '../../dist/query/member-reader.js';
+import { MemberReader } from '../../dist/sql/execution/member-reader.js';
 
 const SIZES = [300, 1_000, 4_000, 16_000, 64_000];
 const PATHS = {

@@ -1,8 +1,8 @@
 // From a query's text to its plan: reading, compiling, and choosing indexes for the parameters. No server.
 import { compileIndexingPolicy } from '../../dist/index/index.js';
-import { compileQuery, frameFor } from '../../dist/query/compiled-query.js';
-import { withComposites } from '../../dist/query/composite-access.js';
-import { planAccess, planOrder } from '../../dist/query/plan.js';
+import { compileQuery, frameFor } from '../../dist/sql/binder/compiled-query.js';
+import { withComposites } from '../../dist/sql/planner/composite-access.js';
+import { planAccess, planOrder } from '../../dist/sql/planner/plan.js';
 
 /** The first of them warm up: a server has planned thousands of texts before long. */
 const ROUNDS = 41;

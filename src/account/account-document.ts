@@ -1,6 +1,6 @@
 import type { JsonObject } from '../base/index.ts';
-import { servingRegions } from './region-roles.ts';
 import type { AccountState } from './state.ts';
+import { servingRegions } from './topology/region-roles.ts';
 
 export interface RegionEndpoint {
   /** Of the region. */

@@ -1,5 +1,5 @@
 import type { ScriptResourceKind } from '../resource/index.ts';
-import type { AccountChange } from './account-change.ts';
+import type { AccountChange } from './directory/account-change.ts';
 import type { AccountState, ContainerRecord, DatabaseRecord, OfferRecord, ScriptRecord } from './state.ts';
 
 /** Finding records of one state. A reference is a name or, where no such name exists, a rid. */

@@ -2,9 +2,9 @@ import { assert } from '../base/index.ts';
 import { ORIGIN_MAX } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { CONSISTENCY_LEVELS, checkConsistencyPolicy } from './consistency-policy.ts';
-import { wholeQuorum } from './quorum.ts';
 import type { AccountState, Topology } from './state.ts';
-import { checkTopology } from './topology.ts';
+import { wholeQuorum } from './topology/quorum.ts';
+import { checkTopology } from './topology/topology.ts';
 
 export interface AccountPlan {
   /** Not `localhost`: the official client ignores the region lists of an account called so. */

@@ -20,4 +20,5 @@ export { Slots } from './slots.ts';
 export { sortInTurns, sortNumbersInTurns, sortSteps } from './sorting.ts';
 export { SpreadMap } from './spread-map.ts';
 export { finish, finishInTurns, StepCounter, type Steps } from './steps.ts';
+export { detached, detachedParts, digestSteps, endOfPiece, isHigh, isLow } from './text-pieces.ts';
 export { WeightedCache } from './weighted-cache.ts';

@@ -1,10 +1,10 @@
 import type { AccountState, ConsistencyLevel, ContainerRecord } from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
-import type { Explanation, QuerySpec, TraceDetail } from '../query/index.ts';
 import type { EpkRange, PartitionKey, Throughput } from '../resource/index.ts';
-import type { Conflicts } from './conflict-feed.ts';
-import type { ScriptResources } from './script-resources.ts';
+import type { Explanation, QuerySpec, TraceDetail } from '../sql/index.ts';
+import type { ScriptResources } from './catalog/script-resources.ts';
+import type { Conflicts } from './conflicts/conflict-feed.ts';
 
 /**
  * The one inner face of a region: resource operations as plain data. Front doors decode requests into

@@ -1,6 +1,15 @@
 /** The one inner face of a region: resource operations as plain data. */
 
-export { AnswerRoom } from './answer-room.ts';
+export { numbersOf, servingPartition } from './catalog/region-partitions.ts';
+export type { ScriptPath } from './catalog/script-resources.ts';
+export type { Peer } from './conflicts/hearing.ts';
+export {
+  createForwarder,
+  type Forwarder,
+  type ForwarderOptions,
+  serveForwarding,
+} from './consistency/forwarding.ts';
+export type { CommitWait, LevelGate } from './consistency/level-gate.ts';
 export { createEngine, type EngineOptions, type EngineParts } from './create-engine.ts';
 export type {
   AnswerHead,
@@ -30,9 +39,5 @@ export type {
   Scripts,
   TriggerNames,
 } from './engine.ts';
-export { createForwarder, type Forwarder, type ForwarderOptions, serveForwarding } from './forwarding.ts';
-export type { Peer } from './hearing.ts';
-export type { CommitWait, LevelGate } from './level-gate.ts';
-export type { OperationCounts } from './meter.ts';
-export { numbersOf, servingPartition } from './region-partitions.ts';
-export type { ScriptPath } from './script-resources.ts';
+export { AnswerRoom } from './items/answer-room.ts';
+export type { OperationCounts } from './requests/meter.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
-import { SeededRandom } from '../../test/simulation/seeded-random.ts';
-import { type Latency, SimulatedDisk } from '../../test/simulation/simulated-disk.ts';
+import { SeededRandom } from '../../test/simulation/environment/seeded-random.ts';
+import { type Latency, SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
 import { createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
 import { type FileLog, openFileLog } from './file-log.ts';
 import { GROUP_HEADER_BYTES } from './frame.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { SeededRandom } from '../../test/simulation/seeded-random.ts';
-import { SimulatedRuntime } from '../../test/simulation/simulated-runtime.ts';
-import { Trace } from '../../test/simulation/trace.ts';
+import { SeededRandom } from '../../test/simulation/environment/seeded-random.ts';
+import { SimulatedRuntime } from '../../test/simulation/environment/simulated-runtime.ts';
+import { Trace } from '../../test/simulation/environment/trace.ts';
 import { createMemoryLog, type UnsyncedFate } from './memory-log.ts';
 
 const bytes = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));

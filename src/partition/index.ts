@@ -2,8 +2,9 @@
  * Physical partitions: the write path, applying, recovery, reads. Knows no wire format and no other region.
  */
 export { etagOf, type StoredPut } from '../merge/index.ts';
-export type { ItemVersion } from './all-versions.ts';
-export { type ChangesRequest, writesBefore } from './change-scan.ts';
+export type { HeldItem } from './cache/item-cache.ts';
+export type { ItemVersion } from './changes/all-versions.ts';
+export { type ChangesRequest, writesBefore } from './changes/change-scan.ts';
 export {
   type Change,
   decodeEntry,
@@ -13,13 +14,13 @@ export {
   peekDot,
   peekEntry,
   withoutOthers,
-} from './entry.ts';
-export { ViewsForgetfulError } from './horizon.ts';
-export type { Heir, PartitionHostOptions, PartitionRules } from './host-options.ts';
-export { conversionPercent } from './index-conversion.ts';
-export type { Intent, PutIntent, Stamp, WriteOutcome } from './intent.ts';
-export type { HeldItem } from './item-cache.ts';
-export { epkOf, type ItemKey, idIn, itemKey } from './item-key.ts';
+} from './codec/entry.ts';
+export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
+export { ViewsForgetfulError } from './gc/horizon.ts';
+export type { Heir, PartitionHostOptions, PartitionRules } from './host/host-options.ts';
+export { PartitionHost } from './host/partition-host.ts';
+export { conversionPercent } from './indexing/index-conversion.ts';
+export { Partition } from './partition.ts';
 export {
   conflictsIn,
   contendersOf,
@@ -28,9 +29,8 @@ export {
   holdersOf,
   type OpenConflict,
   openConflicts,
-} from './open-conflicts.ts';
-export { Partition } from './partition.ts';
-export { PartitionHost } from './partition-host.ts';
-export type { SourceView } from './partition-source.ts';
+} from './read/open-conflicts.ts';
+export type { SourceView } from './read/partition-source.ts';
 export type { OpenedListener, PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
-export { Transaction, type TransactionOutcome } from './transaction.ts';
+export type { Intent, PutIntent, Stamp, WriteOutcome } from './write/intent.ts';
+export { Transaction, type TransactionOutcome } from './write/transaction.ts';

@@ -3,12 +3,12 @@ import type { Indexer } from '../index/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
-import type { Descent } from './descent.ts';
-import type { ExpiryOptions } from './expiry.ts';
-import type { PartitionCache } from './item-cache.ts';
+import type { PartitionCache } from './cache/item-cache.ts';
+import type { Descent } from './host/descent.ts';
+import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { Partition } from './partition.ts';
-import type { PartitionLog } from './partition-log.ts';
-import type { VectorViewsOptions } from './vector-views.ts';
+import type { ExpiryOptions } from './ttl/expiry.ts';
+import type { PartitionLog } from './write/partition-log.ts';
 
 /** What a partition is opened with. */
 /** A changed item was `waiting` for the store already; else it was visible (`changed`) or not (`created`). */

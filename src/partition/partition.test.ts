@@ -10,11 +10,11 @@ import { allRange, compileIndexingPolicy, equalRange, pathId } from '../index/in
 import { type Log, openFileLog } from '../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../runtime/index.ts';
 import { createMemoryStore, MemoryStoreState, type Store } from '../store/index.ts';
-import { parseBody } from './dirty-item.ts';
-import type { Intent } from './intent.ts';
-import { itemKey } from './item-key.ts';
+import { parseBody } from './cache/dirty-item.ts';
+import { itemKey } from './codec/item-key.ts';
+import { PartitionHost } from './host/partition-host.ts';
 import type { Partition } from './partition.ts';
-import { PartitionHost } from './partition-host.ts';
+import type { Intent } from './write/intent.ts';
 
 const runtime = createNodeRuntime();
 const indexer = compileIndexingPolicy({

@@ -14,41 +14,41 @@ import type { Indexer } from '../index/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn, type PartitionNumber } from '../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../merge/index.ts';
 import type { EffectivePartitionKey } from '../resource/index.ts';
-import { AppliedPosition } from './applied-position.ts';
-import { casualtiesOf, endSuppressedBy } from './casualties.ts';
-import { deliverable } from './delivery.ts';
-import { holds } from './descent.ts';
-import type { DirtyItem, DirtyItems } from './dirty-item.ts';
-import { DueItems } from './due-items.ts';
-import { DurableLog } from './durable-log.ts';
-import { type Change, decodeEntry, encodeEntry } from './entry.ts';
-import { ExpiryRule } from './expiry.ts';
-import { recorded } from './history.ts';
-import { CollectionHorizon, type Horizon } from './horizon.ts';
-import { decodeManifest, IndexRuns, NO_RUNS } from './index-runs.ts';
-import type { Intent, WriteOutcome } from './intent.ts';
-import type { HeldItem, PartitionCache } from './item-cache.ts';
-import { epkOf, type ItemKey } from './item-key.ts';
-import { KeyWatches } from './key-watches.ts';
-import { PartitionItems } from './partition-items.ts';
-import type { PartitionLog } from './partition-log.ts';
+import type { DirtyItem, DirtyItems } from './cache/dirty-item.ts';
+import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
+import { PartitionItems } from './cache/partition-items.ts';
+import { recorded } from './changes/history.ts';
+import type { Positions } from './changes/positions.ts';
+import { type Change, decodeEntry, encodeEntry } from './codec/entry.ts';
+import { epkOf, type ItemKey } from './codec/item-key.ts';
+import { decodePosition, type Position, START } from './codec/record.ts';
+import { manifestKey, positionKey } from './codec/store-key.ts';
+import { CollectionHorizon, type Horizon } from './gc/horizon.ts';
+import type { UnsettledItems } from './gc/unsettled-items.ts';
+import { holds } from './host/descent.ts';
+import { decodeManifest, IndexRuns, NO_RUNS } from './indexing/index-runs.ts';
+import { VectorViews } from './indexing/vector-views.ts';
 import type { PartitionOptions } from './partition-options.ts';
-import type { Positions } from './positions.ts';
-import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './put-operation.ts';
-import { decodePosition, type Position, START } from './record.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
-import { manifestKey, positionKey } from './store-key.ts';
+import { DueItems } from './ttl/due-items.ts';
+import { ExpiryRule } from './ttl/expiry.ts';
+import { AppliedPosition } from './write/applied-position.ts';
+import { casualtiesOf, endSuppressedBy } from './write/casualties.ts';
+import { deliverable } from './write/delivery.ts';
+import { DurableLog } from './write/durable-log.ts';
+import type { Intent, WriteOutcome } from './write/intent.ts';
+import { KeyWatches } from './write/key-watches.ts';
+import type { PartitionLog } from './write/partition-log.ts';
+import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
 import {
   type ItemDraft,
   type Standpoint,
   Transaction,
   type TransactionHost,
   tooLarge,
-} from './transaction.ts';
-import type { UniqueIndex } from './unique-index.ts';
-import type { UnsettledItems } from './unsettled-items.ts';
-import { VectorViews } from './vector-views.ts';
-import type { Waiting } from './waiters.ts';
+} from './write/transaction.ts';
+import type { UniqueIndex } from './write/unique-index.ts';
+import type { Waiting } from './write/waiters.ts';
 
 /** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
 const RECEIVED_AT_ONCE = 256;

@@ -2,11 +2,11 @@ import type { HistogramSnapshot } from '../base/index.ts';
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
-import type { Feed } from './feed.ts';
-import type { Levels } from './levels.ts';
-import type { PullLink } from './pull-link.ts';
-import type { Lag } from './reports.ts';
-import type { Visibility } from './visibility.ts';
+import type { Levels } from './consistency/levels.ts';
+import type { Visibility } from './consistency/visibility.ts';
+import type { Feed } from './pull/feed.ts';
+import type { PullLink } from './pull/pull-link.ts';
+import type { Lag } from './pull/reports.ts';
 
 /** A region passes on positions once a second, and then they have their way to go. */
 const RELAY_MS_MAX = 1_250;

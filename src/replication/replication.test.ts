@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ArrayTable, Planet } from '../../test/kit/replication-planet.ts';
 import { undemanding } from '../../test/kit/undemanding-levels.ts';
-import { PERFECT_LINK } from '../../test/simulation/simulated-network.ts';
+import { PERFECT_LINK } from '../../test/simulation/environment/simulated-network.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
 import { createLocalNetwork } from '../runtime/index.ts';
-import { Levels } from './levels.ts';
+import { Levels } from './consistency/levels.ts';
 import { startReplication } from './replication.ts';
 
 const ABC = ['A', 'B', 'C'];

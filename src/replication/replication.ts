@@ -18,19 +18,19 @@ import { type Origin, type PeerClocks, READING_MS_MAX, VersionVector } from '../
 import type { PartitionNumber } from '../log/index.ts';
 import type { PartitionTable } from '../partition/index.ts';
 import type { Cancel, Channel, Network, NetworkListener, Runtime } from '../runtime/index.ts';
-import { Feed } from './feed.ts';
-import { FreezableNetwork } from './freezable-network.ts';
-import { Intake } from './intake.ts';
-import type { Levels } from './levels.ts';
-import { type Answer, type Member, PullLink } from './pull-link.ts';
-import type { Question, Told } from './pull-session.ts';
-import { Reach } from './reach.ts';
-import { Repair } from './repair.ts';
+import type { Levels } from './consistency/levels.ts';
+import { Visibility } from './consistency/visibility.ts';
+import { Feed } from './pull/feed.ts';
+import { Intake } from './pull/intake.ts';
+import { type Answer, type Member, PullLink } from './pull/pull-link.ts';
+import type { Question, Told } from './pull/pull-session.ts';
+import { Reach } from './pull/reach.ts';
+import { Repair } from './pull/repair.ts';
+import type { Lag, Reports } from './pull/reports.ts';
+import { type DiskOutdatedError, lossOf, ToldWrites } from './pull/told-writes.ts';
 import { type PeerStatus, peerStatus, type ReplicationStatus } from './replication-status.ts';
-import type { Lag, Reports } from './reports.ts';
-import { type DiskOutdatedError, lossOf, ToldWrites } from './told-writes.ts';
-import { Visibility } from './visibility.ts';
-import type { PositionRow } from './wire.ts';
+import { FreezableNetwork } from './transport/freezable-network.ts';
+import type { PositionRow } from './transport/wire.ts';
 
 const TICK_MS = 250;
 /** How long something may wait for a missing entry before everybody is asked for it. */

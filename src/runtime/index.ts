@@ -1,9 +1,10 @@
 /** Clock, timers, randomness, disks, sockets and threads: the only module that touches the real ones. */
-export { type AdjustableClocks, createAdjustableClocks } from './adjustable-clocks.ts';
-export { answerCalls, Caller, NoAnswerError } from './calls.ts';
-export { type Child, onParentGone, readFirstInputLine, startChild } from './child-process.ts';
-export type { Disk, DiskFile, Readers } from './disk.ts';
-export { GradualDeletion } from './gradual-deletion.ts';
+export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
+export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
+export { Turns } from './clock/turns.ts';
+export type { Disk, DiskFile, Readers } from './disk/disk.ts';
+export { GradualDeletion } from './disk/gradual-deletion.ts';
+export { createNodeDisk } from './disk/node-disk.ts';
 export type {
   HttpHandler,
   HttpListener,
@@ -11,28 +12,27 @@ export type {
   HttpRefusal,
   HttpRequest,
   HttpResponse,
-} from './http.ts';
-export { createLocalNetwork } from './local-network.ts';
-export type { Channel, Network, NetworkListener } from './network.ts';
-export { createNodeDisk } from './node-disk.ts';
-export { listenHttp } from './node-http.ts';
-export { createTcpNetwork } from './node-network.ts';
+} from './http/http.ts';
+export { listenHttp } from './http/node-http.ts';
+export { answerCalls, Caller, NoAnswerError } from './net/calls.ts';
+export { createLocalNetwork } from './net/local-network.ts';
+export type { Channel, Network, NetworkListener } from './net/network.ts';
+export { createTcpNetwork } from './net/node-network.ts';
+export { listenTcpProxy, type TcpProxy } from './net/tcp-proxy.ts';
 export { createNodeRuntime } from './node-runtime.ts';
-export {
-  type CertificateWithKey,
-  createDevelopmentCertificates,
-  type DevelopmentCertificateOptions,
-  type DevelopmentCertificates,
-} from './node-tls-certificates.ts';
-export { type Cancel, type Runtime, sleep } from './runtime.ts';
-export { CLAIM_AWAITED, SpareTime } from './spare-time.ts';
-export { listenTcpProxy, type TcpProxy } from './tcp-proxy.ts';
+export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export {
   listenToStarter,
   type StartThread,
   type Thread,
   type ThreadListeners,
   threadStarter,
-} from './thread.ts';
-export { Turns } from './turns.ts';
-export { compileWasm, createWasmMemory, type WasmMemory, type WasmModule } from './wasm.ts';
+} from './process/thread.ts';
+export { compileWasm, createWasmMemory, type WasmMemory, type WasmModule } from './process/wasm.ts';
+export { type Cancel, type Runtime, sleep } from './runtime.ts';
+export {
+  type CertificateWithKey,
+  createDevelopmentCertificates,
+  type DevelopmentCertificateOptions,
+  type DevelopmentCertificates,
+} from './tls/node-tls-certificates.ts';

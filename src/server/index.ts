@@ -1,10 +1,11 @@
 /** The composition root. */
-export { type AdmissionOptions, awaitAdmission } from './admission.ts';
-export { needsCatchingUp } from './catching-up.ts';
-export { DataDirectoryError } from './data-directory.ts';
-export { openRegion } from './region.ts';
-export { RegionChanges, type RegionHosts } from './region-changes.ts';
-export type { Region, RegionOptions } from './region-face.ts';
-export { runRegionProcess } from './region-process.ts';
+
+export { DataDirectoryError } from './deployment/data-directory.ts';
+export { RegionChanges, type RegionHosts } from './deployment/region-changes.ts';
+export { runRegionProcess } from './deployment/region-process.ts';
+export { type AdmissionOptions, awaitAdmission } from './region/admission.ts';
+export { needsCatchingUp } from './region/catching-up.ts';
+export { openRegion } from './region/region.ts';
+export type { Region, RegionOptions } from './region/region-face.ts';
 export type { RunningServer } from './running-server.ts';
 export { type ServerConsole, startServer } from './start-server.ts';

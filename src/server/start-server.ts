@@ -8,7 +8,7 @@ import {
   openEmbeddedDirectory,
   servingRegions,
 } from '../account/index.ts';
-import { createManagementApi, type Planet } from '../api/fault/index.ts';
+import { createManagementApi, type Planet } from '../api/management/index.ts';
 import { assert } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import {
@@ -20,14 +20,14 @@ import {
   listenTcpProxy,
   type Runtime,
 } from '../runtime/index.ts';
-import { loadCertificate, type ServerCertificate } from './certificates.ts';
-import { DataDirectory, DataDirectoryError } from './data-directory.ts';
-import { endpointsFor, urlHost } from './endpoints.ts';
-import { latencyOf } from './latency.ts';
-import { BODY_BYTES_MAX } from './limits.ts';
-import { LocalPlanet } from './local-planet.ts';
-import { ProcessPlanet } from './process-planet.ts';
-import { RegionListeners } from './region-listeners.ts';
+import { DataDirectory, DataDirectoryError } from './deployment/data-directory.ts';
+import { latencyOf } from './deployment/latency.ts';
+import { LocalPlanet } from './deployment/local-planet.ts';
+import { ProcessPlanet } from './deployment/process-planet.ts';
+import { loadCertificate, type ServerCertificate } from './listeners/certificates.ts';
+import { endpointsFor, urlHost } from './listeners/endpoints.ts';
+import { BODY_BYTES_MAX } from './listeners/limits.ts';
+import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
 
 export interface ServerConsole {

@@ -1,18 +1,15 @@
 import { expect } from 'vitest';
 import { compareBytes, type Json, type JsonObject } from '../../src/base/index.ts';
 import { compileIndexingPolicy, type Indexer } from '../../src/index/index.ts';
+import type { EpkRange, IndexingPolicy } from '../../src/resource/index.ts';
+import { type IndexScope, type Posting, type QuerySource, type SourceItem } from '../../src/scan/index.ts';
 import {
   beginEnvironment,
   compileQuery,
   type ExecuteOptions,
   executePage,
-  type IndexScope,
-  type Posting,
   type QueryPage,
-  type QuerySource,
-  type SourceItem,
-} from '../../src/query/index.ts';
-import type { EpkRange, IndexingPolicy } from '../../src/resource/index.ts';
+} from '../../src/sql/index.ts';
 
 export const DEFAULT_POLICY: IndexingPolicy = {
   indexingMode: 'consistent',

@@ -3,15 +3,10 @@ import { HybridClock } from '../../src/causality/index.ts';
 import { allRange, type Indexer, pathId } from '../../src/index/index.ts';
 import { createMemoryLog, type Log } from '../../src/log/index.ts';
 import { itemKey, type Partition, PartitionHost } from '../../src/partition/index.ts';
-import {
-  beginEnvironment,
-  compileQuery,
-  evaluateOverResources,
-  executePage,
-  type QuerySource,
-} from '../../src/query/index.ts';
 import type { EpkRange } from '../../src/resource/index.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
+import { type QuerySource } from '../../src/scan/index.ts';
+import { beginEnvironment, compileQuery, evaluateOverResources, executePage } from '../../src/sql/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 import { randomSource } from './array-source.ts';
 import { randomItems } from './query-generator.ts';

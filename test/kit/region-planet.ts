@@ -5,7 +5,7 @@ import {
   initialAccountState,
   openEmbeddedDirectory,
 } from '../../src/account/index.ts';
-import type { RegionStatus } from '../../src/api/fault/index.ts';
+import type { RegionStatus } from '../../src/api/management/index.ts';
 import type { JsonObject } from '../../src/base/index.ts';
 import type { Origin } from '../../src/causality/index.ts';
 import type { Items } from '../../src/engine/index.ts';
@@ -30,11 +30,11 @@ import {
   type RegionHosts,
 } from '../../src/server/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
-import { reachedFrom } from '../simulation/reached-directory.ts';
-import { SeededRandom } from '../simulation/seeded-random.ts';
-import { type LinkQuality, SimulatedNetwork } from '../simulation/simulated-network.ts';
-import { type SimulatedMachine, SimulatedRuntime } from '../simulation/simulated-runtime.ts';
-import { Trace } from '../simulation/trace.ts';
+import { reachedFrom } from '../simulation/environment/reached-directory.ts';
+import { SeededRandom } from '../simulation/environment/seeded-random.ts';
+import { type LinkQuality, SimulatedNetwork } from '../simulation/environment/simulated-network.ts';
+import { type SimulatedMachine, SimulatedRuntime } from '../simulation/environment/simulated-runtime.ts';
+import { Trace } from '../simulation/environment/trace.ts';
 
 /** Loaded before any simulation, whose time stands still while something real is waited for. */
 const INSTANCE = await loadInstance(SCRIPT_LIMITS.memoryBytes);

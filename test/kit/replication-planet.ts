@@ -14,10 +14,10 @@ import {
   startReplication,
 } from '../../src/replication/index.ts';
 import { type Channel, createLocalNetwork, type Network } from '../../src/runtime/index.ts';
-import { SeededRandom } from '../simulation/seeded-random.ts';
-import { type LinkQuality, SimulatedNetwork } from '../simulation/simulated-network.ts';
-import { type SimulatedMachine, SimulatedRuntime } from '../simulation/simulated-runtime.ts';
-import { Trace } from '../simulation/trace.ts';
+import { SeededRandom } from '../simulation/environment/seeded-random.ts';
+import { type LinkQuality, SimulatedNetwork } from '../simulation/environment/simulated-network.ts';
+import { type SimulatedMachine, SimulatedRuntime } from '../simulation/environment/simulated-runtime.ts';
+import { Trace } from '../simulation/environment/trace.ts';
 import { narrowNetwork } from './narrow-network.ts';
 import { undemanding } from './undemanding-levels.ts';
 

@@ -1,5 +1,5 @@
 import { DatabaseError } from '../../src/errors/index.ts';
-import type { SeededRandom } from '../simulation/seeded-random.ts';
+import type { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import type { RegionPlanet } from './region-planet.ts';
 
 /** One trouble after the other, now and then two at once, until `endMs`; then all regions have power. */

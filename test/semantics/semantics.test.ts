@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../src/base/index.ts';
 import { DatabaseError } from '../../src/errors/index.ts';
-import { AGGREGATE_NAMES, compileQuery, FUNCTION_FAMILIES, RANK_FUNCTIONS } from '../../src/query/index.ts';
+import { AGGREGATE_NAMES, compileQuery, FUNCTION_FAMILIES, RANK_FUNCTIONS } from '../../src/sql/index.ts';
 import { EnginePlanet, type EngineRegion } from '../kit/engine-planet.ts';
 
 /**

@@ -5,9 +5,9 @@ import type { Log } from '../../src/log/index.ts';
 import { decodeEntry } from '../../src/partition/index.ts';
 import { PATH, RegionPlanet } from '../kit/region-planet.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
-import { nameOf } from './model-item.ts';
-import { wrapped } from './planted-faults.ts';
-import type { SimulatedMachine } from './simulated-runtime.ts';
+import { nameOf } from './checks/model-item.ts';
+import type { SimulatedMachine } from './environment/simulated-runtime.ts';
+import { wrapped } from './faults/planted-faults.ts';
 
 /*
  * I15 for the hub. Priorities change and regions go offline while all write the same few items, links and

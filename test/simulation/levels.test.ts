@@ -8,7 +8,7 @@ import {
 } from '../checkers/register-history.ts';
 import { RegionPlanet } from '../kit/region-planet.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
-import type { SeededRandom } from './seeded-random.ts';
+import type { SeededRandom } from './environment/seeded-random.ts';
 
 /** Registers read and written in all regions while links, machines and clocks fail; judged by their level. */
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { expectSoundWithout, firstViolation, SEEDS_MAX, uproot } from './planted-faults.ts';
-import type { Swarm } from './swarm.ts';
-import type { Invariant } from './violations.ts';
+import type { Invariant } from './checks/violations.ts';
+import { expectSoundWithout, firstViolation, SEEDS_MAX, uproot } from './faults/planted-faults.ts';
+import type { Swarm } from './workloads/swarm.ts';
 
 /* Faults that one checker each is there for: it has to be the one that finds it. See planted-faults.ts. */
 
@@ -39,18 +39,18 @@ async function expectBroken(invariant: Invariant, adjust: (swarm: Swarm) => Swar
 
 test('operations have no deadline', async () => {
   const endless = { begin: () => ({ end: () => true }) };
-  plantMethods('../../src/engine/deadlines.ts', 'Deadlines', endless);
+  plantMethods('../../src/engine/requests/deadlines.ts', 'Deadlines', endless);
   const waiting = (swarm: Swarm): Swarm => ({ ...boundedEverywhere(swarm), account: 'strong' });
   await expectBroken('operations end in time', (swarm) => ({ ...waiting(swarm), hasFileLogs: true }));
 });
 
 test('one of several write regions reads without a lease', async () => {
-  plantMethods('../../src/replication/levels.ts', 'Levels', { holdsLease: () => true });
+  plantMethods('../../src/replication/consistency/levels.ts', 'Levels', { holdsLease: () => true });
   await expectBroken('I16 what the level promises', boundedEverywhere);
 });
 
 test('deletes at Strong do not wait for other regions', async () => {
-  vi.doMock('../../src/engine/level-items.ts', async (original) => {
+  vi.doMock('../../src/engine/consistency/level-items.ts', async (original) => {
     type Shell = { delete: (target: unknown) => Promise<unknown> };
     const { LevelItems, ...others } = await original<{ LevelItems: new (...all: unknown[]) => Shell }>();
     return {
@@ -67,7 +67,7 @@ test('deletes at Strong do not wait for other regions', async () => {
 });
 
 test('filters of patches always hold', async () => {
-  plantMethods('../../src/engine/patch-condition.ts', 'PatchCondition', { require: () => undefined });
+  plantMethods('../../src/engine/items/patch-condition.ts', 'PatchCondition', { require: () => undefined });
   const filtering = (swarm: Swarm): Swarm => ({
     ...swarm,
     hasPatchShapes: true,

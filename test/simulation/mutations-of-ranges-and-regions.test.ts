@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { expectFound, firstViolation, SEEDS_MAX, uproot } from './planted-faults.ts';
-import type { Fault, Swarm } from './swarm.ts';
+import { expectFound, firstViolation, SEEDS_MAX, uproot } from './faults/planted-faults.ts';
+import type { Fault, Swarm } from './workloads/swarm.ts';
 
 /* Faults in what readers of changes are told, in splits and merges of ranges, and where regions come and go. */
 
@@ -13,7 +13,7 @@ describe('in change feeds', () => {
     readonly advanced: (place: Place, to: object, restsOn: { clone(): unknown }, fate: object) => Place;
   }
   const plant = (change: (places: Places) => Partial<Places>) =>
-    vi.doMock('../../src/engine/change-place.ts', async (original) => {
+    vi.doMock('../../src/engine/change-feed/change-place.ts', async (original) => {
       const places = await original<Places>();
       return { ...places, ...change(places) };
     });
@@ -94,7 +94,7 @@ describe('in splits', () => {
   });
 
   test('children number new items as if each were alone', async () => {
-    vi.doMock('../../src/partition/applied-position.ts', async (original) => {
+    vi.doMock('../../src/partition/write/applied-position.ts', async (original) => {
       type Position = new (start: unknown, origin: unknown, descent: unknown) => object;
       const { AppliedPosition, ...others } = await original<{ AppliedPosition: Position }>();
       return {
@@ -110,7 +110,7 @@ describe('in splits', () => {
   });
 
   test('what waits for other regions is let go when its range is split', async () => {
-    vi.doMock('../../src/replication/commit-positions.ts', async (original) => {
+    vi.doMock('../../src/replication/consistency/commit-positions.ts', async (original) => {
       const { CommitPositions, ...others } = await original<{ CommitPositions: new () => object }>();
       Object.assign(CommitPositions.prototype, { moveOn: () => new CommitPositions() });
       return { ...others, CommitPositions };
@@ -137,7 +137,7 @@ describe('in merges', () => {
   });
 
   test('a merge does not wait until all regions have what older tokens name', async () => {
-    vi.doMock('../../src/server/merges.ts', async (original) => {
+    vi.doMock('../../src/server/jobs/merges.ts', async (original) => {
       const { Merges } = await original<{ Merges: new (options: object) => object }>();
       const { VersionVector } = await import('../../src/causality/index.ts');
       return {
@@ -160,7 +160,7 @@ describe('in merges', () => {
   });
 
   test('partitions that never were one are read as if their items had different numbers', async () => {
-    vi.doMock('../../src/query/joined-source.ts', async (original) => {
+    vi.doMock('../../src/scan/joined-source.ts', async (original) => {
       const sources = await original<{ JoinedSource: unknown }>();
       return { ...sources, SourcesApart: sources.JoinedSource };
     });
@@ -202,7 +202,7 @@ describe('where regions come and go', () => {
   });
 
   test('one is removed before the others have what it wrote', async () => {
-    vi.doMock('../../src/server/catching-up.ts', async (original) => ({
+    vi.doMock('../../src/server/region/catching-up.ts', async (original) => ({
       ...(await original<object>()),
       hasAllOf: () => true,
     }));
@@ -210,7 +210,7 @@ describe('where regions come and go', () => {
   });
 
   test('regions write that are not to', async () => {
-    vi.doMock('../../src/account/region-roles.ts', async (original) => ({
+    vi.doMock('../../src/account/topology/region-roles.ts', async (original) => ({
       ...(await original<object>()),
       demandWriteRole: () => undefined,
     }));

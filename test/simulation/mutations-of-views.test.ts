@@ -1,7 +1,7 @@
 import { afterEach, describe, test, vi } from 'vitest';
 import type { ScanRange, Store } from '../../src/store/index.ts';
-import { expectFound, expectSoundWithout, uproot, wrapped } from './planted-faults.ts';
-import type { Swarm } from './swarm.ts';
+import { expectFound, expectSoundWithout, uproot, wrapped } from './faults/planted-faults.ts';
+import type { Swarm } from './workloads/swarm.ts';
 
 /* Faults in what the store tells of items that few ask for: to be forgotten, to be decided, or expired. */
 
@@ -42,7 +42,7 @@ describe('of what has expired', () => {
   });
 
   test('what comes to the store after its time is not noticed', async () => {
-    vi.doMock('../../src/partition/due-items.ts', async (original) => {
+    vi.doMock('../../src/partition/ttl/due-items.ts', async (original) => {
       const { DueItems, ...others } = await original<{ DueItems: { prototype: object } }>();
       Object.assign(DueItems.prototype, { fed: () => undefined });
       return { ...others, DueItems };

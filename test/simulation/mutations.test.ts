@@ -4,6 +4,7 @@ import type { Log } from '../../src/log/index.ts';
 import type * as Merge from '../../src/merge/index.ts';
 import type { Claim, ItemOperation, ItemState } from '../../src/merge/index.ts';
 import type { Store } from '../../src/store/index.ts';
+import type { RegionUnderTest } from './environment/region-under-test.ts';
 import {
   expectFound,
   expectSoundWithout,
@@ -11,9 +12,8 @@ import {
   SEEDS_MAX,
   uproot,
   wrapped,
-} from './planted-faults.ts';
-import type { RegionUnderTest } from './region-under-test.ts';
-import { SCALES, type Swarm } from './swarm.ts';
+} from './faults/planted-faults.ts';
+import { SCALES, type Swarm } from './workloads/swarm.ts';
 
 /* Faults in what one item, one partition and the ways between regions are about; see planted-faults.ts. */
 
@@ -36,7 +36,7 @@ const strong = (swarm: Swarm): Swarm => ({
 });
 
 function plantForgetfulness({ takesIn }: { readonly takesIn: boolean }): void {
-  vi.doMock('../../src/replication/reports.ts', async (original) => {
+  vi.doMock('../../src/replication/pull/reports.ts', async (original) => {
     const { Reports, ...others } = await original<{ Reports: new () => object }>();
     const { VersionVector } = await import('../../src/causality/index.ts');
     return {
@@ -48,7 +48,7 @@ function plantForgetfulness({ takesIn }: { readonly takesIn: boolean }): void {
       },
     };
   });
-  vi.doMock('../../src/partition/horizon.ts', async (original) => {
+  vi.doMock('../../src/partition/gc/horizon.ts', async (original) => {
     const { CollectionHorizon, ...others } = await original<{ CollectionHorizon: { prototype: object } }>();
     // In place, since it loads itself.
     const planted = takesIn
@@ -194,7 +194,7 @@ describe('in causality', () => {
 describe('in replication', () => {
   test('each region passes on its own entries only', async () => {
     type Session = new (options: { source: { origin: number } }, positions: unknown) => object;
-    vi.doMock('../../src/replication/pull-session.ts', async (original) => {
+    vi.doMock('../../src/replication/pull/pull-session.ts', async (original) => {
       const { PullSession, ...others } = await original<{ PullSession: Session }>();
       return {
         ...others,
@@ -213,7 +213,7 @@ describe('in replication', () => {
 describe('in delivery and membership', () => {
   test('entries are delivered without what they saw', async () => {
     type Offer = (bytes: Uint8Array, head: { context: unknown }, owner: unknown, nowMs: number) => boolean;
-    vi.doMock('../../src/replication/causal-buffer.ts', async (original) => {
+    vi.doMock('../../src/replication/pull/causal-buffer.ts', async (original) => {
       const { CausalBuffer, ...others } = await original<{
         CausalBuffer: new (applied: unknown) => { offer: Offer };
       }>();
@@ -249,7 +249,7 @@ describe('in delivery and membership', () => {
   });
 
   test('read leases never end', async () => {
-    vi.doMock('../../src/replication/lease-holder.ts', async (original) => {
+    vi.doMock('../../src/replication/consistency/lease-holder.ts', async (original) => {
       const { LeaseHolder, ...others } = await original<{ LeaseHolder: new () => object }>();
       return {
         ...others,
@@ -265,7 +265,7 @@ describe('in delivery and membership', () => {
 
   test('refusals tell of writes that other regions do not have yet', async () => {
     type Answering = (answering: Promise<unknown>, context: unknown) => Promise<unknown>;
-    vi.doMock('../../src/engine/level-items.ts', async (original) => {
+    vi.doMock('../../src/engine/consistency/level-items.ts', async (original) => {
       const { LevelItems, ...others } = await original<{ LevelItems: { prototype: object } }>();
       const afterCommit = Reflect.get(LevelItems.prototype, 'afterCommit') as Answering;
       Object.assign(LevelItems.prototype, {
@@ -322,7 +322,7 @@ describe('in delivery and membership', () => {
 
   test('an entry that comes twice is received twice', async () => {
     type Deliverable = (applied: unknown, entries: readonly Uint8Array[]) => readonly unknown[];
-    vi.doMock('../../src/partition/delivery.ts', async (original) => {
+    vi.doMock('../../src/partition/write/delivery.ts', async (original) => {
       const { deliverable, ...others } = await original<{ deliverable: Deliverable }>();
       let calls = 0;
       // Not each time: regions would double what they pass on until nobody has memory left.
@@ -343,7 +343,7 @@ describe('in delivery and membership', () => {
 
   test('nobody remembers what others had, and a region does not mind who has unknown writes of it', async () => {
     plantForgetfulness({ takesIn: false });
-    vi.doMock('../../src/replication/told-writes.ts', async (original) => {
+    vi.doMock('../../src/replication/pull/told-writes.ts', async (original) => {
       const { ToldWrites, ...others } = await original<{ ToldWrites: new (self: number) => object }>();
       return {
         ...others,
@@ -356,7 +356,7 @@ describe('in delivery and membership', () => {
   });
 
   test('a region does not mind that others know it to have had more', async () => {
-    vi.doMock('../../src/replication/told-writes.ts', async (original) => ({
+    vi.doMock('../../src/replication/pull/told-writes.ts', async (original) => ({
       ...(await original<object>()),
       lossOf: () => undefined,
     }));
@@ -416,7 +416,7 @@ describe('in unique keys', () => {
   });
 
   test('what was seen to lose comes back with the next write', async () => {
-    vi.doMock('../../src/partition/casualties.ts', async (original) => ({
+    vi.doMock('../../src/partition/write/casualties.ts', async (original) => ({
       ...(await original<object>()),
       endSuppressedBy: () => undefined,
       casualtiesOf: () => [],
@@ -441,7 +441,7 @@ describe('in the time to live', () => {
 
   test('items are shown after their time', async () => {
     type Rule = new (nowMs: () => number) => object;
-    vi.doMock('../../src/partition/expiry.ts', async (original) => {
+    vi.doMock('../../src/partition/ttl/expiry.ts', async (original) => {
       const { ExpiryRule, ...others } = await original<{ ExpiryRule: Rule }>();
       return {
         ...others,
@@ -503,7 +503,7 @@ describe('in conflicts for people and procedures', () => {
 
   test('a merge procedure runs twice', async () => {
     type Run = (options: unknown, conflict: unknown, procedure: unknown, mayDecide: () => boolean) => unknown;
-    vi.doMock('../../src/engine/merge-procedure.ts', async (original) => {
+    vi.doMock('../../src/engine/conflicts/merge-procedure.ts', async (original) => {
       const { runMergeProcedure, ...others } = await original<{ runMergeProcedure: Run }>();
       const run: Run = async (options, conflict, procedure) => {
         await runMergeProcedure(options, conflict, procedure, () => true);
@@ -515,7 +515,7 @@ describe('in conflicts for people and procedures', () => {
   });
 
   test('a merge procedure that throws over what has changed meanwhile is believed', async () => {
-    vi.doMock('../../src/partition/transaction.ts', async (original) => {
+    vi.doMock('../../src/partition/write/transaction.ts', async (original) => {
       const { Transaction, ...others } = await original<{ Transaction: { prototype: object } }>();
       Object.defineProperty(Transaction.prototype, 'isOutdated', { get: () => false });
       return { ...others, Transaction };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { makeProductPlanet } from './product-planet.ts';
-import { type SimulationOptions, simulate } from './simulation.ts';
-import { SCALES, type Swarm } from './swarm.ts';
+import { makeProductPlanet } from './environment/product-planet.ts';
+import { type SimulationOptions, simulate } from './environment/simulation.ts';
+import { SCALES, type Swarm } from './workloads/swarm.ts';
 
 /*
  * A seed that once found a bug stays here for good, beside the hundreds that `npm run sim` plays in every

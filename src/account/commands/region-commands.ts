@@ -1,0 +1,362 @@
+/**
+ * The rules for an account's regions: which there are, which of them does its part, and which one writes.
+ *
+ *              addRegion        admitRegion            beginRemoval           completeRemoval
+ *   (nothing) ──────────► joining ────────► (serving) ────────────► leaving ────────────────► (nothing)
+ *                          ▲   ▲                │                      │
+ *              bringOnline │   └─ bringOnline ──│──────────────────────┘
+ *                        offline ◄──────────────┘ takeOffline
+ *
+ * A region that is joining because its removal failed can be taken offline too. So can one that is leaving
+ * and did not serve until then: that is the way back for one that was offline.
+ *
+ * The write region of a single-write account moves in steps, and nobody takes writes until the last:
+ * `beginHandover` and `passHandover` when it is well, or `takeOffline` when it is given up; then
+ * `completeHandover`.
+ *
+ * A member of a Strong account's quorum set has all that was ever answered, with one exception: a write
+ * region that has lost its disk and not caught up yet. So whoever takes over must be of the set.
+ */
+import { unreachable } from '../../base/index.ts';
+import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { checkConsistencyPolicy } from '../consistency-policy.ts';
+import type { AccountChange } from '../directory/account-change.ts';
+import type { AccountState, Handover, RegionPhase, RegionRecord } from '../state.ts';
+import { displayedRegionName, foldedRegionName, regionNameProblem } from '../topology/region-name.ts';
+import { findRegion, hasAllAnswered, inOrder, servingRegions } from '../topology/region-roles.ts';
+import type { RegionCommand } from './command.ts';
+import { allot, type Decision, step } from './decision.ts';
+
+type Of<K extends RegionCommand['kind']> = Extract<RegionCommand, { kind: K }>;
+
+export function decideRegions(state: AccountState, command: RegionCommand): Decision {
+  switch (command.kind) {
+    case 'addRegion':
+      return addRegion(state, command);
+    case 'admitRegion':
+      return admitRegion(state, command);
+    case 'beginRemoval':
+      return beginRemoval(state, command);
+    case 'completeRemoval':
+      return completeRemoval(state, command);
+    case 'changePriorities':
+      return changePriorities(state, command);
+    case 'beginHandover':
+      return beginHandover(state, command);
+    case 'passHandover':
+      return passHandover(state);
+    case 'completeHandover':
+      return completeHandover(state);
+    case 'cancelHandover':
+      return cancelHandover(state);
+    case 'takeOffline':
+      return takeOffline(state, command);
+    case 'bringOnline':
+      return bringOnline(state, command);
+    case 'changeAutomaticFailover':
+      return decision(state, { automaticFailover: command.isOn }, undefined);
+    default:
+      return unreachable(command);
+  }
+}
+
+// --- which regions there are ---------------------------------------------------------------------------
+
+function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>): Decision<RegionRecord> {
+  const name = displayedRegionName(region);
+  const problem = regionNameProblem(name);
+  if (problem !== undefined) throw new DatabaseError('BadRequest', `${problem}.`);
+  const twin = state.regions.find((one) => foldedRegionName(one.name) === foldedRegionName(name));
+  if (twin !== undefined) {
+    throw new DatabaseError('Conflict', `The account has the region '${twin.name}' already.`);
+  }
+  demandNoHandover(state);
+  checkBounds(state);
+  const place = freePlace(state);
+  if (placesMax !== undefined && place >= placesMax) {
+    throw new DatabaseError('BadRequest', `There is room for ${placesMax} regions, and all of it is taken.`);
+  }
+  const origin = allot(state.next.origin, ORIGIN_MAX);
+  const result: RegionRecord = { name, origin, place, phase: 'joining' };
+  const fields = {
+    epoch: state.epoch + 1,
+    regions: [...state.regions, result],
+    next: { ...state.next, origin: origin + 1 },
+  };
+  return decision(state, fields, result);
+}
+
+/** Bounds that one region can keep are less than what several need; whoever chose even smaller ones knows. */
+function checkBounds({ consistency, multipleWriteRegions, regions }: AccountState): void {
+  const check = (regionCount: number) =>
+    checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe: false });
+  if (consistency.level !== 'BoundedStaleness' || isRefused(() => check(regions.length))) return;
+  check(regions.length + 1);
+}
+
+function isRefused(check: () => unknown): boolean {
+  try {
+    check();
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+function freePlace({ regions }: AccountState): number {
+  const taken = new Set(regions.map(({ place }) => place));
+  let place = 0;
+  while (taken.has(place)) place++;
+  return place;
+}
+
+function admitRegion(state: AccountState, { region, origin }: Of<'admitRegion'>): Decision<RegionRecord> {
+  const record = demandRegion(state, region);
+  if (record.origin !== origin) {
+    throw new DatabaseError('Conflict', `The region '${region}' has begun a new storage life.`);
+  }
+  // Catching up goes on beside other changes: it may have been admitted, given up or told to go meanwhile.
+  if (record.phase !== 'joining') return { change: step(state), result: record };
+  // In a Strong account it comes into the quorum set when it keeps step: the write region sees to that.
+  return moved(state, record, undefined);
+}
+
+function beginRemoval(state: AccountState, { region }: Of<'beginRemoval'>): Decision<RegionRecord> {
+  const record = demandRegion(state, region);
+  demandNoHandover(state);
+  if (record.phase === 'leaving') return { change: step(state), result: record };
+  if (record.phase === undefined) demandOthers(state, record, 'removed');
+  if (!state.multipleWriteRegions && record === state.regions[0]) {
+    throw new DatabaseError(
+      'BadRequest',
+      `Cannot remove the write region '${region}'; let another region write first (failover).`,
+    );
+  }
+  return moved(state, record, 'leaving');
+}
+
+function completeRemoval(state: AccountState, { region }: Of<'completeRemoval'>): Decision<undefined> {
+  const record = demandPhase(state, region, ['leaving']);
+  const { topology } = state;
+  const isHub = topology.kind === 'star' && topology.hub === region;
+  const fields = {
+    epoch: state.epoch + 1,
+    regions: state.regions.filter((one) => one !== record),
+    retiredOrigins: [...state.retiredOrigins, record.origin],
+    ...(isHub ? { topology: { kind: 'star' as const } } : {}),
+  };
+  return decision(state, fields, undefined);
+}
+
+// --- which one writes ----------------------------------------------------------------------------------
+
+function changePriorities(state: AccountState, { regions }: Of<'changePriorities'>): Decision<undefined> {
+  demandNoHandover(state);
+  const serving = servingRegions(state);
+  const ordered = regions.flatMap((name) => serving.find((one) => one.name === name) ?? []);
+  if (ordered.length !== regions.length || new Set(ordered).size !== serving.length) {
+    const names = serving.map(({ name }) => name).join(', ');
+    throw new DatabaseError('BadRequest', `Failover priorities name each of these regions once: ${names}.`);
+  }
+  const isMoved = ordered[0] !== state.regions[0];
+  if (isMoved && !state.multipleWriteRegions) {
+    throw new DatabaseError('BadRequest', 'The write region moves by a failover, not by an order.');
+  }
+  const others = state.regions.filter(({ phase }) => phase !== undefined);
+  // Between two hubs the epoch rises.
+  const epoch = state.epoch + (isMoved ? 1 : 0);
+  return decision(state, { regions: [...ordered, ...others], epoch }, undefined);
+}
+
+function beginHandover(state: AccountState, { to }: Of<'beginHandover'>): Decision {
+  const successor = demandPhase(state, to, [undefined]);
+  demandNoHandover(state);
+  const [writer] = state.regions;
+  if (state.multipleWriteRegions) {
+    throw new DatabaseError(
+      'BadRequest',
+      'Every region of this account takes writes: there is none to move.',
+    );
+  }
+  if (state.automaticFailover) {
+    throw new DatabaseError(
+      'BadRequest',
+      'The write region cannot be changed by hand while automatic failover is on; turn it off first.',
+    );
+  }
+  if (writer === undefined || writer === successor) {
+    throw new DatabaseError('BadRequest', `'${to}' is the write region already.`);
+  }
+  demandKnowing(state, successor);
+  const handover = { from: writer.name, to };
+  return decision(state, { handover }, handover);
+}
+
+function passHandover(state: AccountState): Decision<undefined> {
+  const { to } = demandHandover(state, 'from');
+  const successor = demandPhase(state, to, [undefined]);
+  demandKnowing(state, successor);
+  const others = state.regions.filter((one) => one !== successor);
+  // What the old write region may still have under way is refused by whoever knows the new epoch.
+  return decision(state, { regions: [successor, ...others], epoch: state.epoch + 1 }, undefined);
+}
+
+function completeHandover(state: AccountState): Decision<undefined> {
+  demandHandover(state, 'to');
+  return decision(state, { handover: null }, undefined);
+}
+
+function cancelHandover(state: AccountState): Decision<undefined> {
+  demandHandover(state, 'from');
+  return decision(state, { handover: null }, undefined);
+}
+
+/** The handover under way, if the write region is that one of the two. */
+function demandHandover({ handover, regions }: AccountState, writer: 'from' | 'to'): Handover {
+  if (handover !== null && regions[0]?.name === handover[writer]) return handover;
+  throw new DatabaseError('Conflict', 'The write region does not move, or has moved already.');
+}
+
+function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<RegionRecord> {
+  // Others wait for one whose removal failed as for one that serves.
+  const isWaitedFor = findRegion(state, command.region)?.isInterrupted === true;
+  const record = demandPhase(state, command.region, isWaitedFor ? ['joining'] : [undefined, 'leaving']);
+  demandOthers(state, record, 'taken offline');
+  const isFirst = record === state.regions[0];
+  if (!isFirst || state.multipleWriteRegions) return moved(state, record, 'offline');
+  const successor = demandPhase(state, command.successor ?? '', [undefined]);
+  if (successor === record) throw new DatabaseError('BadRequest', 'A region cannot succeed itself.');
+  demandKnowing(state, successor);
+  const { result, change } = moved(state, record, 'offline');
+  const regions = [successor, ...(change.fields?.regions ?? []).filter((one) => one !== successor)];
+  const handover = { from: record.name, to: successor.name };
+  return { result, change: { ...change, fields: { ...change.fields, regions, handover } } };
+}
+
+function bringOnline(state: AccountState, { region }: Of<'bringOnline'>): Decision<RegionRecord> {
+  return moved(state, demandPhase(state, region, ['offline', 'leaving']), 'joining');
+}
+
+/** Only a region that has all that was ever answered may take over. */
+function demandKnowing(state: AccountState, region: RegionRecord): void {
+  if (hasAllAnswered(state, region)) return;
+  const { name } = region;
+  throw new DatabaseError(
+    'Conflict',
+    `The region '${name}' may lack writes that were answered: it does not keep step with the quorum set.`,
+  );
+}
+
+// --- a storage life that begins, and the quorum set ----------------------------------------------------
+
+/** The region lost its disk. */
+export function renewOrigin(state: AccountState, name: string): Decision<RegionRecord> {
+  const region = demandRegion(state, name);
+  const result = { ...region, origin: allot(state.next.origin, ORIGIN_MAX) };
+  const fields = {
+    epoch: state.epoch + 1,
+    regions: state.regions.map((each) => (each === region ? result : each)),
+    retiredOrigins: [...state.retiredOrigins, region.origin],
+    quorum: renewedQuorum(state, region.origin, result.origin),
+    next: { ...state.next, origin: state.next.origin + 1 },
+  };
+  return decision(state, fields, result);
+}
+
+/**
+ * Storage lives that may have begun after the copy was made, which knows nothing of them. Clients can name
+ * their writes, so they count as ended. Each makes session tokens a little longer for ever.
+ */
+const UNKNOWN_LIVES = 8;
+/**
+ * The same for changes of the membership and merges of ranges, which raise the versions of session tokens:
+ * clients take the one with the higher version for the newer.
+ */
+const UNKNOWN_EPOCHS = 1_000_000_000;
+
+/** All regions were put back to one moment. */
+export function renewAllOrigins(state: AccountState): Decision<undefined> {
+  const { regions, quorum, next } = state;
+  const first = next.origin + UNKNOWN_LIVES;
+  allot(first + regions.length - 1, ORIGIN_MAX);
+  const unknown = Array.from({ length: UNKNOWN_LIVES }, (_, index) => next.origin + index);
+  const fresh = new Map(regions.map(({ origin }, index) => [origin, first + index]));
+  const renewed = (origin: Origin): Origin => fresh.get(origin) ?? origin;
+  const fields = {
+    epoch: state.epoch + UNKNOWN_EPOCHS,
+    regions: regions.map((region) => ({ ...region, origin: renewed(region.origin) })),
+    retiredOrigins: [...state.retiredOrigins, ...fresh.keys(), ...unknown],
+    // Each of them still has on its disk all that was answered by then.
+    quorum: { epoch: quorum.epoch + 1, origins: quorum.origins.map(renewed) },
+    next: { ...next, origin: first + regions.length },
+  };
+  return decision(state, fields, undefined);
+}
+
+/**
+ * The write region is always of the set: nothing more is answered before it has caught up. Any other one has
+ * to keep step again first.
+ */
+function renewedQuorum({ regions, quorum }: AccountState, old: Origin, fresh: Origin) {
+  const isWriter = regions[0]?.origin === old;
+  const origins = quorum.origins.flatMap((origin) => (origin === old ? (isWriter ? [fresh] : []) : [origin]));
+  return { epoch: quorum.epoch + 1, origins };
+}
+
+// --- common --------------------------------------------------------------------------------------------
+
+function decision<R>(state: AccountState, fields: AccountChange['fields'], result: R): Decision<R> {
+  return { change: { ...step(state), ...(fields === undefined ? {} : { fields }) }, result };
+}
+
+/** The region in another phase, in its place among the others. */
+function moved(
+  state: AccountState,
+  record: RegionRecord,
+  phase: RegionPhase | undefined,
+): Decision<RegionRecord> {
+  const { phase: before, isInterrupted = before === undefined, ...bare } = record;
+  const mark = isInterrupted && phase !== 'offline' ? { isInterrupted } : {};
+  const result: RegionRecord = phase === undefined ? bare : { ...bare, phase, ...mark };
+  const regions = inOrder(state.regions.map((one) => (one === record ? result : one)));
+  const { quorum } = state;
+  const isLeaving = phase !== undefined && quorum.origins.includes(record.origin);
+  const origins = quorum.origins.filter((origin) => origin !== record.origin);
+  const fields = {
+    regions,
+    // Between two hubs, and two write regions, the epoch rises.
+    epoch: state.epoch + (regions[0]?.origin === state.regions[0]?.origin ? 0 : 1),
+    ...(isLeaving ? { quorum: { epoch: quorum.epoch + 1, origins } } : {}),
+  };
+  return decision(state, fields, result);
+}
+
+function demandRegion(state: AccountState, name: string): RegionRecord {
+  const region = findRegion(state, name);
+  if (region !== undefined) return region;
+  throw new DatabaseError('NotFound', `The account has no region '${name}'.`);
+}
+
+function demandPhase(
+  state: AccountState,
+  name: string,
+  phases: readonly (RegionPhase | undefined)[],
+): RegionRecord {
+  const region = demandRegion(state, name);
+  if (phases.includes(region.phase)) return region;
+  throw new DatabaseError('Conflict', `The region '${name}' is ${region.phase ?? 'online'}.`);
+}
+
+function demandOthers(state: AccountState, region: RegionRecord, what: string): void {
+  if (servingRegions(state).some((one) => one !== region)) return;
+  throw new DatabaseError('BadRequest', `'${region.name}' is the last region: it cannot be ${what}.`);
+}
+
+function demandNoHandover({ handover }: AccountState): void {
+  if (handover === null) return;
+  throw new DatabaseError(
+    'Conflict',
+    `The write region is moving to '${handover.to}'; try again after that.`,
+  );
+}

@@ -1,0 +1,230 @@
+import { rangeIdOf as listedIdOf } from '../../../account/index.ts';
+import { joinSessionTokens } from '../../../causality/index.ts';
+import {
+  type AnswerHead,
+  AnswerRoom,
+  type BatchResult,
+  type ItemAnswer,
+  type ItemTarget,
+  type ItemWrite,
+} from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { type PartitionKey, parsePartitionKeyHeader } from '../../../resource/index.ts';
+import { type HttpRequest, type HttpResponse, Turns } from '../../../runtime/index.ts';
+import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
+import { addResult, FAILURE_CHARGE } from '../http/batch-results.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { headOfFailure } from '../http/failure.ts';
+import { joinText } from '../http/feed.ts';
+import {
+  addContext,
+  containerPath,
+  isMinimal,
+  isSet,
+  type Mutable,
+  partitionKeyOf,
+  rangeIdOf,
+} from '../http/request-headers.ts';
+import { commonHeaders, dataHeaders } from '../http/response.ts';
+import { handleAtomicBatch } from './atomic-batch-handler.ts';
+
+/**
+ * Bulk requests: independent operations in one request, answered by a list of the same length and order.
+ * Whatever happens to single operations, the request itself succeeds, and ends within the time that any one
+ * of them would have had alone. Atomic ones go their own way.
+ */
+
+type Outcome =
+  | { readonly answer: ItemAnswer }
+  | { readonly error: DatabaseError }
+  /** Not tried, since an earlier operation failed. */
+  | 'skipped';
+
+export function isBatch(request: HttpRequest): boolean {
+  return isSet(request, 'x-ms-cosmos-is-batch-request');
+}
+
+export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
+  const { request } = exchange;
+  if (isSet(request, 'x-ms-cosmos-batch-atomic')) return handleAtomicBatch(exchange);
+  checkRange(exchange);
+  const operations = parseBatch(request.body);
+  const goesOn = isSet(request, 'x-ms-cosmos-batch-continue-on-error');
+  const done = goesOn ? runTogether(exchange, operations) : runUntilFailure(exchange, operations);
+  return done.then((outcomes) => bulkResponse(exchange, operations, outcomes));
+}
+
+/** @throws DatabaseError `PartitionKeyRangeGone` when the client's map of ranges is out of date. */
+function checkRange({ request, route, service }: Exchange): void {
+  const rangeId = rangeIdOf(request);
+  const { partitions } = service.engine.resources.containerOf(containerPath(route));
+  if (rangeId === undefined || partitions.some((one) => listedIdOf(one) === rangeId)) return;
+  throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' is gone.`);
+}
+
+/** Bytes of items taken in before others are asked whether they have waited: mostly a millisecond. */
+const BYTES_PER_TURN = 32_768;
+
+/**
+ * Operations on one item follow each other in the order given; the others share the wait for the log, or a
+ * hundred creates would take a hundred syncs. Others have their turn in between: an item with thousands of
+ * words takes milliseconds.
+ */
+async function runTogether(
+  exchange: Exchange,
+  operations: readonly BatchOperation[],
+): Promise<readonly Outcome[]> {
+  const turn = new Turns(exchange.service.runtime).begin();
+  const room = new AnswerRoom();
+  const last = new Map<string, Promise<Outcome>>();
+  const outcomes: Promise<Outcome>[] = [];
+  let bytes = 0;
+  const items = itemNames(operations);
+  for (const [place, operation] of operations.entries()) {
+    const item = items[place];
+    const before = item === undefined ? undefined : last.get(item);
+    const outcome =
+      before === undefined
+        ? run(exchange, operation, room)
+        : before.then(() => run(exchange, operation, room));
+    // Whoever waits for all of them is told of a fault; until then nobody does.
+    outcome.catch(() => undefined);
+    if (item !== undefined) last.set(item, outcome);
+    outcomes.push(outcome);
+    bytes += operation.resourceBody.length;
+    if (bytes < BYTES_PER_TURN) continue;
+    bytes = 0;
+    await turn();
+  }
+  return await Promise.all(outcomes);
+}
+
+/** Alike for all operations that may mean one item. Where one does not tell its key, ids alone count. */
+function itemNames(operations: readonly BatchOperation[]): (string | undefined)[] {
+  const keys = operations.map(keyName);
+  const areTold = !keys.includes(undefined);
+  return operations.map(({ id }, place) => (areTold && id !== undefined ? `${keys[place]}\n${id}` : id));
+}
+
+/** One key has many spellings in JSON, and what `[]` stands for is known to the container. */
+function keyName(operation: BatchOperation): string | undefined {
+  try {
+    const key = keyOf(operation);
+    return key === undefined || key.length === 0 ? undefined : JSON.stringify(key);
+  } catch {
+    // The operation will be refused for it.
+    return operation.partitionKey;
+  }
+}
+
+async function runUntilFailure(
+  exchange: Exchange,
+  operations: readonly BatchOperation[],
+): Promise<readonly Outcome[]> {
+  const outcomes: Outcome[] = [];
+  const room = new AnswerRoom();
+  let hasFailed = false;
+  for (const operation of operations) {
+    const outcome: Outcome = hasFailed ? 'skipped' : await run(exchange, operation, room);
+    hasFailed ||= typeof outcome === 'object' && 'error' in outcome;
+    outcomes.push(outcome);
+  }
+  return outcomes;
+}
+
+/** Rejects only for faults of our own. */
+async function run(exchange: Exchange, operation: BatchOperation, room: AnswerRoom): Promise<Outcome> {
+  try {
+    const answer = await perform(exchange, operation);
+    if (operation.type === 'Read') return { answer: room.forRead(answer) };
+    return { answer: operation.type === 'Patch' ? room.forPatch(answer) : answer };
+  } catch (error) {
+    if (error instanceof DatabaseError) return { error };
+    throw error;
+  }
+}
+
+function perform(exchange: Exchange, operation: BatchOperation): Promise<ItemAnswer> | ItemAnswer {
+  const { items } = exchange.service.engine;
+  const { type, resourceBody } = operation;
+  if (type === 'Create') return items.create(writeOf(exchange, operation));
+  if (type === 'Upsert') return items.upsert(writeOf(exchange, operation));
+  const target = targetOf(exchange, operation);
+  if (type === 'Read') return items.read(target);
+  if (type === 'Delete') return items.delete(target);
+  return type === 'Replace' ? items.replace(target, resourceBody) : items.patch(target, resourceBody);
+}
+
+function writeOf({ request, route, startedMs }: Exchange, operation: BatchOperation): ItemWrite {
+  const write: Mutable<ItemWrite> = {
+    path: containerPath(route),
+    partitionKey: keyOf(operation) ?? partitionKeyOf(request),
+    body: operation.resourceBody,
+    requestedAtMs: startedMs,
+  };
+  addContext(request, write);
+  if (operation.ifMatch !== undefined) write.ifMatch = operation.ifMatch;
+  return write;
+}
+
+function targetOf({ request, route, startedMs }: Exchange, operation: BatchOperation): ItemTarget {
+  if (operation.id === undefined)
+    throw new DatabaseError('BadRequest', `The ${operation.type} operation lacks an id.`);
+  const target: Mutable<ItemTarget> = {
+    path: containerPath(route),
+    id: operation.id,
+    partitionKey: keyOf(operation) ?? partitionKeyOf(request),
+    requestedAtMs: startedMs,
+  };
+  addContext(request, target);
+  if (operation.ifMatch !== undefined) target.ifMatch = operation.ifMatch;
+  if (operation.ifNoneMatch !== undefined) target.ifNoneMatch = operation.ifNoneMatch;
+  return target;
+}
+
+function keyOf({ partitionKey }: BatchOperation): PartitionKey | undefined {
+  return partitionKey === undefined ? undefined : parsePartitionKeyHeader(partitionKey);
+}
+
+function bulkResponse(
+  exchange: Exchange,
+  operations: readonly BatchOperation[],
+  outcomes: readonly Outcome[],
+): HttpResponse {
+  const isShort = isMinimal(exchange.request);
+  const pieces: (Buffer | string)[] = ['['];
+  const heads = new Map<string, AnswerHead>();
+  const tokens = new Set<string>();
+  let charge = 0;
+  outcomes.forEach((outcome, index) => {
+    if (index > 0) pieces.push(',');
+    charge += chargeOf(outcome);
+    const head = positionOf(outcome);
+    // A read may have been answered by another region: then no one token need cover all the others.
+    if (head !== undefined) tokens.add(head.sessionToken);
+    if (head !== undefined && head.lsn >= (heads.get(head.rangeId)?.lsn ?? 0)) heads.set(head.rangeId, head);
+    addResult(pieces, resultOf(outcome), isShort && operations[index]?.type !== 'Read');
+  });
+  pieces.push(']');
+  const [first] = heads.values();
+  if (first === undefined)
+    return { status: 200, headers: commonHeaders(exchange, charge), body: joinText(pieces) };
+  const sessionToken = joinSessionTokens(tokens);
+  const headers = dataHeaders(exchange, { ...first, charge, sessionToken });
+  return { status: 200, headers, body: joinText(pieces) };
+}
+
+function positionOf(outcome: Outcome): AnswerHead | undefined {
+  if (outcome === 'skipped') return undefined;
+  return 'answer' in outcome ? outcome.answer : headOfFailure(outcome.error);
+}
+
+function chargeOf(outcome: Outcome): number {
+  if (outcome === 'skipped') return 0;
+  return 'answer' in outcome ? outcome.answer.charge : FAILURE_CHARGE;
+}
+
+function resultOf(outcome: Outcome): BatchResult {
+  if (outcome === 'skipped') return 'failed dependency';
+  return 'answer' in outcome ? outcome.answer : outcome;
+}

@@ -1,0 +1,68 @@
+import { expect, test } from 'vitest';
+import type { ChangeAnswer, ChangeRequest } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { handleChangeFeed } from './change-feed-handler.ts';
+
+const HEAD = {
+  containerRid: 'x',
+  containerPath: 'dbs/d/colls/c',
+  rangeId: '0',
+  sessionToken: '0:1#5#1=5',
+  lsn: 5,
+  basedOn: 5,
+  charge: 1,
+  continuation: undefined,
+  metrics: undefined,
+  etag: '"next"',
+};
+
+/** What the engine was asked, and what the client heard. */
+async function ask(headers: Record<string, string>, found: Pick<ChangeAnswer, 'rows' | 'isModified'>) {
+  const asked: ChangeRequest[] = [];
+  const changes = async (request: ChangeRequest) => {
+    asked.push(request);
+    return { ...HEAD, ...found };
+  };
+  const exchange = {
+    request: { method: 'GET', headers },
+    route: { database: 'd', container: 'c' },
+    service: { engine: { items: { changes } }, runtime: { monotonicMs: () => 0 } },
+    activityId: 'a',
+    startedMs: 0,
+  } as unknown as Exchange;
+  const answer = await handleChangeFeed(exchange);
+  const list = answer.headers as readonly string[];
+  const etag = list[list.indexOf('etag') + 1];
+  return { start: asked[0]?.start, status: answer.status, etag, body: answer.body?.toString() };
+}
+
+const NOTHING = { rows: [], isModified: false };
+const MODE = { 'a-im': 'incremental FEED' };
+
+test.each([
+  [{}, { kind: 'beginning' }],
+  [{ 'if-none-match': '*' }, { kind: 'now' }],
+  [{ 'if-modified-since': 'Thu, 17 Dec 2026 10:00:05 GMT' }, { kind: 'time', ms: 1_797_501_605_000 }],
+  [
+    { 'if-none-match': '"e"', 'if-modified-since': 'Thu, 17 Dec 2026 10:00:05 GMT' },
+    { kind: 'etag', etag: '"e"' },
+  ],
+])('%j begins at %j', async (headers, start) => {
+  expect(await ask({ ...MODE, ...headers }, NOTHING)).toMatchObject({ start });
+});
+
+test('nothing new is 304 with the place to go on from', async () => {
+  expect(await ask(MODE, NOTHING)).toMatchObject({ status: 304, etag: '"next"', body: undefined });
+  const searching = await ask(MODE, { rows: [], isModified: true });
+  expect(searching).toMatchObject({
+    status: 200,
+    etag: '"next"',
+    body: '{"_rid":"x","Documents":[],"_count":0}',
+  });
+});
+
+test('what makes no sense is refused', async () => {
+  for (const headers of [{ 'a-im': 'Other Feed' }, { ...MODE, 'if-modified-since': 'yesterday' }])
+    await expect(ask(headers, NOTHING)).rejects.toThrow(DatabaseError);
+});

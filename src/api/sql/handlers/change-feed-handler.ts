@@ -1,0 +1,35 @@
+import type { ChangeRequest, ChangeStart } from '../../../engine/index.ts';
+import type { HttpRequest } from '../../../runtime/index.ts';
+import type { Answer, Exchange } from '../http/exchange.ts';
+import { feedScope, headerOf, invalidHeader } from '../http/request-headers.ts';
+import { dataHeaders, feedResponse } from '../http/response.ts';
+
+/** Of the header `A-IM`, in whatever case. */
+const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
+  ['incremental feed', 'latest'],
+  ['full-fidelity feed', 'all'],
+]);
+
+/** `GET …/docs` with the header `A-IM`: what has changed, instead of what is there. */
+export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Answer>> {
+  const { request, route, service } = exchange;
+  const kind = headerOf(request, 'a-im') ?? '';
+  const mode = MODES.get(kind.toLowerCase());
+  if (mode === undefined) throw invalidHeader('a-im', kind);
+  const changes: ChangeRequest = { ...feedScope(request, route), mode, start: startOf(request) };
+  const answer = await service.engine.items.changes(changes);
+  const etag = ['etag', answer.etag];
+  if (answer.isModified) return feedResponse(exchange, answer, etag);
+  return { status: 304, headers: [...dataHeaders(exchange, answer), ...etag], body: undefined };
+}
+
+/** Clients go on sending the time at which they began: the etag knows better. */
+function startOf(request: HttpRequest): ChangeStart {
+  const etag = headerOf(request, 'if-none-match');
+  if (etag !== undefined) return etag === '*' ? { kind: 'now' } : { kind: 'etag', etag };
+  const since = headerOf(request, 'if-modified-since');
+  if (since === undefined) return { kind: 'beginning' };
+  const ms = Date.parse(since);
+  if (Number.isNaN(ms)) throw invalidHeader('if-modified-since', since);
+  return { kind: 'time', ms };
+}

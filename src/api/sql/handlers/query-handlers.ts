@@ -1,0 +1,160 @@
+import type { QueryMetrics, QueryRequest } from '../../../engine/index.ts';
+import { searchPolicies } from '../../../resource/index.ts';
+import { type HttpRequest, type HttpResponse, Turns } from '../../../runtime/index.ts';
+import {
+  parseFeatures,
+  planTextInTurns,
+  prepareQuery,
+  type QuerySpec,
+  queryAdvice,
+} from '../../../sql/index.ts';
+import type { Answer, Exchange } from '../http/exchange.ts';
+import { explanationText } from '../http/explanation-text.ts';
+import { headerJson } from '../http/header-text.ts';
+import { longQuerySpecOf, querySpecOf } from '../http/query-request.ts';
+import { containerPath, feedScope, headerOf, isSet, type Mutable } from '../http/request-headers.ts';
+import { commonHeaders, feedResponse } from '../http/response.ts';
+
+/** Plans are free. */
+const PLAN_CHARGE = 0;
+
+/** How a client should spread the query over ranges and put the parts together. */
+export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse> {
+  const { request, route, service } = exchange;
+  const container = service.engine.resources.containerOf(containerPath(route));
+  const features = headerOf(request, 'x-ms-cosmos-supported-query-features');
+  const { runtime } = service;
+  const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
+  const turn = new Turns(runtime).begin();
+  await prepareQuery(spec.query, turn);
+  const body = await planTextInTurns(
+    spec,
+    { partitionKey: container.definition.partitionKey, search: searchPolicies(container.definition) },
+    features === undefined ? undefined : parseFeatures(features),
+    turn,
+  );
+  return { status: 200, headers: commonHeaders(exchange, PLAN_CHARGE), body };
+}
+
+/** Asks for what was read and how: the answer's header of the same name has it, percent-encoded JSON. */
+const EXPLAIN = 'x-orrery-explain';
+
+export function handleItemQuery(exchange: Exchange): Answer {
+  const { request, service } = exchange;
+  const long = longQuerySpecOf(request, service.runtime);
+  return long === undefined
+    ? runItemQuery(exchange, querySpecOf(request))
+    : long.then((spec) => runItemQuery(exchange, spec));
+}
+
+function runItemQuery(exchange: Exchange, spec: QuerySpec): Answer {
+  const { request, route, service } = exchange;
+  const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec };
+  if (asksForEver(request)) query.followsSplits = true;
+  const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
+  const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
+  const wantsFirstForm = !wantsIndexes && isSet(request, 'x-ms-cosmos-populateindexmetrics');
+  // Clients show it once for all pages.
+  const wantsAdvice =
+    isSet(request, 'x-ms-cosmos-populatequeryadvice') && headerOf(request, 'x-ms-continuation') === undefined;
+  const wantsPlan = isSet(request, EXPLAIN);
+  if (wantsPlan) query.metrics = 'plan';
+  else if (wantsIndexes || wantsFirstForm) query.metrics = 'indexes';
+  else if (wantsMetrics) query.metrics = 'times';
+  if (!isSet(request, 'x-ms-documentdb-query-enablecrosspartition')) query.staysInOneKey = true;
+  return service.engine.items.query(query).then((answer) => {
+    const { metrics } = answer;
+    const headers: string[] = [];
+    if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec.query));
+    if (metrics === undefined) return feedResponse(exchange, answer, headers);
+    if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
+    if (wantsIndexes) headers.push('x-ms-cosmos-index-utilization', utilizationText(metrics));
+    if (wantsFirstForm) headers.push('x-ms-cosmos-index-utilization', firstUtilizationText(metrics));
+    if (wantsPlan) headers.push(EXPLAIN, explanationText(answer, metrics));
+    return feedResponse(exchange, answer, headers);
+  });
+}
+
+/** Version 2 of the published form. */
+function utilizationText({ explanation }: QueryMetrics): string {
+  return headerJson((shorten) => {
+    const indexes = (paths: readonly string[] = [], composites: readonly (readonly string[])[] = []) => ({
+      SingleIndexes: shorten(paths).map((path) => ({ IndexSpec: path })),
+      CompositeIndexes: shorten(composites).map((specs) => ({ IndexSpecs: specs })),
+    });
+    return {
+      UtilizedIndexes: indexes(explanation?.usedIndexes, explanation?.usedComposites),
+      PotentialIndexes: indexes(explanation?.missingIndexes, explanation?.missingComposites),
+    };
+  });
+}
+
+/**
+ * What version 1 says of every index besides its name. An index is named when it answers, or would answer, a
+ * condition by itself; the service knows lesser ones.
+ */
+const EXACT = {
+  FilterExpression: '',
+  FilterPreciseSet: true,
+  IndexPreciseSet: true,
+  IndexImpactScore: 'High',
+};
+const { IndexPreciseSet, IndexImpactScore } = EXACT;
+
+/** Version 1, which clients for Java and Python ask for. */
+function firstUtilizationText({ explanation }: QueryMetrics): string {
+  return headerJson(
+    (shorten) => {
+      const singles = (paths: readonly string[] = []) =>
+        shorten(paths).map((path) => ({ ...EXACT, IndexSpec: path }));
+      const composites = (lists: readonly (readonly string[])[] = []) =>
+        shorten(lists).map((specs) => ({ IndexSpecs: specs, IndexPreciseSet, IndexImpactScore }));
+      return {
+        UtilizedSingleIndexes: singles(explanation?.usedIndexes),
+        PotentialSingleIndexes: singles(explanation?.missingIndexes),
+        UtilizedCompositeIndexes: composites(explanation?.usedComposites),
+        PotentialCompositeIndexes: composites(explanation?.missingComposites),
+      };
+    },
+    (text) => Buffer.from(text).toString('base64'),
+  );
+}
+
+/** Numbers of published rules, which clients put into words. */
+function adviceText(query: string): string {
+  return encodeURIComponent(JSON.stringify(queryAdvice(query).map((rule) => ({ Id: rule, Params: [] }))));
+}
+
+/**
+ * What is not measured on its own is left out, which clients take for nothing: the logical plan is in the
+ * time of compiling; choosing indexes, built-in functions and writing rows are in that of execution. The JS
+ * SDK splits each part at `=` and breaks on a part without one: no `;` at the end.
+ */
+function metricsText(metrics: QueryMetrics): string {
+  const parts: readonly (readonly [string, number])[] = [
+    ['totalExecutionTimeInMs', metrics.totalMs],
+    ['queryCompileTimeInMs', metrics.compileMs],
+    ['VMExecutionTimeInMs', Math.max(0, metrics.totalMs - metrics.compileMs)],
+    ['indexLookupTimeInMs', metrics.indexLookupMs],
+    ['documentLoadTimeInMs', metrics.documentLoadMs],
+    ['userFunctionExecuteTimeInMs', metrics.userFunctionMs],
+    ['retrievedDocumentCount', metrics.retrievedCount],
+    ['retrievedDocumentSize', metrics.retrievedBytes],
+    ['outputDocumentCount', metrics.outputCount],
+    ['outputDocumentSize', metrics.outputBytes],
+    ['indexUtilizationRatio', metrics.indexHitRatio],
+  ];
+  return parts.map(([name, value]) => `${name}=${formatNumber(name, value)}`).join(';');
+}
+
+function formatNumber(name: string, value: number): string {
+  return name.endsWith('Count') || name.endsWith('Size') ? String(value) : value.toFixed(2);
+}
+
+/**
+ * The official JavaScript client takes note that a range of its query is gone (410/1002), and then asks for
+ * it again and again: so it is not told. All others ask for the new ranges.
+ */
+function asksForEver(request: HttpRequest): boolean {
+  return headerOf(request, 'user-agent')?.includes('azure-cosmos-js/') === true;
+}

@@ -1,0 +1,47 @@
+import type { FeedAnswer, QueryMetrics } from '../../../engine/index.ts';
+import type { PlanNode } from '../../../sql/index.ts';
+import { headerJson, type Shorten } from './header-text.ts';
+
+/** What a page of a query did, for a header: percent-encoded JSON, in part when there is too much of it. */
+export function explanationText(
+  { rows, charge }: Pick<FeedAnswer, 'rows' | 'charge'>,
+  metrics: Pick<QueryMetrics, 'totalMs' | 'compileMs' | 'retrievedCount' | 'retrievedBytes' | 'explanation'>,
+): string {
+  const { explanation, totalMs, compileMs, retrievedCount, retrievedBytes } = metrics;
+  const head = {
+    rows: rows.length,
+    requestUnits: charge,
+    totalMs,
+    compileMs,
+    retrievedCount,
+    retrievedBytes,
+  };
+  return headerJson((shorten) => {
+    if (explanation === undefined) return head;
+    const lists = {
+      operators: explanation.operators,
+      steps: shorten(explanation.steps),
+      usedIndexes: shorten(explanation.usedIndexes),
+      usedComposites: shorten(explanation.usedComposites),
+      missingIndexes: shorten(explanation.missingIndexes),
+      missingComposites: shorten(explanation.missingComposites),
+    };
+    return { ...head, ...lists, plan: shortPlan(explanation.plan, shorten) };
+  });
+}
+
+/** Characters of a path or value in the plan: a query may name longer ones than any header holds. */
+const NAME_MAX = 500;
+
+function shortPlan(node: PlanNode, shorten: Shorten): PlanNode {
+  const { path, values, terms = [] } = node;
+  const shown = shorten(terms);
+  const further = (node.further ?? 0) + terms.length - shown.length;
+  return {
+    ...node,
+    ...(path === undefined ? {} : { path: path.slice(0, NAME_MAX) }),
+    ...(values === undefined ? {} : { values: values.slice(0, NAME_MAX) }),
+    ...(terms.length === 0 ? {} : { terms: shown.map((term) => shortPlan(term, shorten)) }),
+    ...(further > 0 ? { further } : {}),
+  };
+}

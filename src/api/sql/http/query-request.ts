@@ -1,0 +1,88 @@
+import { finishInTurns, isJsonObject, type Json } from '../../../base/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { type HttpRequest, type Runtime, Turns } from '../../../runtime/index.ts';
+import { parseSteps, type QuerySpec, textSteps } from '../../../sql/index.ts';
+import { headerOf, isSet } from './request-headers.ts';
+
+const SQL_CONTENT = 'application/sql';
+/** A body of so many bytes is parsed in a fraction of a millisecond. */
+const BODY_AT_ONCE = 65_536;
+
+export function isQuery(request: HttpRequest): boolean {
+  if (request.method !== 'POST') return false;
+  if (isSet(request, 'x-ms-documentdb-isquery')) return true;
+  const type = headerOf(request, 'content-type')?.toLowerCase();
+  return type !== undefined && (type.startsWith('application/query+json') || type.startsWith(SQL_CONTENT));
+}
+
+export function isQueryPlan(request: HttpRequest): boolean {
+  return request.method === 'POST' && isSet(request, 'x-ms-cosmos-is-query-plan-request');
+}
+
+/** The query in a request's body. @throws DatabaseError `BadRequest` when it is none. */
+export function querySpecOf(request: HttpRequest): QuerySpec {
+  const text = request.body.toString();
+  if (isPlainText(request)) return { query: text, parameters: [] };
+  let body: Json;
+  try {
+    body = JSON.parse(text) as Json;
+  } catch (cause) {
+    throw notWellFormed(cause);
+  }
+  return specOf(body);
+}
+
+/**
+ * The same of a body that takes long to read, while others have their turn; undefined of all others. Rejects
+ * as `querySpecOf` throws.
+ */
+export function longQuerySpecOf(
+  request: HttpRequest,
+  runtime: Pick<Runtime, 'soon' | 'monotonicMs'>,
+): Promise<QuerySpec> | undefined {
+  if (request.body.length <= BODY_AT_ONCE || isPlainText(request)) return undefined;
+  return readInTurns(request.body, new Turns(runtime).begin());
+}
+
+async function readInTurns(bytes: Uint8Array, turn: () => Promise<void>): Promise<QuerySpec> {
+  const text = await finishInTurns(textSteps(bytes), turn);
+  let body: Json;
+  try {
+    body = await finishInTurns(parseSteps(text), turn);
+  } catch (cause) {
+    throw notWellFormed(cause);
+  }
+  return specOf(body);
+}
+
+function isPlainText(request: HttpRequest): boolean {
+  return headerOf(request, 'content-type')?.toLowerCase().startsWith(SQL_CONTENT) === true;
+}
+
+function notWellFormed(cause: unknown): DatabaseError {
+  return new DatabaseError('BadRequest', 'The query specification is not well-formed JSON.', { cause });
+}
+
+function specOf(body: Json): QuerySpec {
+  if (typeof body === 'string') return { query: body, parameters: [] };
+  if (!isJsonObject(body) || typeof body.query !== 'string') {
+    throw new DatabaseError('BadRequest', "The query specification must be an object with a 'query' text.");
+  }
+  const given = body.parameters ?? [];
+  if (!Array.isArray(given))
+    throw new DatabaseError('BadRequest', "The query's 'parameters' must be an array.");
+  return { query: body.query, parameters: given.flatMap(parameterOf) };
+}
+
+/** None for a value that the client left out: undefined has no JSON, and is what expressions find then. */
+function parameterOf(parameter: Json): QuerySpec['parameters'] {
+  const name = isJsonObject(parameter) ? parameter.name : undefined;
+  if (!isJsonObject(parameter) || typeof name !== 'string' || !name.startsWith('@')) {
+    throw new DatabaseError(
+      'BadRequest',
+      "Each query parameter must be an object with a 'name' that starts with '@'.",
+    );
+  }
+  const { value } = parameter;
+  return value === undefined ? [] : [{ name, value }];
+}

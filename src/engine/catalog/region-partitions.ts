@@ -1,0 +1,215 @@
+import type { ContainerRecord, PartitionRecord } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
+import type { Origin } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Indexer } from '../../index/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { Heir, Partition, PartitionHost, PartitionRules } from '../../partition/index.ts';
+import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
+
+/** What a partition follows of its container's policies. */
+export interface PartitionPolicies {
+  readonly indexer: Indexer;
+  readonly defaultTtl: number | undefined;
+  /** See PartitionRules. */
+  readonly keepsHistory: boolean;
+}
+
+/**
+ * Keeps the partitions that a region's node has open in step with those that the account's containers have.
+ * A request may come before the region has heard of its container's birth, or has done what the account says
+ * of a split, so whoever needs a partition opens it.
+ */
+export class RegionPartitions {
+  readonly #host: PartitionHost;
+  readonly #origin: Origin;
+  readonly #now: (container: ContainerRecord) => ContainerRecord | undefined;
+  readonly #opening = new Map<PartitionNumber, Promise<Partition>>();
+
+  /** `now`: the container as it is now; undefined where the account has it no more, and nothing is opened. */
+  constructor(
+    host: PartitionHost,
+    origin: Origin,
+    now: (container: ContainerRecord) => ContainerRecord | undefined,
+  ) {
+    this.#host = host;
+    this.#origin = origin;
+    this.#now = now;
+  }
+
+  /**
+   * The open partition, or a promise of it.
+   * @throws DatabaseError `OwnerNotFound` when the account has the container no more, and
+   * `PartitionKeyRangeGone` when the partition was split: a request may have found it before, and come here
+   * after.
+   */
+  get(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Partition | Promise<Partition> {
+    return this.#host.get(record.number) ?? this.#open(container, record, indexer);
+  }
+
+  /** @throws DatabaseError as `get` when the partition is not there any more. */
+  requireOpen(container: ContainerRecord, record: PartitionRecord, partition: Partition): void {
+    if (this.#host.get(record.number) !== partition) throw this.#absent(container);
+  }
+
+  #absent(container: ContainerRecord): DatabaseError {
+    return this.#now(container) === undefined ? ownerNotFound() : rangeGone();
+  }
+
+  #open(container: ContainerRecord, { number }: PartitionRecord, indexer: Indexer): Promise<Partition> {
+    const now = this.#now(container);
+    const record = now?.partitions.find((one) => one.number === number);
+    if (now === undefined || record === undefined) throw this.#absent(container);
+    const opening = this.#opening.get(number);
+    if (opening !== undefined) return opening;
+    const isHere = (one: PartitionNumber) => this.#host.get(one) !== undefined || this.#opening.has(one);
+    const parent = record.ancestors?.findLast(isHere);
+    if (parent !== undefined) return this.#succeed(now, { parent, number }, indexer);
+    return this.#note(number, this.#host.open(number, this.#origin, indexer, rulesOf(now, record)));
+  }
+
+  #note(number: PartitionNumber, opening: Promise<Partition>): Promise<Partition> {
+    const noted = opening.finally(() => this.#opening.delete(number));
+    this.#opening.set(number, noted);
+    // One that fails to open is told to whoever asked for it.
+    noted.catch(() => undefined);
+    return noted;
+  }
+
+  /** All that take the place of a partition do so together. */
+  #succeed(
+    container: ContainerRecord,
+    { parent, number }: { readonly parent: PartitionNumber; readonly number: PartitionNumber },
+    indexer: Indexer,
+  ): Promise<Partition> {
+    const heirs = container.partitions
+      .filter(({ ancestors }) => ancestors?.includes(parent) === true)
+      .map((record) => this.#heirOf(container, record, indexer));
+    const succeeding = Promise.resolve(this.#opening.get(parent)).then(() =>
+      this.#host.succeed(parent, heirs),
+    );
+    for (const heir of heirs) {
+      const opening = succeeding.then(() => {
+        const partition = this.#host.get(heir.number);
+        if (partition === undefined) throw this.#absent(container);
+        return partition;
+      });
+      void this.#note(heir.number, opening);
+    }
+    const asked = this.#opening.get(number);
+    assert(asked !== undefined, 'who is asked for is among the heirs');
+    return asked;
+  }
+
+  #heirOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Heir {
+    const { number, ancestors = [], share = 0, range } = record;
+    const rules = { ...rulesOf(container, record), descent: { ancestors, share, range } };
+    return { number, origin: this.#origin, indexer, rules };
+  }
+
+  /**
+   * Makes ready what is to take the place of ranges that are being split, as far as they are open here. Gives
+   * the ids of those for which all is ready.
+   */
+  async prepareSplits(container: ContainerRecord, indexer: Indexer): Promise<string[]> {
+    const ready: string[] = [];
+    for (const { parent, children } of container.splits ?? []) {
+      const number = container.partitions.find(({ id }) => id === parent)?.number;
+      const mayGrow = () =>
+        number !== undefined && this.#host.get(number) !== undefined && this.#isBeingSplit(container, parent);
+      for (const child of children) {
+        if (mayGrow()) await this.#host.grow(this.#heirOf(container, child, indexer));
+      }
+      if (mayGrow()) ready.push(parent);
+    }
+    return ready;
+  }
+
+  #isBeingSplit(container: ContainerRecord, parent: string): boolean {
+    return this.#now(container)?.splits?.some((split) => split.parent === parent) === true;
+  }
+
+  /**
+   * Opens all partitions of a container, and lets them follow its policy as it is by then; stops quietly when
+   * it is deleted meanwhile.
+   */
+  async openAll(container: ContainerRecord, policiesNow: () => PartitionPolicies): Promise<void> {
+    for (const record of this.#now(container)?.partitions ?? []) {
+      // It may have been split since.
+      const isWanted = () => this.#now(container)?.partitions.some((one) => one.number === record.number);
+      if (isWanted() !== true) continue;
+      try {
+        const partition = await this.get(container, record, policiesNow().indexer);
+        if (isWanted() !== true) continue;
+        this.#host.setIndexer(partition, policiesNow().indexer);
+        partition.keepsHistory = policiesNow().keepsHistory;
+        await this.#host.setDefaultTtl(partition, policiesNow().defaultTtl);
+      } catch (error) {
+        if (isWanted() === true) throw error;
+      }
+    }
+  }
+
+  /** Those that serve a container here: until a range is split in this region, the whole does. */
+  servingOf({ partitions }: ContainerRecord): ReadonlySet<Partition> {
+    const serving = partitions.map((record) => servingPartition(this.#host, record));
+    return new Set(serving.filter((partition) => partition !== undefined));
+  }
+
+  async dropAll(container: ContainerRecord): Promise<void> {
+    const numbers = [...numbersOf(container)];
+    for (const number of numbers) await this.#opening.get(number)?.catch(() => undefined);
+    await this.#host.drop(...numbers);
+  }
+}
+
+/** The open partition that has what belongs to the range: its own, or one that it came from. */
+export function servingPartition<P>(
+  host: { get(number: PartitionNumber): P | undefined },
+  { number, ancestors = [] }: PartitionRecord,
+): P | undefined {
+  const open = [number, ...ancestors.toReversed()].find((one) => host.get(one) !== undefined);
+  return open === undefined ? undefined : host.get(open);
+}
+
+/** Of all partitions that a container has, had or is about to have, as far as something of them is kept. */
+export function numbersOf({ partitions, splits = [] }: ContainerRecord): ReadonlySet<PartitionNumber> {
+  const all = [...partitions, ...splits.flatMap(({ children }) => children)];
+  return new Set(all.flatMap(({ number, ancestors = [] }) => [number, ...ancestors]));
+}
+
+function rulesOf(
+  { definition }: ContainerRecord,
+  { ancestors, share = 0, range }: PartitionRecord,
+): PartitionRules {
+  const descent = ancestors === undefined ? undefined : { ancestors, share, range };
+  const keepsHistory = historyMinutes(definition) > 0;
+  return { defaultTtl: definition.defaultTtl, uniqueKeys: uniqueKeysOf(definition), keepsHistory, descent };
+}
+
+export function ownerNotFound(): DatabaseError {
+  return new DatabaseError('OwnerNotFound', 'Owner resource does not exist');
+}
+
+export function rangeGone(): DatabaseError {
+  return new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
+}
+
+/** Whether an operation came to a partition that was just split: it has not happened, and can be repeated. */
+export function isGone(error: unknown): boolean {
+  return error instanceof DatabaseError && error.code === 'PartitionKeyRangeGone';
+}
+
+/** More splits do not come in the way of one operation. */
+const ATTEMPTS_MAX = 8;
+
+/** The outcome of an operation that names no range: one that a split got in the way of is begun anew. */
+export async function throughSplits<A>(begin: () => Promise<A>): Promise<A> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await begin();
+    } catch (error) {
+      if (!isGone(error) || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
+}

@@ -1,0 +1,33 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { EnginePlanet } from '../../../test/kit/engine-planet.ts';
+
+const CONTAINER = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash' } };
+
+let planet: EnginePlanet;
+const engine = () => planet.region(0).engine;
+
+beforeEach(async () => {
+  planet = await EnginePlanet.open();
+  await engine().resources.createDatabase({ id: 'd' }, undefined);
+});
+afterEach(() => planet.close());
+
+test('a database that is called like the rid of another is not taken for it', async () => {
+  const { resources, items } = engine();
+  await resources.createDatabase({ id: resources.databaseRid('d') }, undefined);
+  await resources.createContainer('d', CONTAINER, undefined);
+  const path = { database: 'd', container: 'c' };
+  const made = await items.create({ path, partitionKey: ['p'], body: Buffer.from('{"id":"a","pk":"p"}') });
+  expect(made.containerPath).toBe('dbs/d/colls/c');
+});
+
+test('an offer is replaced only while it has the etag that the caller names', async () => {
+  const { resources } = engine();
+  await resources.createContainer('d', CONTAINER, undefined);
+  const [{ _rid: rid, _etag: etag } = {}] = resources.listOffers();
+  const replace = (offerThroughput: number) =>
+    resources.replaceOffer(String(rid), { content: { offerThroughput } }, String(etag));
+  await replace(500);
+  await expect(replace(600)).rejects.toMatchObject({ code: 'PreconditionFailed' });
+  expect(resources.readOffer(String(rid))).toMatchObject({ content: { offerThroughput: 500 } });
+});

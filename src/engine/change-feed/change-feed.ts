@@ -1,0 +1,354 @@
+/**
+ * The change feed: readers come again and again, each time with the place at which their last answer ended,
+ * in whichever region they like. What they are promised: decision 110.
+ */
+import type { Directory, PartitionRecord } from '../../account/index.ts';
+import { assert, murmur3x86Hash32 } from '../../base/index.ts';
+import { hybridTime, VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { LogDamagedError } from '../../log/index.ts';
+import { type Partition, type PartitionHost, writesBefore } from '../../partition/index.ts';
+import { type EpkRange, historyMinutes } from '../../resource/index.ts';
+import { type Runtime, Turns } from '../../runtime/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import type { RangeNews } from '../catalog/range-news.ts';
+import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
+import type { LevelGate } from '../consistency/level-gate.ts';
+import {
+  checkConsistency,
+  checkIntendedContainer,
+  headOf,
+  sessionDemand,
+} from '../consistency/request-gate.ts';
+import type { AnswerHead, ChangeAnswer, ChangeRequest, ChangeStart, ContainerPath } from '../engine.ts';
+import { scopeOf } from '../feeds/feed-scope.ts';
+import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import { changesCharge } from '../requests/charge.ts';
+import { tooLate } from '../requests/deadlines.ts';
+import type { TokenSeal } from '../requests/token-seal.ts';
+import { advanced, type ChangePlace, type Fate, placeAfter, regained, union } from './change-place.ts';
+import { versionRow, withLsn } from './change-rows.ts';
+import {
+  type ChangeIdentity,
+  type ChangeToken,
+  decodeChangeToken,
+  encodeChangeToken,
+} from './change-token.ts';
+
+export interface ChangeFeedOptions {
+  readonly runtime: Runtime;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+  readonly host: Pick<PartitionHost, 'readNewest' | 'readVersions'>;
+  readonly news: Pick<RangeNews, 'awaitedRanges'>;
+  readonly gate: LevelGate;
+  readonly seal: TokenSeal;
+  /** Upper bound of every operation, in milliseconds. */
+  readonly operationTimeoutMs: number;
+  /** The region can go on no longer. */
+  readonly onFailed: (reason: unknown) => void;
+}
+
+const ITEM_COUNT_DEFAULT = 100;
+const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+/** Whoever follows more than that has to name ranges: each has its place in the etag. */
+const RANGES_MAX = 64;
+/** A long search for something to show is answered, and gone on with, after this share of the time. */
+const PAGE_TIME_SHARE = 0.6;
+
+const NO_KEYS: EpkRange = { min: '', max: '' };
+
+/** One range of a request, and where the reader is in it. */
+interface Step {
+  readonly handle: ContainerHandle;
+  readonly record: PartitionRecord;
+  readonly partition: Partition;
+  readonly place: ChangePlace;
+}
+
+/** An answer in the making. */
+interface Page {
+  readonly request: ChangeRequest;
+  /** The keys that are asked for. */
+  readonly confine: EpkRange;
+  readonly itemCountMax: number;
+  readonly turn: () => Promise<void>;
+  readonly isOverdue: () => boolean;
+  readonly rows: Buffer[];
+  bytes: number;
+  /** Whether the reader has come to the end of what was read. */
+  isAll: boolean;
+  /** Whether it waited already for a region that is behind. */
+  hasWaited: boolean;
+  /** Only then has there been time to hear what the other regions have. */
+  hasWaitedInVain: boolean;
+}
+
+export class ChangeFeed {
+  readonly #options: ChangeFeedOptions;
+  readonly #turns: Turns;
+  /** Names this process: as long as it lives, an LSN of its log means the same. */
+  readonly #life: number;
+
+  constructor(options: ChangeFeedOptions) {
+    this.#options = options;
+    this.#turns = new Turns(options.runtime);
+    this.#life = murmur3x86Hash32(Buffer.from(options.runtime.uuid()));
+  }
+
+  /** Whoever names a range has to know when it is gone. */
+  read(request: ChangeRequest): Promise<ChangeAnswer> {
+    const begin = () => this.#read(request);
+    return request.rangeId === undefined ? throughSplits(begin) : begin();
+  }
+
+  async #read(request: ChangeRequest): Promise<ChangeAnswer> {
+    const { directory, containers, runtime, seal } = this.#options;
+    const handle = containers.owner(request.path);
+    checkConsistency(directory.state, request.consistency);
+    checkIntendedContainer(handle, request);
+    const { confine = EVERYTHING, asked, records } = scopeOf(handle, request);
+    if (records.length > RANGES_MAX)
+      throw new DatabaseError(
+        'BadRequest',
+        `The changes of more than ${RANGES_MAX} ranges are read by range.`,
+      );
+    const identity = { container: handle.record.rid, mode: request.mode };
+    const steps = await this.#steps(handle, records, request, identity);
+    const page = this.#begin(request, intersectRanges(confine, asked) ?? NO_KEYS);
+    const read: Step[] = [];
+    for (const step of steps) {
+      const reached = await this.#reach(step, page);
+      if (typeof reached === 'object') return reached;
+      const from = reached ? step : page.hasWaitedInVain ? this.#withoutOffline(step) : undefined;
+      read.push(from === undefined ? step : { ...step, place: await this.#readRange(from, page) });
+      if (page.rows.length >= page.itemCountMax || page.bytes >= PAGE_BYTES_MAX || page.isOverdue()) break;
+    }
+    const left = steps.slice(read.length);
+    // Who comes again begins where this answer left off: no range waits for another to be read to its end.
+    const places = [...left, ...read].map(({ place }) => place);
+    const etag = encodeChangeToken(seal, identity, { madeMs: runtime.nowMs(), places });
+    const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
+    const { rows } = page;
+    const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
+    return { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
+  }
+
+  #begin(request: ChangeRequest, confine: Page['confine']): Page {
+    const { runtime, operationTimeoutMs } = this.#options;
+    const { itemCountMax = -1 } = request;
+    const startMs = runtime.monotonicMs();
+    const used = () => (runtime.monotonicMs() - startMs) / operationTimeoutMs;
+    const turn = this.#turns.begin();
+    return {
+      request,
+      confine,
+      itemCountMax: itemCountMax < 1 ? ITEM_COUNT_DEFAULT : itemCountMax,
+      turn: () => (used() > 1 ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
+      isOverdue: () => used() > PAGE_TIME_SHARE,
+      rows: [],
+      bytes: 0,
+      isAll: true,
+      hasWaited: false,
+      hasWaitedInVain: false,
+    };
+  }
+
+  /** The ranges in the order in which they are to be read. */
+  async #steps(
+    handle: ContainerHandle,
+    records: readonly PartitionRecord[],
+    { path, start }: ChangeRequest,
+    identity: ChangeIdentity,
+  ): Promise<Step[]> {
+    const { containers, gate, runtime, seal } = this.#options;
+    const token = start.kind === 'etag' ? decodeChangeToken(seal, identity, start.etag) : undefined;
+    if (identity.mode === 'all') checkRetention(handle, start, token, runtime.nowMs());
+    const known = token?.places ?? [];
+    await this.#hearOf(path, known);
+    const steps: (Step & { readonly turn: number })[] = [];
+    for (const record of records) {
+      const partition = await containers.partition(handle, record);
+      const turn = start.kind === 'etag' ? placeIn(known, record) : 0;
+      const found = known[turn];
+      const failure = (error: unknown) => this.#fail({ handle, record, partition }, error);
+      const place =
+        found === undefined
+          ? await beginning(record, partition, start).catch(failure)
+          : regained({ ...found, rangeId: record.id }, fateIn(gate, partition));
+      steps.push({ handle, record, partition, place, turn });
+    }
+    return steps.sort((a, b) => a.turn - b.turn);
+  }
+
+  /**
+   * Another region may have heard of a split sooner, and told the reader of ranges that are not known here.
+   * @throws DatabaseError `PartitionKeyRangeGone` once they are: the ranges are others now.
+   */
+  async #hearOf(path: ContainerPath, places: readonly ChangePlace[]): Promise<void> {
+    const { news } = this.#options;
+    const rangeIds = places.map(({ rangeId }) => Number(rangeId));
+    const hearing = news.awaitedRanges(path, rangeIds);
+    if (hearing === undefined) return;
+    await hearing;
+    if (news.awaitedRanges(path, rangeIds) === undefined) throw rangeGone();
+    throw new DatabaseError('ServiceUnavailable', 'This region has not heard of all ranges of the etag.');
+  }
+
+  /**
+   * Whether this region has all that the reader was told of, and what its session token names: what it shows
+   * would otherwise be older than what the reader has. The answer of another region, if only that one can.
+   */
+  async #reach(step: Step, page: Page): Promise<boolean | ChangeAnswer> {
+    const { items } = this.#options;
+    const { record, partition, place } = step;
+    const { request } = page;
+    const session = sessionDemand(record, request);
+    const demand = session === undefined ? place.demand : union(place.demand, session);
+    if (partition.vector.coversAll(demand)) return true;
+    const isRefusable = session !== undefined && !partition.vector.coversAll(session);
+    if (page.rows.length > 0 || (page.hasWaited && !isRefusable)) return false;
+    page.hasWaited = true;
+    if (await items.reach(partition, demand)) return true;
+    page.hasWaitedInVain = true;
+    try {
+      return (await items.forwardOrRefuse(step, demand, (forwarder, region) =>
+        forwarder.call(region, { kind: 'changes', request }),
+      )) as ChangeAnswer;
+    } catch (error) {
+      // Nothing new can be told before this region has the old: the reader will ask again.
+      const isBehind = error instanceof DatabaseError && error.code === 'ReadSessionNotAvailable';
+      if (isBehind && !isRefusable) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Where a reader goes on who was waited for in vain: only regions that were taken offline may have what is
+   * missing. Undefined when others do.
+   */
+  #withoutOffline(step: Step): Step | undefined {
+    const { gate } = this.#options;
+    const { place, partition } = step;
+    const left = (writes: VersionVector) => gate.leftOnline(partition.number, writes);
+    const back = regained(place, { ...fateIn(gate, partition), left });
+    return partition.vector.coversAll(back.demand) ? { ...step, place: back } : undefined;
+  }
+
+  /** Adds what has changed in a range; where the reader is then. */
+  async #readRange(step: Step, page: Page): Promise<ChangePlace> {
+    const { gate, containers } = this.#options;
+    const { handle, record, partition, place } = step;
+    const seen = place.seen.clone();
+    const changes = await this.#changesOf(step, page, seen).catch((error) => this.#fail(step, error));
+    containers.requireOpen(handle, record, partition);
+    page.rows.push(...changes.rows);
+    page.bytes += changes.bytes;
+    if (!changes.isAll) page.isAll = false;
+    const known = { life: this.#life, lsn: changes.lsn };
+    const since = changes.isAll ? 0 : place.since;
+    return advanced(place, { seen, known, since }, partition.vector, fateIn(gate, partition));
+  }
+
+  /** `seen` grows by what is told. */
+  async #changesOf({ handle, record, partition, place }: Step, page: Page, seen: VersionVector) {
+    const { host } = this.#options;
+    const request = {
+      seen,
+      knownLsn: place.known.life === this.#life ? place.known.lsn : 0,
+      // What came from a split has the whole log of what it was a part of.
+      range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
+      since: place.since,
+      itemCountMax: page.itemCountMax - page.rows.length,
+      bytesMax: PAGE_BYTES_MAX - page.bytes,
+      turn: page.turn,
+      isOverdue: page.isOverdue,
+    };
+    if (page.request.mode === 'latest') {
+      const { items, ...scanned } = await host.readNewest(partition, request);
+      return { ...scanned, rows: items.map(({ put, lsn }) => withLsn(put.body, lsn)) };
+    }
+    const { versions, ...scanned } = await host.readVersions(partition, request);
+    return { ...scanned, rows: versions.map((version) => versionRow(handle, version)) };
+  }
+
+  /** The log of a partition that is gone may look damaged. */
+  #fail({ handle, record, partition }: Omit<Step, 'place'>, error: unknown): never {
+    this.#options.containers.requireOpen(handle, record, partition);
+    throw this.#damageIn(error);
+  }
+
+  /** A log that cannot be read any more takes its region down, whoever finds it out (decision 072). */
+  #damageIn(error: unknown): unknown {
+    if (!(error instanceof LogDamagedError)) return error;
+    this.#options.onFailed(error);
+    return new DatabaseError('ServiceUnavailable', 'The log of this region cannot be read.', {
+      cause: error,
+    });
+  }
+
+  /** A client has been told of all these ranges, and must not be shown anything older of any. */
+  #headOf(read: readonly Step[], charge: number): AnswerHead {
+    const { state } = this.#options.directory;
+    const heads = read.map(({ handle, record, partition }) =>
+      headOf(state, handle, record, partition, charge),
+    );
+    const last = heads.at(-1);
+    assert(last !== undefined, 'a request touches at least one range');
+    return { ...last, sessionToken: heads.map((head) => head.sessionToken).join(',') };
+  }
+}
+
+function fateIn(gate: LevelGate, { number }: Partition): Fate {
+  return {
+    left: (writes) => gate.leftOf(number, writes),
+    isEverywhere: (writes) => gate.isEverywhere(number, writes),
+  };
+}
+
+/**
+ * Where among the places of an etag the one stands that is good for a range: its own, or that of the nearest
+ * range that it came from.
+ */
+function placeIn(places: readonly ChangePlace[], { id, parents }: PartitionRecord): number {
+  for (const rangeId of [id, ...parents.toReversed()]) {
+    const place = places.findIndex((one) => one.rangeId === rangeId);
+    if (place >= 0) return place;
+  }
+  throw new DatabaseError('BadRequest', 'Invalid Continuation Token: the etag is of another range.');
+}
+
+async function beginning(
+  { id: rangeId }: PartitionRecord,
+  partition: Partition,
+  start: ChangeStart,
+): Promise<ChangePlace> {
+  if (start.kind === 'now') return placeAfter(partition.vector.clone(), { rangeId });
+  if (start.kind !== 'time') return placeAfter(new VersionVector(), { rangeId });
+  // Any date can be asked for, and an etag must hold it: no write has a time beyond the exact numbers.
+  const since = Math.min(hybridTime(start.ms), Number.MAX_SAFE_INTEGER);
+  return placeAfter(await writesBefore(partition, since), { rangeId, since });
+}
+
+/** @throws DatabaseError `BadRequest` unless the container still has all versions from there on. */
+function checkRetention(
+  { record }: ContainerHandle,
+  start: ChangeStart,
+  token: ChangeToken | undefined,
+  nowMs: number,
+): void {
+  const minutes = historyMinutes(record.definition);
+  const isKept = start.kind === 'now' || (token !== undefined && nowMs - token.madeMs <= minutes * 60_000);
+  if (minutes > 0 && isKept) return;
+  const why =
+    minutes > 0
+      ? 'It begins now, or where an earlier answer ended.'
+      : "The container has no 'changeFeedPolicy' with a 'retentionDuration'.";
+  throw new DatabaseError(
+    'BadRequest',
+    `You must read the change feed from within the retention period. ${why}`,
+  );
+}

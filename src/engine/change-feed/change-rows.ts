@@ -1,0 +1,42 @@
+import { assert, type Json, type JsonObject } from '../../base/index.ts';
+import { unixMs } from '../../causality/index.ts';
+import { type ItemVersion, idIn } from '../../partition/index.ts';
+import { valueAt } from '../../resource/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+
+const END = '}'.charCodeAt(0);
+
+/** An item's text with `_lsn` behind its other system properties. */
+export function withLsn(body: Uint8Array, lsn: number): Buffer {
+  assert(body.at(-1) === END, 'the text of an item ends with the item');
+  return Buffer.concat([body.subarray(0, -1), Buffer.from(`,"_lsn":${lsn}}`)]);
+}
+
+/** A version as the mode of all versions and deletes tells it: `{"current":…,"metadata":…}`. */
+export function versionRow(handle: ContainerHandle, version: ItemVersion): Buffer {
+  const { kind, lsn, time, body, previous, isExpired, key } = version;
+  const metadata: JsonObject = { lsn, crts: Math.floor(unixMs(time) / 1000), operationType: kind };
+  if (previous !== undefined) metadata.previousImageLSN = previous.lsn;
+  if (kind === 'delete') {
+    metadata.timeToLiveExpired = isExpired;
+    metadata.id = idIn(key);
+    if (previous?.body !== undefined) metadata.partitionKey = keyOf(handle, previous.body);
+  }
+  const current = body ?? Buffer.from('{}');
+  return Buffer.concat([
+    Buffer.from('{"current":'),
+    current,
+    Buffer.from(`,"metadata":${JSON.stringify(metadata)}}`),
+  ]);
+}
+
+/** By the paths of the key, without their first slash. */
+function keyOf({ keyPaths }: ContainerHandle, body: Uint8Array): JsonObject {
+  const item = JSON.parse(Buffer.from(body).toString()) as Json;
+  const key: JsonObject = {};
+  for (const path of keyPaths) {
+    const value = valueAt(item, path);
+    if (value !== undefined) key[path.join('/')] = value;
+  }
+  return key;
+}

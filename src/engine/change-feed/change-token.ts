@@ -1,0 +1,141 @@
+/**
+ * Where a reader of changes goes on: an etag for clients, a set of writes for us. It speaks of writes and not
+ * of any region's log, so that it is good in every region, and for the children of a range that was split.
+ */
+import { ByteReader, ByteWriter } from '../../base/index.ts';
+import { VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { TokenSeal } from '../requests/token-seal.ts';
+import { type ChangePlace, type Footing, union } from './change-place.ts';
+
+export type ChangeMode = 'latest' | 'all';
+
+const FORMAT = 5;
+/** Clients send it back in a header, of which all together may have 16 KiB. */
+const TOKEN_LENGTH_MAX = 12_288;
+/** What is longer says less exactly where the reader was before. */
+const TOKEN_LENGTH_DETAILED = 4_096;
+const NOTHING = new VersionVector();
+
+/** What a token is good for. */
+export interface ChangeIdentity {
+  /** Rid of the container. */
+  readonly container: string;
+  readonly mode: ChangeMode;
+}
+
+export interface ChangeToken {
+  /** When it was made, in Unix milliseconds. */
+  readonly madeMs: number;
+  /** One for each range, the one to be read next first. */
+  readonly places: readonly ChangePlace[];
+}
+
+/**
+ * Text for a header, quotes and all.
+ * @throws DatabaseError `BadRequest` when the places of so many ranges do not fit one.
+ */
+export function encodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, token: ChangeToken): string {
+  const detailed = encode(seal, identity, token);
+  if (detailed.length <= TOKEN_LENGTH_DETAILED) return detailed;
+  const text = encode(seal, identity, { ...token, places: token.places.map(withOneFooting) });
+  if (text.length <= TOKEN_LENGTH_MAX) return text;
+  throw new DatabaseError(
+    'BadRequest',
+    'The changes of so many ranges in so many regions are read by range.',
+  );
+}
+
+function encode(seal: TokenSeal, identity: ChangeIdentity, { madeMs, places }: ChangeToken): string {
+  const writer = new ByteWriter(128).u8(FORMAT).uint(madeMs).uint(places.length);
+  for (const { rangeId, seen, demand, known, since, footings } of places) {
+    writer.string(rangeId).u32be(known.life).uint(known.lsn).uint(since);
+    encodeNear(NOTHING, seen, writer);
+    encodeNear(seen, demand, writer);
+    writer.uint(footings.length);
+    for (const { from, restsOn } of footings) {
+      encodeNear(seen, from, writer);
+      encodeNear(seen, restsOn, writer);
+    }
+  }
+  return `"${seal.seal(purposeOf(identity), writer.take())}"`;
+}
+
+/**
+ * By how much a vector differs from one that is nearly the same: that of most origins is nothing, and those
+ * that differ mostly follow on each other, which takes one bit to say.
+ */
+function encodeNear(base: VersionVector, vector: VersionVector, writer: ByteWriter): void {
+  const origins = new Set([...base.entries(), ...vector.entries()].map(([origin]) => origin));
+  const changed = [...origins].filter((origin) => vector.get(origin) !== base.get(origin));
+  writer.uint(changed.length);
+  let last = 0;
+  for (const origin of changed.sort((a, b) => a - b)) {
+    const code = 2 * signed(vector.get(origin) - base.get(origin));
+    if (origin === last + 1) writer.uint(code);
+    else writer.uint(code + 1).uint(origin);
+    last = origin;
+  }
+}
+
+function decodeNear(base: VersionVector, reader: ByteReader): VersionVector {
+  const entries = new Map(base.entries());
+  let origin = 0;
+  for (let left = reader.uint(); left > 0; left--) {
+    const code = reader.uint();
+    origin = code % 2 === 0 ? origin + 1 : reader.uint();
+    entries.set(origin, base.get(origin) + unsigned(Math.floor(code / 2)));
+  }
+  return new VersionVector(entries);
+}
+
+/** A whole number as one that is not negative: small ones stay small. */
+function signed(value: number): number {
+  return value >= 0 ? 2 * value : -2 * value - 1;
+}
+
+/** What `signed` was given. */
+function unsigned(code: number): number {
+  return code % 2 === 0 ? code / 2 : -(code + 1) / 2;
+}
+
+/** Whoever goes back goes back farther. */
+function withOneFooting(place: ChangePlace): ChangePlace {
+  const [first, ...others] = place.footings;
+  if (first === undefined || others.length === 0) return place;
+  const restsOn = others.reduce((all, footing) => union(all, footing.restsOn), first.restsOn);
+  return { ...place, footings: [{ from: first.from, restsOn }] };
+}
+
+/** @throws DatabaseError `BadRequest` when it was made for something else, or not made here at all. */
+export function decodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, etag: string): ChangeToken {
+  const token = etag.replace(/^"(.*)"$/, '$1');
+  const body = token.length > TOKEN_LENGTH_MAX ? undefined : seal.open(purposeOf(identity), token);
+  if (body?.[0] !== FORMAT) {
+    throw new DatabaseError(
+      'BadRequest',
+      'Invalid Continuation Token: the etag is not one of this change feed, or of another container.',
+    );
+  }
+  const reader = new ByteReader(body.subarray(1));
+  const madeMs = reader.uint();
+  const places: ChangePlace[] = [];
+  for (let left = reader.uint(); left > 0; left--) places.push(decodePlace(reader));
+  return { madeMs, places };
+}
+
+function decodePlace(reader: ByteReader): ChangePlace {
+  const rangeId = reader.string();
+  const known = { life: reader.u32be(), lsn: reader.uint() };
+  const since = reader.uint();
+  const seen = decodeNear(NOTHING, reader);
+  const demand = decodeNear(seen, reader);
+  const footings: Footing[] = [];
+  for (let left = reader.uint(); left > 0; left--)
+    footings.push({ from: decodeNear(seen, reader), restsOn: decodeNear(seen, reader) });
+  return { rangeId, known, since, seen, demand, footings };
+}
+
+function purposeOf({ container, mode }: ChangeIdentity): string {
+  return `changes ${container} ${mode}`;
+}

@@ -1,0 +1,168 @@
+/**
+ * Concurrent writes that lost, in containers whose conflicts are for somebody to decide: a view of the items'
+ * merge state, the same in every region that has the same writes. Deleting an entry is a replicated write.
+ */
+import type { Directory } from '../../account/index.ts';
+import { asBuffer, type JsonObject } from '../../base/index.ts';
+import { sameDot, unixMs } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  conflictsIn,
+  epkOf,
+  type OpenConflict,
+  openConflicts,
+  type Partition,
+} from '../../partition/index.ts';
+import {
+  childRid,
+  childSelfLink,
+  completeKey,
+  documentRid,
+  type EffectivePartitionKey,
+  effectivePartitionKey,
+  formatEtag,
+  type PartitionKey,
+} from '../../resource/index.ts';
+import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import type { ContainerPath } from '../engine.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+
+/**
+ * Conflicts as complete resources; `id` may be an entry's id or its rid. Under another partition key than its
+ * item's an entry is not found.
+ */
+export interface Conflicts {
+  /** In the order in which the losing writes were made. */
+  list(path: ContainerPath): Promise<JsonObject[]>;
+  /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
+  read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
+  /** Ends the conflict in every region. @throws DatabaseError as `read`. */
+  delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
+}
+
+interface Entry extends OpenConflict {
+  readonly partition: Partition;
+}
+
+/** Rids of conflicts hold their write's number and origin: below 2^53 for 2^43 writes of a region. */
+const ORIGINS = 1024;
+/** Each partition numbers its own writes: seven bits of the rid tell most partitions of a container apart. */
+const PARTITIONS = 128;
+
+export function createConflictFeed(options: {
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+}): Conflicts {
+  const { containers, items } = options;
+
+  /** `epk`: only those of one partition key value. */
+  const entriesOf = async (handle: ContainerHandle, epk?: EffectivePartitionKey): Promise<Entry[]> => {
+    const entries: Entry[] = [];
+    if (handle.keepsConflicts !== true) return entries;
+    for (const record of handle.record.partitions) {
+      const partition = await containers.partition(handle, record);
+      containers.requireOpen(handle, record, partition);
+      const { conflicts, basedOn } = openConflicts(partition, epk);
+      await partition.settled(basedOn);
+      for (const conflict of conflicts) {
+        // What the merge procedure has yet to decide is for nobody else.
+        const isShown = handle.mergeProcedure === undefined || conflict.loser.isReferred === true;
+        if (isShown) entries.push({ ...conflict, partition });
+      }
+    }
+    return entries.sort((a, b) => a.loser.time - b.loser.time || (idOf(a) < idOf(b) ? -1 : 1));
+  };
+
+  const find = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<Entry> => {
+    // Whoever resolves thousands of conflicts names each of them: an id tells where to look.
+    const epk = /^([0-9A-F]+)-\d+-\d+-\d+$/.exec(id)?.[1];
+    const entries = await entriesOf(handle, namedEpk(handle, named) ?? epk);
+    const found = entries.filter((entry) =>
+      epk === undefined ? ridOf(handle, entry) === id : idOf(entry) === id,
+    );
+    if (found.length > 1) {
+      throw new DatabaseError(
+        'BadRequest',
+        'Several conflicts of one transaction have this rid: use their ids.',
+      );
+    }
+    if (found[0] !== undefined) return found[0];
+    throw notFound();
+  };
+
+  const settle = async (handle: ContainerHandle, id: string, named?: PartitionKey): Promise<void> => {
+    const { key, loser } = await find(handle, id, named);
+    const epk = epkOf(key);
+    const record = partitionFor(handle, epk);
+    const { partition } = await items.openForWrite(handle, record, key, {});
+    const transaction = partition.begin(epk);
+    // In the step that writes: whoever deletes at the same time may have come first.
+    if (!conflictsIn(partition, key).some(({ dot }) => sameDot(dot, loser.dot))) {
+      await partition.settled(partition.applied.lsn);
+      throw notFound();
+    }
+    transaction.settle(key, [loser.dot]);
+    await transaction.commit();
+  };
+
+  /** With the container as it is when it begins, or begins anew. */
+  const run = <A>(path: ContainerPath, work: (handle: ContainerHandle) => Promise<A>): Promise<A> =>
+    throughSplits(async () => work(containers.owner(path)));
+
+  return {
+    list: (path) =>
+      run(path, async (handle) => (await entriesOf(handle)).map((entry) => resourceOf(handle, entry))),
+    read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
+    delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
+  };
+}
+
+function notFound(): DatabaseError {
+  return new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
+}
+
+/** Undefined when the request names no key. The JavaScript client sends `[{}]` when it was given none. */
+function namedEpk(
+  handle: ContainerHandle,
+  named: PartitionKey | undefined,
+): EffectivePartitionKey | undefined {
+  if (named === undefined || named.every((component) => component === undefined)) return undefined;
+  const definition = handle.record.definition.partitionKey;
+  return effectivePartitionKey(definition, completeKey(definition, named));
+}
+
+/**
+ * The same in every region, and for ever: where the item is, which write, and which item of those that one
+ * transaction wrote.
+ */
+function idOf({ key, loser }: OpenConflict): string {
+  return `${epkOf(key)}-${loser.dot.origin}-${loser.dot.n}-${loser.incarnation}`;
+}
+
+function ridOf(handle: ContainerHandle, { partition, loser: { dot } }: Entry): string {
+  const number = dot.n * ORIGINS + dot.origin;
+  return childRid('conflict', handle.record.rid, number, partition.number % PARTITIONS);
+}
+
+function resourceOf(handle: ContainerHandle, entry: Entry): JsonObject {
+  const { dot, time, incarnation, isCreate, body } = entry.loser;
+  const rid = ridOf(handle, entry);
+  return {
+    id: idOf(entry),
+    _rid: rid,
+    _self: childSelfLink('conflict', handle.selfLink, rid),
+    _etag: formatEtag({ origin: dot.origin, n: dot.n, time }),
+    _ts: Math.floor(unixMs(time) / 1000),
+    operationType: isCreate ? 'create' : 'replace',
+    resourceType: 'document',
+    resourceId: documentRid(handle.record.rid, incarnation, entry.partition.family),
+    // Made when it is looked at: a page of the feed shows few of the entries that it is chosen from.
+    get content() {
+      return asBuffer(body).toString('utf8');
+    },
+    conflict_lsn: dot.n,
+  };
+}

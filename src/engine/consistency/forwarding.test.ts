@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { DatabaseError } from '../../errors/index.ts';
+import { createLocalNetwork, createNodeRuntime } from '../../runtime/index.ts';
+import type { Items } from '../engine.ts';
+import { createForwarder, serveForwarding } from './forwarding.ts';
+
+test('a refusal by another region still says when to try again', async () => {
+  const runtime = createNodeRuntime();
+  const network = createLocalNetwork(runtime);
+  const list = () => Promise.reject(new DatabaseError('TooManyRequests', 'Later.', { retryAfterMs: 750 }));
+  const listener = await serveForwarding(network, 'B', { list } as unknown as Items);
+  const forwarder = createForwarder({ runtime, network, addressOf: () => 'B', timeoutMs: 10_000 });
+  const request = { path: { database: 'd', container: 'c' } };
+  const error = await forwarder.call('B', { kind: 'list', request }).catch((thrown) => thrown);
+  forwarder.close();
+  await listener.close();
+  expect(error).toMatchObject({ code: 'TooManyRequests', retryAfterMs: 750 });
+});

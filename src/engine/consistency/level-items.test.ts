@@ -1,0 +1,102 @@
+import { expect, test } from 'vitest';
+import type { ConsistencyLevel, Directory } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { createNodeRuntime } from '../../runtime/index.ts';
+import type { ItemAnswer, Items, ItemTarget } from '../engine.ts';
+import { AnswerError } from '../requests/answer-error.ts';
+import type { Forwarder } from './forwarding.ts';
+import type { LevelGate } from './level-gate.ts';
+import { LevelItems } from './level-items.ts';
+
+const HEAD = {
+  containerRid: 'c',
+  containerPath: 'dbs/d/colls/c',
+  rangeId: '0',
+  sessionToken: '0:1#1#1=1',
+  lsn: 1,
+  basedOn: 0,
+  charge: 1,
+};
+
+/** Regions of an account at one level, of which some hold leases and some reach each other. */
+class Regions {
+  readonly #level: ConsistencyLevel;
+  readonly #names = ['A', 'B', 'C', 'D'];
+  readonly holders = new Set(this.#names);
+  readonly silent = new Set<string>();
+  readonly asked: string[] = [];
+  /** What a region without any other's help says; undefined: that another one has to be asked. */
+  answer: (region: string) => ItemAnswer | undefined = () => ({ ...HEAD }) as ItemAnswer;
+
+  constructor(level: ConsistencyLevel) {
+    this.#level = level;
+  }
+
+  /** The items of a region, for its clients or for other regions. */
+  items(region: string, isForwarded = false): LevelItems {
+    const forwarder: Forwarder = {
+      call: async (name, { request }) => {
+        this.asked.push(name);
+        if (this.silent.has(name)) throw new DatabaseError('ServiceUnavailable', '');
+        return this.items(name, true).read(request as ItemTarget);
+      },
+      close: () => undefined,
+    };
+    const read = async (request: ItemTarget) =>
+      this.answer(region) ?? forwarder.call('A', { kind: 'read', request });
+    return new LevelItems({ read } as unknown as Items, {
+      runtime: createNodeRuntime(),
+      region,
+      directory: this.#directory(),
+      gate: this.#gate(region),
+      forwarder: isForwarded ? undefined : forwarder,
+      commitPatienceMs: 1_000,
+    });
+  }
+
+  #directory(): Directory {
+    const regions = this.#names.map((name) => ({ name, phase: name === 'D' ? 'offline' : undefined }));
+    return {
+      state: { consistency: { level: this.#level }, containers: {}, regions },
+      onChange: () => () => undefined,
+    } as unknown as Directory;
+  }
+
+  #gate(region: string): LevelGate {
+    const kind = this.#level === 'Strong' ? 'strong' : 'bounded';
+    return { kind, holdsLease: () => this.holders.has(region) } as unknown as LevelGate;
+  }
+}
+
+const TARGET = { path: { database: 'd', container: 'c' }, id: 'x', partitionKey: ['p'] };
+
+test.each(['Strong', 'BoundedStaleness'] as const)(
+  'a read at %s costs double once, whoever answers',
+  async (level) => {
+    const regions = new Regions(level);
+    const read = async () => (await regions.items('B').read(TARGET)).charge;
+    expect(await read()).toBe(2);
+    // As for a session token that B has not reached.
+    regions.answer = (region) => (region === 'B' ? undefined : ({ ...HEAD } as ItemAnswer));
+    expect(await read()).toBe(2);
+    regions.holders.delete('B');
+    expect(await read()).toBe(2);
+    regions.answer = () => {
+      throw new AnswerError('NotFound', '', HEAD);
+    };
+    await expect(read()).rejects.toMatchObject({ head: { charge: 2 } });
+  },
+);
+
+test('at Strong any region with a lease is asked, the write region first, and none that is offline', async () => {
+  const regions = new Regions('Strong');
+  regions.holders.delete('C');
+  const read = async () => (await regions.items('C').read(TARGET)).etag;
+  regions.answer = (region) => ({ ...HEAD, etag: region }) as ItemAnswer;
+  expect(await read()).toBe('A');
+  regions.silent.add('A');
+  expect(await read()).toBe('B');
+  regions.holders.delete('B');
+  await expect(read()).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+  expect(regions.asked.join('')).toBe('AABAB');
+});

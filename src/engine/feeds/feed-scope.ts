@@ -1,0 +1,107 @@
+import { formerRangesOf, type PartitionRecord, rangeById } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type EpkRange, partitionKeyRange } from '../../resource/index.ts';
+import { type ContainerHandle, partitionsOverlapping } from '../catalog/container-handle.ts';
+import type { FeedScope, QueryRequest } from '../engine.ts';
+import { EVERYTHING, type FeedStep, type FeedToken, intersectRanges } from './feed-token.ts';
+
+/** The partitions a request touches, and the part of the key space it is confined to. */
+export interface RequestScope {
+  /** By its partition key; undefined without one. */
+  readonly confine: EpkRange | undefined;
+  /** By its bounds, which clients change from page to page as ranges change. */
+  readonly asked: EpkRange;
+  readonly records: readonly PartitionRecord[];
+  /** The same if the request named no range, and no bounds. */
+  readonly all: readonly PartitionRecord[];
+  /** Whether they are to be read as one. */
+  readonly isWhole: boolean;
+}
+
+/**
+ * What a request is about. `confine`: by its partition key, unless a query without one has rows of one only.
+ * @throws DatabaseError `PartitionKeyRangeGone` when it names a range that there is not.
+ */
+export function scopeOf(
+  handle: ContainerHandle,
+  scope: FeedScope & Pick<QueryRequest, 'followsSplits'>,
+  confine = keyRangeOf(handle, scope),
+): RequestScope {
+  const { rangeId, epkRange: asked = EVERYTHING } = scope;
+  const all = partitionsOverlapping(handle, confine ?? EVERYTHING);
+  const named = rangeId === undefined ? handle.record.partitions : partitionsOf(handle, rangeId, scope);
+  const keys = intersectRanges(confine ?? EVERYTHING, asked);
+  const touched = keys === undefined ? [] : named.filter(({ range }) => intersectRanges(range, keys));
+  // An empty slice of the key space still belongs to somebody, who answers with nothing.
+  const records = touched.length > 0 ? touched : named.slice(0, 1);
+  return { confine, asked, records, all, isWhole: rangeId !== undefined && records.length > 1 };
+}
+
+function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undefined {
+  if (scope.partitionKey === undefined || isWholeLegacyContainer(handle, scope)) return undefined;
+  return partitionKeyRange(handle.record.definition.partitionKey, scope.partitionKey);
+}
+
+/** @throws DatabaseError `PartitionKeyRangeGone` */
+function partitionsOf(
+  { record }: ContainerHandle,
+  rangeId: string,
+  { followsSplits = false }: Pick<QueryRequest, 'followsSplits'>,
+): readonly PartitionRecord[] {
+  const heirs = followsSplits ? record.partitions.filter((one) => formerRangesOf(one).includes(rangeId)) : [];
+  return heirs.length > 0 ? heirs : rangeById(record, rangeId).partitions;
+}
+
+/**
+ * The JavaScript client names the ranges that it began with, without bounds and each with its own token. It
+ * does otherwise only when it goes on from a token of `enableQueryControl` that was made for other ranges,
+ * and then it loses or repeats rows whatever it is answered (decision 091). Only after a split, and without
+ * an order, does it ask every heir as it should.
+ * @throws DatabaseError `BadRequest`
+ */
+export function checkResumption(
+  handle: ContainerHandle,
+  request: QueryRequest,
+  token: FeedToken | undefined,
+  isPartOfOrder: boolean,
+): void {
+  const { rangeId, followsSplits, epkRange } = request;
+  if (followsSplits !== true || rangeId === undefined) return;
+  if (token === undefined && (epkRange === undefined || !isPartOfOrder)) return;
+  const keys = keyRangeOf(handle, request) ?? EVERYTHING;
+  const named = intersectRanges(spanOf(partitionsOf(handle, rangeId, request)), keys);
+  const begun = token === undefined ? named : intersectRanges(spanOf(token.segments), keys);
+  const isWhole = covers(epkRange ?? EVERYTHING, named) && covers(begun, named);
+  if (isWhole && (!isPartOfOrder || covers(named, begun))) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'Invalid Continuation Token: its partition key range was split or merged since, and this client would ' +
+      'lose or repeat rows. Begin the query again.',
+  );
+}
+
+/** Of neighbours, by rising range. */
+function spanOf(parts: readonly { readonly range: EpkRange }[]): EpkRange {
+  return { min: parts[0]?.range.min ?? '', max: parts.at(-1)?.range.max ?? '' };
+}
+
+/** Undefined stands for no keys. */
+function covers(outer: EpkRange | undefined, inner: EpkRange | undefined): boolean {
+  return inner === undefined || (outer !== undefined && outer.min <= inner.min && outer.max >= inner.max);
+}
+
+/** In a legacy container `[]` on a feed means all of it. */
+function isWholeLegacyContainer(handle: ContainerHandle, scope: FeedScope): boolean {
+  return handle.record.definition.partitionKey.systemKey === true && scope.partitionKey?.length === 0;
+}
+
+/** The part of its partitions that a step is confined to; undefined when it may read all of them. */
+export function narrower(
+  { records, range }: FeedStep<PartitionRecord>,
+  confine: EpkRange | undefined,
+): EpkRange | undefined {
+  if (records.every((one) => range.min <= one.range.min && range.max >= one.range.max)) return confine;
+  return confine === undefined
+    ? range
+    : (intersectRanges(range, confine) ?? { min: range.min, max: range.min });
+}

@@ -1,0 +1,446 @@
+/** Lists and queries: pages over one range after the other, each read from one snapshot of its partition. */
+import type { Directory, PartitionRecord } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Partition, SourceView } from '../../partition/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
+import { type Runtime, Turns } from '../../runtime/index.ts';
+import { type QuerySource } from '../../scan/index.ts';
+import type { ScriptRunner } from '../../script/index.ts';
+import {
+  beginEnvironment,
+  CarryOvers,
+  type CompiledQuery,
+  compileQuery,
+  type ExecuteOptions,
+  type Explanation,
+  executePage,
+  type FunctionCaller,
+  isPlannedAsOne,
+  isServableAcrossPartitions,
+  isServableAsOne,
+  planTextInTurns,
+  prepareParameters,
+  prepareQuery,
+  type QueryEnvironment,
+  type QueryPage,
+  type QuerySpec,
+  soleKeyRange,
+  sumExplanations,
+  tracedPage,
+} from '../../sql/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import type { ForwardedCall } from '../consistency/forwarding.ts';
+import {
+  checkConsistency,
+  checkIntendedContainer,
+  headOf,
+  sessionDemand,
+} from '../consistency/request-gate.ts';
+import type { AnswerHead, FeedAnswer, FeedScope, QueryMetrics, QueryRequest } from '../engine.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import { AnswerError } from '../requests/answer-error.ts';
+import { LOOKUP_CHARGE } from '../requests/charge.ts';
+import { tooLate } from '../requests/deadlines.ts';
+import type { TokenSeal } from '../requests/token-seal.ts';
+import { timedFunctionCaller } from '../scripts/function-caller.ts';
+import { checkResumption, narrower, type RequestScope, scopeOf } from './feed-scope.ts';
+import { openParts, type Part } from './feed-sources.ts';
+import {
+  decodeFeedToken,
+  encodeFeedToken,
+  type FeedStep,
+  type FeedToken,
+  segmentsOf,
+  stepOver,
+  stepsAfter,
+} from './feed-token.ts';
+
+export interface FeedsOptions {
+  readonly runtime: Runtime;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+  readonly seal: TokenSeal;
+  readonly openSource: (partition: Partition, view: SourceView) => Promise<QuerySource>;
+  /** Upper bound of every operation, in milliseconds. */
+  readonly operationTimeoutMs: number;
+  /** What runs user-defined functions. */
+  readonly runner: ScriptRunner;
+}
+
+const ITEM_COUNT_DEFAULT = 100;
+/** An answer's body has at most so many bytes, unless a single row has more. */
+const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+/** The same for the rows with a comma behind each: what the body has besides takes less than the rest. */
+const PAGE_BYTES_MAX = ANSWER_BYTES_MAX - 256;
+/** Ranges that a page reads at most: each adds its session token to the answer's header. */
+const RANGES_MAX = 64;
+/**
+ * A scan that finds little gives what it has, and a continuation, after this share of an operation's
+ * time.
+ */
+const PAGE_TIME_SHARE = 0.6;
+/** The same for looking up what an index finds, of a page that could do without. */
+const GATHERING_TIME_SHARE = 0.3;
+const LIST: QuerySpec = { query: 'SELECT * FROM c', parameters: [] };
+
+/** What bounds one request's work. */
+interface Pace {
+  readonly startMs: number;
+  /** Lets others have their turn; rejects when nobody waits for the answer any more. */
+  readonly turn: () => Promise<void>;
+  readonly isOverdue: () => boolean;
+  readonly isLate: () => boolean;
+}
+
+/** A page in the making. */
+interface Page {
+  rows: (Buffer | string)[];
+  /** Session tokens of the ranges that were read. */
+  readonly tokens: string[];
+  bytes: number;
+  charge: number;
+  retrievedCount: number;
+  retrievedBytes: number;
+  hits: number;
+  /** Waited for user-defined functions, for indexes and for items. */
+  functionMs: number;
+  indexLookupMs: number;
+  documentLoadMs: number;
+  /** Of each range, when somebody asked. */
+  readonly explanations: Explanation[];
+}
+
+export class Feeds {
+  readonly #options: FeedsOptions;
+  readonly #carryOvers = new CarryOvers();
+  readonly #turns: Turns;
+
+  constructor(options: FeedsOptions) {
+    this.#options = options;
+    this.#turns = new Turns(options.runtime);
+  }
+
+  list(scope: FeedScope): Promise<FeedAnswer> {
+    return this.#begin({ ...scope, spec: LIST }, { kind: 'list', request: scope });
+  }
+
+  query(request: QueryRequest): Promise<FeedAnswer> {
+    const { rangeId, ...everywhere } = request;
+    const asked = rangeId !== undefined && isPlannedAsOne(request.spec) ? everywhere : request;
+    return this.#begin(asked, { kind: 'query', request: asked });
+  }
+
+  /** Whoever names a range has to know when it is gone. */
+  #begin(request: QueryRequest, call: ForwardedCall): Promise<FeedAnswer> {
+    const begin = () => this.#run(request, call);
+    return request.rangeId === undefined || request.followsSplits === true ? throughSplits(begin) : begin();
+  }
+
+  async #run(request: QueryRequest, call: ForwardedCall): Promise<FeedAnswer> {
+    const { directory, containers, runtime, seal } = this.#options;
+    const startMs = runtime.monotonicMs();
+    const handle = containers.owner(request.path);
+    checkConsistency(directory.state, request.consistency);
+    checkIntendedContainer(handle, request);
+    const pace = this.#paceFrom(startMs);
+    const compiled = await compiledFor(request.spec, handle, pace.turn);
+    const compiledMs = runtime.monotonicMs();
+    // Code that never ran before is slow: all of a first query in one turn is long, however small it is.
+    await pace.turn();
+    const scope = scopeOf(handle, request);
+    const { confine, asked, records, all, ...found } =
+      scope.records.length === 1 || scope.isWhole
+        ? scope
+        : await this.#narrowed(handle, request, compiled, scope, pace);
+    const { partitionKey } = request;
+    const identity = { container: handle.record.rid, queryText: compiled.placeText, partitionKey };
+    // Clients send tokens of their own along: those that merge ranges then go by the plan, not by the fault.
+    const isClients = request.continuation?.startsWith('{') === true && records.length > 1;
+    if (isClients && !isServableAcrossPartitions(compiled))
+      throw await this.#notServable(handle, request.spec, pace);
+    const token = request.continuation ? decodeFeedToken(seal, identity, request.continuation) : undefined;
+    // More partitions are read one by one, and their tokens name only those that are left.
+    if (records.length <= RANGES_MAX) checkResumption(handle, request, token, compiled.isPartOfOrder);
+    const isWhole = found.isWhole || (isServableAsOne(compiled) && request.rangeId === undefined);
+    const steps =
+      isWhole && token === undefined && records.length <= RANGES_MAX
+        ? stepOver(records, asked)
+        : stepsAfter(records, token, all, asked);
+    // Ranks rest on all rows: those of a range mean nothing, while nobody but us knows those of a key.
+    const isPart = steps.length > 1 || (compiled.tree.isRanked && partitionKey === undefined);
+    if (isPart && !isServableAcrossPartitions(compiled))
+      throw await this.#notServable(handle, request.spec, pace);
+    // A token of another key range, which the client took for this one.
+    if (steps.length === 0) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
+    const page = emptyPage();
+    const environment = beginEnvironment(runtime, { ...handle, ...startOf(token) });
+    const wanted = wantedCount(request.itemCountMax);
+    const stepsMax = Math.min(steps.length, RANGES_MAX);
+    let answer: FeedAnswer | undefined;
+    for (let place = 0; place < stepsMax; place++) {
+      const step = steps[place] as FeedStep<PartitionRecord>;
+      const parts: Part[] = [];
+      for (const record of step.records) {
+        const partition = await containers.partition(handle, record);
+        if (answer === undefined || page.rows.length === 0) {
+          const elsewhere = await this.#reach(handle, record, partition, request, call);
+          if (elsewhere !== undefined) return elsewhere;
+        } else if (!isReached(record, partition, request)) {
+          // The next page waits for this range, or goes where it can be read; this one has something to show.
+          return answer;
+        }
+        parts.push({ record, partition });
+      }
+      for (const { record, partition } of parts) containers.requireOpen(handle, record, partition);
+      const view = { withUnindexed: call.kind === 'list' };
+      const range = { handle, step, parts, view, compiled, request, environment, confine, pace };
+      const { continuation: next } = await this.#readRange(range, wanted, page);
+      const left = steps.slice(place + 1);
+      if (next !== undefined) left.unshift({ ...step, inner: next });
+      const heads = parts.map(({ record, partition }) =>
+        headOf(directory.state, handle, record, partition, page.charge),
+      );
+      page.tokens.push(...heads.map(({ sessionToken }) => sessionToken));
+      const times = { startMs, compiledMs, endMs: runtime.monotonicMs() };
+      const rest = { startedMs: environment.startedMs, segments: segmentsOf(left) };
+      answer = {
+        ...(heads[0] as AnswerHead),
+        // A client has seen all of these ranges, and must not be shown anything older of any.
+        sessionToken: page.tokens.join(','),
+        rows: page.rows,
+        continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
+        metrics: request.metrics === undefined ? undefined : measure(page, times),
+      };
+      const isFull = page.rows.length >= wanted || bytesLeft(page) <= 0;
+      if (next !== undefined || isFull || pace.isOverdue()) break;
+    }
+    assert(answer !== undefined, 'a request touches at least one range');
+    return answer;
+  }
+
+  #functionCaller({ record }: ContainerHandle, page: Page, pace: Pace): FunctionCaller {
+    const { runtime } = this.#options;
+    const call = timedFunctionCaller(this.#options, record, pace.startMs);
+    return async (calls) => {
+      const startMs = runtime.monotonicMs();
+      const values = await call(calls);
+      page.functionMs += runtime.monotonicMs() - startMs;
+      return values;
+    };
+  }
+
+  /**
+   * The scope of a query over several ranges. One that has rows of a single partition key is read there,
+   * like a query that comes with the key. @throws DatabaseError `BadRequest` when it was to be such a query,
+   * and is none.
+   */
+  async #narrowed(
+    handle: ContainerHandle,
+    request: QueryRequest,
+    compiled: CompiledQuery,
+    scope: RequestScope,
+    { turn }: Pace,
+  ): Promise<RequestScope> {
+    const { record, search } = handle;
+    const target = { ...record.definition, search };
+    const key = await soleKeyRange(compiled, request.spec.parameters, target, turn);
+    if (key === undefined) {
+      if (request.staysInOneKey !== true) return scope;
+      throw new DatabaseError(
+        'BadRequest',
+        'Cross partition query is required but disabled. Please set ' +
+          'x-ms-documentdb-query-enablecrosspartition to true, specify x-ms-documentdb-partitionkey, ' +
+          'or revise your query to avoid this exception.',
+      );
+    }
+    // Ranks rest on all rows; and a client with a token of its own has begun to put ranges together.
+    const isApart = compiled.tree.isRanked || request.continuation?.startsWith('{') === true;
+    const isNarrower = request.partitionKey !== undefined || request.epkRange !== undefined;
+    return isApart || isNarrower ? scope : scopeOf(handle, request, key);
+  }
+
+  #paceFrom(startMs: number): Pace {
+    const { runtime, operationTimeoutMs } = this.#options;
+    const turn = this.#turns.begin();
+    const used = () => (runtime.monotonicMs() - startMs) / operationTimeoutMs;
+    return {
+      startMs,
+      turn: () => (used() > 1 ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
+      isOverdue: () => used() > PAGE_TIME_SHARE,
+      isLate: () => used() > GATHERING_TIME_SHARE,
+    };
+  }
+
+  async #notServable(
+    { record, search }: ContainerHandle,
+    spec: QuerySpec,
+    { turn }: Pace,
+  ): Promise<DatabaseError> {
+    if (isPlannedAsOne(spec)) {
+      const message =
+        'A query in FROM that groups or is DISTINCT, and groups in an order, cannot be read over';
+      return new DatabaseError('BadRequest', `${message} more than ${RANGES_MAX} partition key ranges.`);
+    }
+    const additionalInfo = await planTextInTurns(spec, { ...record.definition, search }, undefined, turn);
+    return new DatabaseError(
+      'CrossPartitionQueryNotServable',
+      'The provided cross partition query can not be directly served by the gateway: ' +
+        'the client has to run it range by range, following the plan in additionalErrorInfo.',
+      { additionalInfo },
+    );
+  }
+
+  /** Waits for the session token; the other region's answer when only that one can serve it. */
+  async #reach(
+    handle: ContainerHandle,
+    record: PartitionRecord,
+    partition: Partition,
+    request: QueryRequest,
+    call: ForwardedCall,
+  ): Promise<FeedAnswer | undefined> {
+    const { items } = this.#options;
+    const demand = sessionDemand(record, request);
+    if (demand === undefined || (await items.reach(partition, demand))) return undefined;
+    const place = { handle, record, partition };
+    return items.forwardOrRefuse(place, demand, (forwarder, region) =>
+      forwarder.call(region, call),
+    ) as Promise<FeedAnswer>;
+  }
+
+  /** A part of the page, of which it notes what somebody wants to know. */
+  async #execute(
+    { compiled, request }: { readonly compiled: CompiledQuery; readonly request: QueryRequest },
+    options: ExecuteOptions,
+    page: Page,
+  ): Promise<QueryPage> {
+    const detail = request.metrics;
+    if (detail === undefined) return executePage(compiled, options);
+    const nowMs = () => this.#options.runtime.monotonicMs();
+    const traced = await tracedPage(compiled, options, { nowMs, detail });
+    page.indexLookupMs += traced.indexLookupMs;
+    page.documentLoadMs += traced.documentLoadMs;
+    if (traced.explanation !== undefined) page.explanations.push(traced.explanation);
+    return traced.page;
+  }
+
+  async #readRange(
+    range: {
+      readonly handle: ContainerHandle;
+      readonly step: FeedStep<PartitionRecord>;
+      readonly parts: readonly Part[];
+      readonly view: SourceView;
+      readonly compiled: CompiledQuery;
+      readonly request: QueryRequest;
+      readonly environment: QueryEnvironment;
+      readonly confine: EpkRange | undefined;
+      readonly pace: Pace;
+    },
+    wanted: number,
+    page: Page,
+  ): Promise<QueryPage> {
+    const { directory, openSource } = this.#options;
+    const { handle, step, parts, view, compiled, request, environment, confine, pace } = range;
+    const { inner } = step;
+    const epkRange = narrower(step, confine);
+    const source = await openParts(parts, (partition) => openSource(partition, view));
+    try {
+      await pace.turn();
+      const options: ExecuteOptions = {
+        parameters: request.spec.parameters,
+        environment,
+        source,
+        indexer: source.indexer,
+        itemCountMax: wanted - page.rows.length,
+        bytesMax: bytesLeft(page),
+        isBegun: page.rows.length > 0,
+        // Who asks range by range merges them. The official client keeps the token of a full page when the
+        // next one is empty, and reads the range again from there when another process goes on.
+        looksAhead: request.rangeId !== undefined,
+        // A long scan lets other requests have their turns.
+        pause: pace.turn,
+        isOverdue: pace.isOverdue,
+        isLate: pace.isLate,
+        carryOvers: this.#carryOvers,
+        ...(compiled.callsFunctions ? { callFunctions: this.#functionCaller(handle, page, pace) } : {}),
+        ...(epkRange === undefined ? {} : { epkRange }),
+        ...(inner === undefined ? {} : { continuation: inner }),
+      };
+      const part = await this.#execute(range, options, page);
+      if (page.rows.length === 0) page.rows = part.rows;
+      else for (const row of part.rows) page.rows.push(row);
+      page.bytes += part.bytes;
+      page.retrievedCount += part.retrievedCount;
+      page.retrievedBytes += part.retrievedBytes;
+      page.charge += part.charge;
+      page.hits += part.indexHits;
+      return part;
+    } catch (error) {
+      const [first] = parts;
+      if (first === undefined) throw error;
+      const { record, partition } = first;
+      throw AnswerError.withHead(error, headOf(directory.state, handle, record, partition, LOOKUP_CHARGE));
+    } finally {
+      await source.close();
+    }
+  }
+}
+
+/** The query of `spec`, with parameters that were found to be values. */
+async function compiledFor(
+  { query, parameters }: QuerySpec,
+  { computed }: ContainerHandle,
+  turn: () => Promise<void>,
+): Promise<CompiledQuery> {
+  const preparing = computed === undefined ? prepareQuery(query, turn) : computed.prepare(query, turn);
+  if (preparing !== undefined) await preparing;
+  // At once: a long text is not kept for long.
+  const compiled = computed === undefined ? compileQuery(query) : computed.compile(query);
+  const looking = prepareParameters(parameters, turn);
+  if (looking !== undefined) await looking;
+  return compiled;
+}
+
+function emptyPage(): Page {
+  const counts = { bytes: 0, charge: 0, retrievedCount: 0, retrievedBytes: 0, hits: 0 };
+  const times = { functionMs: 0, indexLookupMs: 0, documentLoadMs: 0 };
+  return { rows: [], tokens: [], explanations: [], ...counts, ...times };
+}
+
+/** Room for further rows, and the commas between them. */
+function bytesLeft({ rows, bytes }: Page): number {
+  return PAGE_BYTES_MAX - bytes - rows.length;
+}
+
+/** Whether the range has come as far as the request's session token demands. */
+function isReached(record: PartitionRecord, partition: Partition, request: QueryRequest): boolean {
+  const demand = sessionDemand(record, request);
+  return demand === undefined || partition.vector.coversAll(demand);
+}
+
+function wantedCount(itemCountMax: number | undefined): number {
+  return itemCountMax === undefined || itemCountMax < 1 ? ITEM_COUNT_DEFAULT : itemCountMax;
+}
+
+function startOf(token: FeedToken | undefined): { startedMs?: number } {
+  return token === undefined ? {} : { startedMs: token.startedMs };
+}
+
+function measure(page: Page, times: { startMs: number; compiledMs: number; endMs: number }): QueryMetrics {
+  return {
+    totalMs: times.endMs - times.startMs,
+    compileMs: times.compiledMs - times.startMs,
+    indexLookupMs: page.indexLookupMs,
+    documentLoadMs: page.documentLoadMs,
+    userFunctionMs: page.functionMs,
+    retrievedCount: page.retrievedCount,
+    retrievedBytes: page.retrievedBytes,
+    outputCount: page.rows.length,
+    outputBytes: page.bytes,
+    indexHitRatio: page.retrievedCount === 0 ? 1 : Math.min(1, page.hits / page.retrievedCount),
+    explanation: sumExplanations(page.explanations),
+  };
+}

@@ -1,0 +1,297 @@
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import type { JsonObject } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { BatchAnswer, BatchOperation, ItemAnswer } from '../engine.ts';
+
+const PATH = { database: 'd', container: 'c' };
+
+let planet: EnginePlanet;
+let a: EngineRegion;
+let b: EngineRegion;
+
+beforeEach(async () => {
+  planet = await EnginePlanet.open();
+  a = planet.region(0);
+  b = planet.region(1);
+  await planet.makeContainer();
+});
+afterEach(() => planet.close());
+
+const text = (item: JsonObject) => Buffer.from(JSON.stringify(item));
+
+function run(...operations: BatchOperation[]): Promise<BatchAnswer> {
+  return a.items.batch({ path: PATH, partitionKey: ['p'], operations });
+}
+
+function create(id: string, more: JsonObject = {}): BatchOperation {
+  return { kind: 'create', body: text({ id, pk: 'p', ...more }) };
+}
+
+function statuses({ results }: BatchAnswer): unknown[] {
+  return results.map((result) => {
+    if (result === 'failed dependency') return 424;
+    return 'error' in result ? result.error.code : result.status;
+  });
+}
+
+async function read(region: EngineRegion, id: string): Promise<JsonObject | undefined> {
+  try {
+    const answer: ItemAnswer = await region.items.read({ path: PATH, id, partitionKey: ['p'] });
+    return JSON.parse(answer.body?.toString() ?? '{}');
+  } catch (error) {
+    if (error instanceof DatabaseError && error.code === 'NotFound') return undefined;
+    throw error;
+  }
+}
+
+describe('a batch', () => {
+  test('does all its operations, each seeing those before it, at one position', async () => {
+    await run(create('old', { v: 1 }));
+    const before = await read(a, 'old');
+    const answer = await run(
+      create('x', { n: 1 }),
+      { kind: 'patch', id: 'x', body: text({ operations: [{ op: 'incr', path: '/n', value: 4 }] }) },
+      { kind: 'read', id: 'x' },
+      { kind: 'upsert', body: text({ id: 'y', pk: 'p' }) },
+      {
+        kind: 'replace',
+        id: 'old',
+        body: text({ id: 'old', pk: 'p', v: 2 }),
+        ifMatch: String(before?._etag),
+      },
+      { kind: 'delete', id: 'y' },
+      create('y', { again: true }),
+      { kind: 'read', id: 'old', ifNoneMatch: '*' },
+    );
+    expect(statuses(answer)).toEqual([201, 200, 200, 201, 200, 204, 201, 304]);
+    expect(answer).toMatchObject({ isCommitted: true, lsn: 2, sessionToken: '0:1#2#1=2#2=0' });
+    expect(answer.charge).toBeGreaterThan(30);
+    const seen = answer.results[2];
+    expect(typeof seen === 'object' && 'body' in seen && JSON.parse(String(seen.body))).toMatchObject({
+      n: 5,
+    });
+    expect(await read(a, 'y')).toMatchObject({ again: true });
+    const stored = await read(a, 'x');
+    expect(stored).toMatchObject({ n: 5 });
+    expect(answer.results[1], 'the etag that was told is the one that is stored').toMatchObject({
+      etag: stored?._etag,
+    });
+    expect(new Set(['x', 'y', 'old']).size).toBe(3);
+    await b.pull(a);
+    for (const id of ['x', 'y', 'old']) expect(await read(b, id), id).toEqual(await read(a, id));
+  });
+
+  test.each<[string, BatchOperation, string]>([
+    ['a create of what is there', create('there'), 'Conflict'],
+    ['a create of what it created', create('new'), 'Conflict'],
+    ['a wrong etag', { kind: 'delete', id: 'there', ifMatch: '"x"' }, 'PreconditionFailed'],
+    ['a replace of nothing', { kind: 'replace', id: 'no', body: text({ id: 'no', pk: 'p' }) }, 'NotFound'],
+    ['a read of nothing', { kind: 'read', id: 'no' }, 'NotFound'],
+    ['a read of what it deleted', { kind: 'read', id: 'gone' }, 'NotFound'],
+    [
+      'a patch that does not fit',
+      { kind: 'patch', id: 'there', body: text({ operations: [] }) },
+      'BadRequest',
+    ],
+    ['an item that is none', { kind: 'create', body: Buffer.from('{"pk":"p"}') }, 'BadRequest'],
+  ])('with %s leaves nothing behind', async (_, operation, code) => {
+    await run(create('there'), create('gone'));
+    const answer = await run(create('new'), { kind: 'delete', id: 'gone' }, operation, create('later'));
+    expect(answer.isCommitted).toBe(false);
+    expect(statuses(answer)).toEqual([424, 424, code, 424]);
+    expect(answer.lsn, 'no entry').toBe(1);
+    expect(await read(a, 'new')).toBeUndefined();
+    expect(await read(a, 'gone')).toBeDefined();
+  });
+
+  test('waits for a condition that takes long, unless it is on what the batch has written', async () => {
+    const list = Array.from({ length: 60 }, (_, i) => i);
+    const long =
+      'EXISTS(SELECT VALUE 1 FROM x IN c.list JOIN y IN c.list JOIN z IN c.list WHERE x + y + z < 0)';
+    const operations = [{ op: 'incr', path: '/v', value: 1 }];
+    const patch = (id: string): BatchOperation => ({
+      kind: 'patch',
+      id,
+      body: text({ condition: `FROM c WHERE NOT ${long}`, operations }),
+    });
+    await run(create('x', { v: 1, list }), create('y', { v: 1, list }));
+    const ended: string[] = [];
+    const batch = run(create('new'), patch('x'), patch('y')).finally(() => ended.push('batch'));
+    await run(create('other')).finally(() => ended.push('other'));
+    const answer = await batch;
+    expect(ended).toEqual(['other', 'batch']);
+    expect(statuses(answer)).toEqual([201, 200, 200]);
+    expect(answer.results[1]).toMatchObject({ etag: (await read(a, 'x'))?._etag });
+    const own = await run({ kind: 'upsert', body: text({ id: 'x', pk: 'p', v: 1, list }) }, patch('x'));
+    expect(statuses(own)).toEqual([424, 'BadRequest']);
+  });
+
+  test('keeps to one partition key', async () => {
+    const other: BatchOperation = { kind: 'create', body: text({ id: 'x', pk: 'q' }) };
+    await expect(run(create('y'), other)).rejects.toMatchObject({
+      code: 'BadRequest',
+      message: expect.stringContaining('different partition key value'),
+    });
+    expect(await read(a, 'y')).toBeUndefined();
+  });
+
+  test('shows nothing older than its session token, also where the only writer lost what that names', async () => {
+    await planet.close();
+    planet = await EnginePlanet.open({ multipleWriteRegions: false });
+    a = planet.region(0);
+    await planet.makeContainer();
+    const { sessionToken } = await run(create('x'));
+    const batch = { path: PATH, partitionKey: ['p'], operations: [create('y')] };
+    const lost = a.items.batch({ ...batch, sessionToken: '0:1#9#1=9#2=0' });
+    await expect(lost).rejects.toMatchObject({ code: 'ReadSessionNotAvailable' });
+    expect((await a.items.batch({ ...batch, sessionToken })).isCommitted).toBe(true);
+    const body = text({ id: 'z', pk: 'p' });
+    const alone = a.items.create({ path: PATH, partitionKey: ['p'], body, sessionToken: '0:1#9#1=9#2=0' });
+    expect((await alone).status, 'a write shows nothing').toBe(201);
+  });
+
+  test('is never seen in part: not by a query, not in another region, not before it is durable', async () => {
+    await run(...['1', '2', '3'].map((id) => create(id, { round: 0 })));
+    await b.pull(a);
+    const rounds = async (region: EngineRegion) => {
+      const spec = { query: 'SELECT VALUE c.round FROM c', parameters: [] };
+      const { rows } = await region.items.query({ path: PATH, partitionKey: ['p'], spec });
+      return new Set(rows.map(String));
+    };
+    let isBusy = true;
+    const writer = (async () => {
+      for (let round = 1; round <= 30; round++) {
+        await run(
+          ...['1', '2', '3'].map((id): BatchOperation => {
+            return { kind: 'upsert', body: text({ id, pk: 'p', round }) };
+          }),
+        );
+        await b.pull(a);
+      }
+      isBusy = false;
+    })();
+    let looks = 0;
+    while (isBusy) {
+      expect((await rounds(a)).size).toBe(1);
+      expect((await rounds(b)).size).toBe(1);
+      looks++;
+    }
+    await writer;
+    expect(looks).toBeGreaterThan(3);
+    expect(await rounds(b)).toEqual(new Set(['30']));
+  });
+});
+
+test('the answer to a batch has room for 4 MiB of items read, and as much of items patched', async () => {
+  await run(create('x', { text: 'x'.repeat(1_500_000) }));
+  const reading: BatchOperation = { kind: 'read', id: 'x' };
+  const refused = await run(create('y'), reading, reading, reading);
+  expect(statuses(refused)).toEqual([424, 424, 424, 'ResponseTooLarge']);
+  expect(await read(a, 'y')).toBeUndefined();
+  const operations = [{ op: 'incr', path: '/n', value: 1 }];
+  const patch: BatchOperation = { kind: 'patch', id: 'x', body: text({ operations }) };
+  const { results } = await run(patch, patch, patch, reading);
+  const shown = results.map((result) => (result as ItemAnswer).body !== undefined);
+  expect(shown).toEqual([true, true, false, true]);
+  expect((await read(a, 'x'))?.n).toBe(3);
+});
+
+test('a batch ends at the patch with which its edits outgrow an entry of the log', async () => {
+  await run(create('x', { at0: { text: 'x'.repeat(2_000_000) } }));
+  // Each leaves an edit that holds the text, and that no later one overwrites.
+  const patches = Array.from({ length: 12 }, (_, i): BatchOperation => {
+    const operations = [
+      { op: 'set', path: '/next', value: {} },
+      { op: 'move', from: `/at${i}/text`, path: '/next/text' },
+      { op: 'move', from: '/next', path: `/at${i + 1}` },
+    ];
+    return { kind: 'patch', id: 'x', body: text({ operations }) };
+  });
+  expect(statuses(await run(...patches)).indexOf('RequestEntityTooLarge')).toBe(8);
+  const there = { op: 'move', from: '/at0', path: '/other' };
+  const back = { op: 'move', from: '/other', path: '/at0' };
+  const toAndFro: BatchOperation = { kind: 'patch', id: 'x', body: text({ operations: [there, back] }) };
+  const { isCommitted } = await run(...patches.map(() => toAndFro));
+  expect(isCommitted, 'edits that were overwritten do not count').toBe(true);
+});
+
+describe('a batch that patches a large item again and again', () => {
+  const counting = text({ operations: [{ op: 'incr', path: '/n', value: 1 }] });
+  const patch: BatchOperation = { kind: 'patch', id: 'x', body: counting };
+  const patches: BatchOperation[] = Array(11).fill(patch);
+  /** Takes place as soon as the batch lets others have their turn. */
+  const meanwhile = <T>(work: () => Promise<T>) => new Promise(setImmediate).then(work);
+
+  beforeEach(async () => {
+    await run(create('x', { text: 'x'.repeat(2_000_000), n: 0 }), create('old'));
+    await a.host.drain();
+  });
+
+  test('lets others write, and answers with the versions that the log has', async () => {
+    const reading = (id: string): BatchOperation => ({ kind: 'read', id });
+    const [answer] = await Promise.all([
+      run(create('y'), reading('y'), reading('old'), ...patches),
+      meanwhile(() => {
+        planet.skewMs += 2_000;
+        return run(create('between'));
+      }),
+    ]);
+    const [x, y, old, between] = await Promise.all(['x', 'y', 'old', 'between'].map((id) => read(a, id)));
+    expect(x?.n).toBe(11);
+    expect(x?._ts, 'it came after the other').toBeGreaterThanOrEqual(Number(between?._ts));
+    const results = answer.results as unknown as ItemAnswer[];
+    expect(results.slice(0, 3).map(({ body }) => JSON.parse(String(body)))).toEqual([y, y, old]);
+    expect(results.map(({ etag }) => etag)).toEqual(
+      [y, y, old, ...patches.map(() => x)].map((one) => one?._etag),
+    );
+  });
+
+  test('is decided again when they write what it had read', async () => {
+    const [answer, other] = await Promise.all([run(...patches), meanwhile(() => run(patch))]);
+    expect(answer.isCommitted).toBe(true);
+    expect(JSON.parse(String((other.results[0] as ItemAnswer).body)).n).toBe(1);
+    expect((await read(a, 'x'))?.n).toBe(12);
+  });
+
+  test('does not fail over what it read before and after their write', async () => {
+    const [answer] = await Promise.all([
+      run({ kind: 'read', id: 'old' }, ...patches, create('new')),
+      meanwhile(() => run({ kind: 'delete', id: 'old' }, create('new'))),
+    ]);
+    expect(statuses(answer)[0]).toBe('NotFound');
+  });
+
+  test('ends with its time, and has written nothing then', async () => {
+    const late = meanwhile(async () => {
+      planet.stoodStillMs += 6_000;
+    });
+    await expect(run(...patches)).rejects.toMatchObject({ code: 'RequestTimeout' });
+    await late;
+    expect((await read(a, 'x'))?.n).toBe(0);
+  });
+
+  test('has its time from the request on, whatever it waited for before it was decided', async () => {
+    const running = run(...patches);
+    planet.stoodStillMs += 6_000;
+    await expect(running).rejects.toMatchObject({ code: 'RequestTimeout' });
+    expect((await read(a, 'x'))?.n).toBe(0);
+  });
+});
+
+test('half a surrogate pair names no item, not even the one that UTF-8 would make of it', async () => {
+  await run(create('\ufffd'));
+  await a.host.drain();
+  const id = '\ud800';
+  const patched = await run({
+    kind: 'patch',
+    id,
+    body: text({ operations: [{ op: 'remove', path: '/x' }] }),
+  });
+  const deleted = await run({ kind: 'delete', id });
+  // Others would have to apply a write to what its origin had deleted.
+  await run({ kind: 'upsert', body: text({ id: '\ufffd', pk: 'p', v: 2 }) });
+  await b.pull(a);
+  expect([patched, deleted].flatMap(statuses)).toEqual(['NotFound', 'NotFound']);
+  expect(await read(b, '\ufffd')).toMatchObject({ v: 2 });
+});

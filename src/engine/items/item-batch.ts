@@ -1,0 +1,283 @@
+/**
+ * Transactional batches: up to a hundred operations on items of one logical partition as one transaction.
+ * Every operation sees what those before it did; the first that fails undoes all.
+ */
+import type { Directory } from '../../account/index.ts';
+import { asBuffer } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { ENTRY_BYTES_MAX } from '../../log/index.ts';
+import { etagOf, itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
+import {
+  completeKey,
+  effectivePartitionKey,
+  matchPartitionKey,
+  type PartitionKey,
+  parsePatch,
+  type ReadItem,
+  readItem,
+  withVersionOf,
+} from '../../resource/index.ts';
+import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import { headOf } from '../consistency/request-gate.ts';
+import type {
+  AnswerHead,
+  BatchAnswer,
+  BatchOperation,
+  BatchRequest,
+  BatchResult,
+  ItemAnswer,
+} from '../engine.ts';
+import { AnswerError } from '../requests/answer-error.ts';
+import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import { AnswerRoom } from './answer-room.ts';
+import { BatchEdits } from './batch-edits.ts';
+import {
+  type Decide,
+  decideCreate,
+  decideDelete,
+  decideReplace,
+  decideUpsert,
+  idOf,
+  parseJson,
+  readReplacement,
+  requireVisible,
+  writeCharge,
+} from './item-decision.ts';
+import type { ItemOperations } from './item-operations.ts';
+import { ConditionPostponed } from './patch-condition.ts';
+
+interface BatchOptions {
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+}
+
+/** An operation that was looked at as far as that goes without the partition. */
+type Prepared =
+  | { readonly kind: 'read'; readonly id: string; readonly ifNoneMatch: string | undefined }
+  | { readonly kind: 'write'; readonly id: string; readonly decide: Decide }
+  | { readonly kind: 'faulty'; readonly error: DatabaseError };
+
+interface Scope {
+  readonly handle: ContainerHandle;
+  readonly partitionKey: PartitionKey;
+  readonly items: ItemOperations;
+}
+
+/** What belongs to one time that a batch is decided. */
+interface Attempt {
+  readonly transaction: Transaction;
+  readonly room: AnswerRoom;
+  readonly allEdits: BatchEdits;
+  /** Of the items that patches have parsed and written anew so far. */
+  patchedBytes: number;
+}
+
+interface Surroundings {
+  readonly head: (charge: number) => AnswerHead;
+  /** Lets others have their turn. @throws DatabaseError when the batch cannot go on after that. */
+  readonly pause: () => Promise<void>;
+}
+
+type Success = Extract<BatchResult, { status: unknown }>;
+
+/**
+ * From here on others have their turn between operations, and may make the batch void. As much as an entry
+ * holds: only a batch that patches large items again and again gets there, and it would take many seconds.
+ */
+const PATCHED_AT_ONCE_BYTES = ENTRY_BYTES_MAX;
+/** How often such a batch is decided while other writes keep getting in between. */
+const ATTEMPTS_MAX = 10;
+
+/**
+ * @throws DatabaseError for what is wrong with the request as a whole: an item of another partition key, a
+ * region that takes no writes, a session token that cannot be reached.
+ */
+export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchAnswer> {
+  return throughSplits(() => runOnce(options, request));
+}
+
+async function runOnce(options: BatchOptions, request: BatchRequest): Promise<BatchAnswer> {
+  const { directory, containers, items } = options;
+  const handle = items.owner(request.path, request);
+  const definition = handle.record.definition.partitionKey;
+  if (request.partitionKey === undefined) {
+    throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
+  }
+  const partitionKey = completeKey(definition, request.partitionKey);
+  const epk = effectivePartitionKey(definition, partitionKey);
+  const record = partitionFor(handle, epk);
+  const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
+  const { partition } = await items.openForTransaction(handle, record, epk, request);
+  const requireOpen = () => containers.requireOpen(handle, record, partition);
+  const turn = items.patience.begin(request.requestedAtMs);
+  const surroundings: Surroundings = {
+    head: (charge) => headOf(directory.state, handle, record, partition, charge),
+    pause: () => turn().then(requireOpen),
+  };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await items.patience.decide(() => {
+        requireOpen();
+        return decideBatch(partition.begin(epk), prepared, surroundings);
+      });
+    } catch (error) {
+      const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';
+      if (!isVoid || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
+}
+
+/**
+ * In one synchronous step up to the commit, so that nobody comes in between, unless it has very much to do.
+ * @throws DatabaseError `RetryWith` when somebody did come, and wrote what the batch had looked at.
+ */
+async function decideBatch(
+  transaction: Transaction,
+  prepared: readonly Prepared[],
+  { head, pause }: Surroundings,
+): Promise<BatchAnswer> {
+  const done: Success[] = [];
+  const attempt = { transaction, room: new AnswerRoom(), allEdits: new BatchEdits(), patchedBytes: 0 };
+  let hasWaited = false;
+  for (const operation of prepared) {
+    if (attempt.patchedBytes > PATCHED_AT_ONCE_BYTES) {
+      hasWaited = true;
+      await pause();
+    }
+    try {
+      done.push(perform(attempt, operation, prepared.slice(0, done.length)));
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      const isOutdated = hasWaited && transaction.isOutdated;
+      // What the failure tells must not be taken back by a crash.
+      await transaction.rollBack();
+      if (isOutdated)
+        throw new DatabaseError('RetryWith', 'Another write changed what this batch is based on.');
+      const results = prepared.map((_, place) => (place === done.length ? { error } : 'failed dependency'));
+      return { ...head(LOOKUP_CHARGE), isCommitted: false, results };
+    }
+  }
+  try {
+    const outcome = await transaction.commit({ hasWaited });
+    const charge = done.reduce((sum, each) => sum + each.charge, 0);
+    const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
+    return { ...head(Math.round(charge * 100) / 100), isCommitted: true, results };
+  } catch (error) {
+    throw AnswerError.withHead(error, head(LOOKUP_CHARGE));
+  }
+}
+
+/** Where other writes took their place in the log first, what the batch wrote has another etag and time. */
+function asCommitted(
+  done: readonly Success[],
+  prepared: readonly Prepared[],
+  { puts }: TransactionOutcome,
+): readonly Success[] {
+  // All of one entry have the same.
+  const put = [...puts.values()].find((one) => one !== undefined);
+  if (put === undefined) return done;
+  const { etag, body } = textOf(put);
+  return done.map((result, place) => {
+    const operation = prepared[place];
+    if (operation === undefined || operation.kind === 'faulty' || result.etag === undefined) return result;
+    if (!writes(prepared.slice(0, place + 1), operation.id)) return result;
+    return { ...result, etag, body: result.body && withVersionOf(result.body, body) };
+  });
+}
+
+function writes(operations: readonly Prepared[], id: string): boolean {
+  return operations.some((each) => each.kind === 'write' && each.id === id);
+}
+
+function prepare(scope: Scope, operation: BatchOperation): Prepared {
+  try {
+    return prepareOne(scope, operation);
+  } catch (error) {
+    const isOwnFault = error instanceof DatabaseError && error.code !== 'PartitionKeyMismatch';
+    if (isOwnFault) return { kind: 'faulty', error };
+    if (!(error instanceof DatabaseError)) throw error;
+    throw new DatabaseError(
+      'BadRequest',
+      'One or more operations within the batch request have a different partition key value than ' +
+        'the request.',
+    );
+  }
+}
+
+function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOperation): Prepared {
+  switch (operation.kind) {
+    case 'create':
+    case 'upsert': {
+      const item = readOwn(handle, partitionKey, operation.body);
+      const decide =
+        operation.kind === 'create' ? decideCreate(handle, item, {}) : decideUpsert(handle, item, operation);
+      return { kind: 'write', id: idOf(item.members), decide };
+    }
+    case 'replace': {
+      const { id, body } = operation;
+      const item = readReplacement(handle, body, { id, partitionKey });
+      return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
+    }
+    case 'patch': {
+      const patch = parsePatch(parseJson(operation.body), handle.keyPaths);
+      return { kind: 'write', id: operation.id, decide: items.decidePatch(handle, patch, operation) };
+    }
+    case 'delete':
+      return { kind: 'write', id: operation.id, decide: decideDelete(operation) };
+    case 'read':
+      return { kind: 'read', id: operation.id, ifNoneMatch: operation.ifNoneMatch };
+  }
+}
+
+function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buffer): ReadItem {
+  const item = readItem(body, handle.wanted);
+  matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
+  return item;
+}
+
+function perform(attempt: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
+  const { transaction, room, allEdits } = attempt;
+  if (operation.kind === 'faulty') throw operation.error;
+  const key = itemKey(transaction.epk, operation.id);
+  const visible = transaction.get(key);
+  if (operation.kind === 'read') {
+    const current = requireVisible(visible);
+    const { etag, body } = textOf(current);
+    const isUnchanged = operation.ifNoneMatch === etag || operation.ifNoneMatch === '*';
+    const status = isUnchanged ? 304 : 200;
+    const charge = isUnchanged ? LOOKUP_CHARGE : readCharge(body.length);
+    return room.forRead({ status, charge, etag, body: isUnchanged ? undefined : body });
+  }
+  const oldBytes = visible?.body.length ?? 0;
+  const { status, intent } = decideOne(operation, visible, before);
+  const edits = intent.kind === 'put' ? intent.edits : undefined;
+  allEdits.add(operation.id, edits);
+  if (edits !== undefined) attempt.patchedBytes += oldBytes;
+  const put = transaction.write(key, intent);
+  const charge = writeCharge(status, oldBytes, put?.body.length ?? 0);
+  const text = put === undefined ? { etag: undefined, body: undefined } : textOf(put);
+  const success = { status, charge, ...text };
+  return edits === undefined ? success : room.forPatch(success);
+}
+
+function decideOne(
+  { id, decide }: Extract<Prepared, { kind: 'write' }>,
+  visible: Parameters<Decide>[0],
+  before: readonly Prepared[],
+): ReturnType<Decide> {
+  try {
+    return decide(visible);
+  } catch (error) {
+    // What the batch makes of an item is another version each time that the batch is decided.
+    if (!writes(before, id) || !(error instanceof ConditionPostponed)) throw error;
+    const message = 'The condition of a patch takes too long for an item that the same batch has written.';
+    throw new DatabaseError('BadRequest', message);
+  }
+}
+
+function textOf(put: Parameters<typeof etagOf>[0]): Pick<ItemAnswer, 'etag'> & { readonly body: Buffer } {
+  return { etag: etagOf(put), body: asBuffer(put.body) };
+}

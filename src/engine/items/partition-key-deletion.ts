@@ -1,0 +1,147 @@
+import { type Directory, demandWriteRole } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type ItemKey, itemKey, type Partition, type PartitionHost } from '../../partition/index.ts';
+import { completeKey, effectivePartitionKey, partitionKeyRange } from '../../resource/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
+import { checkConsistency, checkIntendedContainer, headOf } from '../consistency/request-gate.ts';
+import type { AnswerHead, FeedScope } from '../engine.ts';
+import { createCharge } from '../requests/charge.ts';
+import { tooLate } from '../requests/deadlines.ts';
+import type { ItemOperations } from './item-operations.ts';
+
+interface DeletionOptions {
+  readonly region: string;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+  readonly host: PartitionHost;
+  readonly runtime: Runtime;
+  /** Upper bound of every operation, in milliseconds. */
+  readonly operationTimeoutMs: number;
+}
+
+/** Milliseconds until the operation's deadline. */
+type TimeLeft = () => number;
+
+/** Items deleted at a time, so that their log entries share a group. */
+const CHUNK = 100;
+/** How often a delete is tried for which the staleness bound has no room. */
+const ROOM_RETRY_MS = 20;
+
+/**
+ * Deletes every item of one logical partition that this region has, once it has reached the token. It ends
+ * with the operation's time; what it deleted stays so, and asking again deletes more.
+ */
+export function deletePartitionKey(options: DeletionOptions, scope: FeedScope): Promise<AnswerHead> {
+  const { runtime, operationTimeoutMs } = options;
+  const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs;
+  return throughSplits(() => deleteAll(options, scope, () => endMs - runtime.monotonicMs()));
+}
+
+async function deleteAll(options: DeletionOptions, scope: FeedScope, leftMs: TimeLeft): Promise<AnswerHead> {
+  const { directory, containers, region, items } = options;
+  const handle = containers.owner(scope.path);
+  checkConsistency(directory.state, scope.consistency);
+  checkIntendedContainer(handle, scope);
+  demandWriteRole(directory.state, region);
+  const definition = handle.record.definition.partitionKey;
+  if (scope.partitionKey === undefined) {
+    throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
+  }
+  const key = completeKey(definition, scope.partitionKey);
+  const epk = effectivePartitionKey(definition, key);
+  const place = await items.openForWrite(handle, partitionFor(handle, epk), itemKey(epk, ''), scope);
+  const { record, partition } = place;
+  const write = (step: () => Promise<void>) => withinBound(options, leftMs, step);
+  let charge = 0;
+  for (let isAll = false; !isAll; ) {
+    if (leftMs() <= 0) throw tooLate(options.operationTimeoutMs);
+    // Were all of the time spent on finding items, a very large key would never get smaller.
+    const reserveMs = leftMs() / 2;
+    const found = await keysOf(options, { handle, partition, key }, () => leftMs() < reserveMs);
+    requireUnsplit(partition);
+    for (const keys of chunks(found.keys)) {
+      await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
+      await write(() => takeAwayExpired(partition, keys));
+      charge += keys.length * createCharge(0);
+    }
+    isAll = found.isAll;
+  }
+  return headOf(directory.state, handle, record, partition, Math.max(1, charge));
+}
+
+/** Waits for room under the staleness bound. At last the 429 stands, which clients retry, unlike a 408. */
+async function withinBound(
+  { runtime, operationTimeoutMs }: DeletionOptions,
+  leftMs: TimeLeft,
+  step: () => Promise<void>,
+): Promise<void> {
+  while (leftMs() > 0) {
+    try {
+      return await step();
+    } catch (error) {
+      if (!(error instanceof DatabaseError && error.code === 'StalenessBoundReached')) throw error;
+      if (leftMs() < (error.retryAfterMs ?? 0) + ROOM_RETRY_MS) throw error;
+    }
+    await sleep(runtime, ROOM_RETRY_MS);
+  }
+  throw tooLate(operationTimeoutMs);
+}
+
+/** What a partition shows after its end may be a part only, and it takes no more entries. */
+function requireUnsplit(partition: Partition): void {
+  if (partition.isEnded) throw rangeGone();
+}
+
+/** Deletes do not find what has expired, and a longer default of the container would show it again. */
+async function takeAwayExpired(partition: Partition, keys: readonly ItemKey[]): Promise<void> {
+  requireUnsplit(partition);
+  const expired = keys.filter((key) => {
+    const item = partition.lookup(key);
+    return item?.visible !== undefined && partition.shown(item) === undefined;
+  });
+  if (expired.length === 0) return;
+  // Of items with large conflicts fewer fit one entry.
+  await (partition.expire(expired) ?? Promise.all(expired.map((key) => partition.expire([key]))));
+}
+
+async function keysOf(
+  { host }: DeletionOptions,
+  where: {
+    readonly handle: ContainerHandle;
+    readonly partition: Partition;
+    readonly key: Parameters<typeof partitionKeyRange>[1];
+  },
+  isOverdue: () => boolean,
+): Promise<{ readonly keys: readonly ItemKey[]; readonly isAll: boolean }> {
+  const { handle, partition, key } = where;
+  const keys: ItemKey[] = [];
+  const source = await host.openSource(partition, { withUnindexed: true, withExpired: true });
+  const epkRange = partitionKeyRange(handle.record.definition.partitionKey, key);
+  try {
+    const cursor = source.scanNumbers({ epkRange });
+    try {
+      for (;;) {
+        const numbers = await cursor.next(CHUNK);
+        for (const item of await source.load(numbers)) {
+          if (item === undefined) continue;
+          const { id } = JSON.parse(item.text.toString('utf8')) as { id: string };
+          keys.push(itemKey(item.epk, id));
+        }
+        const isAll = numbers.length < CHUNK;
+        if (isAll || isOverdue()) return { keys, isAll };
+      }
+    } finally {
+      await cursor.close();
+    }
+  } finally {
+    await source.close();
+  }
+}
+
+function* chunks<T>(values: readonly T[]): Generator<readonly T[]> {
+  for (let place = 0; place < values.length; place += CHUNK) yield values.slice(place, place + CHUNK);
+}

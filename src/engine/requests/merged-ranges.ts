@@ -1,0 +1,152 @@
+import {
+  type ContainerRecord,
+  type Directory,
+  type ListedRange,
+  mergeOf,
+  type PartitionRecord,
+  rangeById,
+  rangeIdOf,
+} from '../../account/index.ts';
+import { formatMergedToken, VersionVector, withoutLanes } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionHost } from '../../partition/index.ts';
+import { servingPartition } from '../catalog/region-partitions.ts';
+import type { LevelGate } from '../consistency/level-gate.ts';
+import { originsOf, sessionDemand } from '../consistency/request-gate.ts';
+import type { AnswerHead, RequestContext } from '../engine.ts';
+import { AnswerError } from './answer-error.ts';
+
+export interface MergedRangesOptions {
+  readonly directory: Pick<Directory, 'state'>;
+  readonly host: Pick<PartitionHost, 'get'>;
+  readonly gate: Pick<LevelGate, 'kind' | 'committedHere'>;
+}
+
+/** What an answer is translated with. */
+interface Answering {
+  readonly container: ContainerRecord;
+  readonly answered: Tokens;
+  readonly known: Tokens;
+  /** By id of partition, what the new token says of it. */
+  readonly positions: Map<string, VersionVector>;
+}
+
+/** The tokens of a header by their ids: each of many partitions would else look through all of them. */
+type Tokens = ReadonlyMap<string, string>;
+
+/**
+ * Inside the engine, session tokens and the heads of answers speak of partitions; clients know ranges, which
+ * may be several (decision 091). Here the one becomes the other, on the way in and on the way out.
+ */
+export class MergedRanges {
+  readonly #options: MergedRangesOptions;
+
+  constructor(options: MergedRangesOptions) {
+    this.#options = options;
+  }
+
+  /** The request with a session token that speaks of partitions. */
+  inward<R extends RequestContext>(request: R): R {
+    if (request.sessionToken === undefined) return request;
+    const sessionToken = withoutLanes(request.sessionToken);
+    return sessionToken === request.sessionToken ? request : { ...request, sessionToken };
+  }
+
+  /**
+   * The answer to what `inward` gave, by the account as it is now and not as it was then: a region that has
+   * said that it has heard of a merge gives no more tokens from before.
+   */
+  outward<A extends AnswerHead>(head: A, request: RequestContext): A {
+    const container = this.#options.directory.state.containers[head.containerRid];
+    if (container?.merges === undefined) return head;
+    const [answered, known] = [tokensIn(head.sessionToken), tokensIn(request.sessionToken ?? '')];
+    const answering = { container, answered, known, positions: new Map() };
+    const tokens = new Set([...answered].flatMap(([id, token]) => this.#tokensFor(id, token, answering)));
+    const translated = { ...head, sessionToken: [...tokens].join(',') };
+    const [holder] = heirsOf(container, head.rangeId);
+    if (holder?.listing === undefined) return translated;
+    const { id, partitions } = rangeById(container, holder.listing.id);
+    const lsn = partitions.reduce((sum, one) => sum + this.#positionOf(one, answering).total(), 0);
+    return { ...translated, rangeId: id, lsn };
+  }
+
+  /** The same for a failure. */
+  outwardFailure(error: unknown, request: RequestContext): unknown {
+    if (!(error instanceof AnswerError)) return error;
+    const head = this.outward(error.head, request);
+    return head === error.head ? error : AnswerError.at(error, head);
+  }
+
+  /** What stands for the token of one partition, which may have been split since. */
+  #tokensFor(partitionId: string, token: string, answering: Answering): string[] {
+    const { container } = answering;
+    const heirs = heirsOf(container, partitionId);
+    // Another region has answered, and heard of a split sooner.
+    if (heirs.length === 0) return [token];
+    return heirs.map((heir) => {
+      const range = rangeById(container, rangeIdOf(heir));
+      const isTouched = heir.listing !== undefined || mergeOf(container, range.id) !== undefined;
+      return isTouched ? this.#tokenOf(range, answering) : token;
+    });
+  }
+
+  #tokenOf(range: ListedRange, answering: Answering): string {
+    const { state } = this.#options.directory;
+    const { container } = answering;
+    const merge = mergeOf(container, range.id);
+    const parts = merge?.parents.flatMap((id) => rangeById(container, id).partitions) ?? range.partitions;
+    const lanes = new Map(parts.map((one) => [one.id, this.#positionOf(one, answering)]));
+    // Only a range that was never merged has the id of a partition.
+    const own = lanes.get(range.id) ?? new VersionVector();
+    const token = { epoch: state.epoch, lanesOf: merge?.id ?? range.id, own, lanes };
+    return formatMergedToken(range.id, token, originsOf(state));
+  }
+
+  #positionOf(record: PartitionRecord, answering: Answering): VersionVector {
+    const { answered, known, positions } = answering;
+    const position = positions.get(record.id) ?? demandOn(record, answered) ?? this.#mostKnown(record, known);
+    positions.set(record.id, position);
+    return position;
+  }
+
+  /**
+   * Of a partition that the answer says nothing about, a token has to name all that the session can know: a
+   * client that has one for a range sends those of its parents no more.
+   */
+  #mostKnown(record: PartitionRecord, known: Tokens): VersionVector {
+    const { host, gate } = this.#options;
+    const position = demandOn(record, known) ?? new VersionVector();
+    const partition = servingPartition(host, record);
+    if (partition === undefined) return position;
+    // Writes come without a token where one region has them all.
+    const here = gate.kind === 'strong' ? gate.committedHere(partition.number) : partition.vector;
+    if (here !== undefined) position.join(here);
+    return position;
+  }
+}
+
+/** The partition with this id, or those that have taken its place. */
+function heirsOf({ partitions }: ContainerRecord, partitionId: string): PartitionRecord[] {
+  return partitions.filter(({ id, parents }) => id === partitionId || parents.includes(partitionId));
+}
+
+function tokensIn(header: string): Tokens {
+  const tokens = new Map<string, string>();
+  for (const token of header.split(',')) {
+    const id = token.slice(0, token.indexOf(':')).trim();
+    const before = tokens.get(id);
+    tokens.set(id, before === undefined ? token : `${before},${token}`);
+  }
+  return tokens;
+}
+
+/** Undefined also for tokens that are not valid: the operation is done by now, and did not depend on them. */
+function demandOn(record: PartitionRecord, tokens: Tokens): VersionVector | undefined {
+  const sessionToken = [record.id, ...record.parents].flatMap((id) => tokens.get(id) ?? []).join(',');
+  try {
+    return sessionDemand(record, { sessionToken });
+  } catch (error) {
+    if (error instanceof DatabaseError) return undefined;
+    throw error;
+  }
+}

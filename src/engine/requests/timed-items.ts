@@ -1,0 +1,195 @@
+import type { Directory } from '../../account/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { RangeNews } from '../catalog/range-news.ts';
+import type { Conflicts } from '../conflicts/conflict-feed.ts';
+import { atItsLevel } from '../consistency/request-gate.ts';
+import type {
+  AnswerHead,
+  BatchAnswer,
+  BatchRequest,
+  ChangeAnswer,
+  ChangeRequest,
+  FeedAnswer,
+  FeedScope,
+  ItemAnswer,
+  Items,
+  ItemTarget,
+  ItemWrite,
+  QueryRequest,
+  RequestContext,
+} from '../engine.ts';
+import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
+import type { MergedRanges } from './merged-ranges.ts';
+import type { Meter, OperationMeter } from './meter.ts';
+
+export interface TimedItemsOptions {
+  readonly runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly directory: Pick<Directory, 'state'>;
+  readonly deadlines: Deadlines;
+  readonly meter: Meter;
+  readonly news: Pick<RangeNews, 'awaited'>;
+  readonly ranges: Pick<MergedRanges, 'inward' | 'outward' | 'outwardFailure'>;
+}
+
+/** What every operation on items is asked with. */
+type Request = Parameters<RangeNews['awaited']>[0];
+
+/**
+ * Items with a clock beside them: every operation ends in time, if only with `RequestTimeout`, which says
+ * that nobody knows whether a write took effect; and every end is counted. As the outermost shell it is also
+ * where clients' ranges become partitions, and back.
+ */
+export class TimedItems implements Items {
+  readonly #inner: Items;
+  readonly #options: TimedItemsOptions;
+  readonly #reads: OperationMeter;
+
+  constructor(inner: Items, options: TimedItemsOptions) {
+    this.#inner = inner;
+    this.#options = options;
+    this.#reads = options.meter.of('read');
+  }
+
+  /** As synchronous as what it reads from: what is at hand needs no deadline. */
+  read(asked: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+    const { runtime, directory, ranges } = this.#options;
+    const target = ranges.inward(asked);
+    const startMs = target.requestedAtMs ?? runtime.monotonicMs();
+    let answer: ItemAnswer | Promise<ItemAnswer>;
+    try {
+      if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
+      const served = atItsLevel(directory.state, target);
+      const news = this.#options.news.awaited(served);
+      answer = news === undefined ? this.#inner.read(served) : news.then(() => this.#inner.read(served));
+    } catch (error) {
+      this.#reads.failed(runtime.monotonicMs() - startMs, error);
+      throw ranges.outwardFailure(error, target);
+    }
+    if (answer instanceof Promise) return this.#inTime(this.#reads, startMs, answer, target);
+    this.#reads.succeeded(runtime.monotonicMs() - startMs, answer.charge);
+    return ranges.outward(answer, target);
+  }
+
+  list(scope: FeedScope): Promise<FeedAnswer> {
+    return this.run('list', scope, (inward) => this.#inner.list(inward), true);
+  }
+
+  query(request: QueryRequest): Promise<FeedAnswer> {
+    return this.run('query', request, (inward) => this.#inner.query(inward), true);
+  }
+
+  changes(request: ChangeRequest): Promise<ChangeAnswer> {
+    return this.run('changes', request, (inward) => this.#inner.changes(inward), true);
+  }
+
+  create(write: ItemWrite): Promise<ItemAnswer> {
+    return this.run('create', this.#datedIfTriggered(write), (inward) => this.#inner.create(inward));
+  }
+
+  upsert(write: ItemWrite): Promise<ItemAnswer> {
+    return this.run('upsert', this.#datedIfTriggered(write), (inward) => this.#inner.upsert(inward));
+  }
+
+  replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+    return this.run('replace', this.#datedIfTriggered(target), (inward) => this.#inner.replace(inward, body));
+  }
+
+  patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+    return this.run('patch', target, (inward) => this.#inner.patch(inward, body));
+  }
+
+  delete(target: ItemTarget): Promise<ItemAnswer> {
+    return this.run('delete', this.#datedIfTriggered(target), (inward) => this.#inner.delete(inward));
+  }
+
+  deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {
+    // It watches its own time, and stops working with it.
+    const timed = { ...scope, requestedAtMs: scope.requestedAtMs ?? this.#options.runtime.monotonicMs() };
+    return this.run('deletePartitionKey', timed, (inward) => this.#inner.deletePartitionKey(inward));
+  }
+
+  batch(request: BatchRequest): Promise<BatchAnswer> {
+    return this.run('batch', this.dated(request), (inward) => this.#inner.batch(inward));
+  }
+
+  /** With the moment from which its deadline counts: what may take long must not write after it. */
+  dated<R extends RequestContext>(request: R): R {
+    return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
+  }
+
+  #datedIfTriggered<R extends ItemWrite | ItemTarget>(request: R): R {
+    return request.triggers === undefined ? request : this.dated(request);
+  }
+
+  /** Something else on items that is to end in time, counted under a name of its own. */
+  run<R extends Request, A extends AnswerHead>(
+    operation: string,
+    asked: R,
+    begin: (request: R) => Promise<A>,
+    isRead = false,
+  ): Promise<A> {
+    const { runtime, directory, deadlines, meter, news, ranges } = this.#options;
+    const request = ranges.inward(asked);
+    // The answer's token is made with the request's in any case: see MergedRanges.
+    const served = isRead ? atItsLevel(directory.state, request) : request;
+    const startMs = request.requestedAtMs ?? runtime.monotonicMs();
+    const answering = this.#isOver(request)
+      ? Promise.reject(tooLateToBegin(deadlines.lengthMs))
+      : (news.awaited(served)?.then(() => begin(served)) ?? begin(served));
+    return this.#inTime(meter.of(operation), startMs, answering, request);
+  }
+
+  /** The same for what has neither a session nor a charge that anybody counts. */
+  async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
+    const { runtime, meter } = this.#options;
+    const startMs = runtime.monotonicMs();
+    const ending = async () => ({ answer: await begin(), charge: 0 });
+    return (await this.#inTime(meter.of(operation), startMs, ending(), {})).answer;
+  }
+
+  /** Whether the request of which this is an operation has had its time. */
+  #isOver({ requestedAtMs }: RequestContext): boolean {
+    if (requestedAtMs === undefined) return false;
+    const { runtime, deadlines } = this.#options;
+    return runtime.monotonicMs() - requestedAtMs >= deadlines.lengthMs;
+  }
+
+  #inTime<A extends { readonly charge: number }>(
+    meter: OperationMeter,
+    startMs: number,
+    answering: Promise<A>,
+    request: RequestContext,
+  ): Promise<A> {
+    const { runtime, deadlines, ranges } = this.#options;
+    return new Promise((resolve, reject) => {
+      const fail = (error: unknown) => {
+        meter.failed(runtime.monotonicMs() - startMs, error);
+        reject(ranges.outwardFailure(error, request));
+      };
+      const deadline = deadlines.begin(startMs, () => fail(tooLate(deadlines.lengthMs)));
+      answering.then(
+        (answer) => {
+          if (!deadline.end()) return;
+          meter.succeeded(runtime.monotonicMs() - startMs, answer.charge);
+          resolve(hasHead(answer) ? ranges.outward(answer, request) : answer);
+        },
+        (error: unknown) => {
+          if (deadline.end()) fail(error);
+        },
+      );
+    });
+  }
+}
+
+function hasHead<A extends object>(answer: A): answer is A & AnswerHead {
+  return 'sessionToken' in answer;
+}
+
+/** The conflicts feed under the same deadlines. What it charges is that of metadata. */
+export function timedConflicts(timed: TimedItems, inner: Conflicts): Conflicts {
+  return {
+    list: (path) => timed.runUncharged('listConflicts', () => inner.list(path)),
+    read: (path, id, key) => timed.runUncharged('readConflict', () => inner.read(path, id, key)),
+    delete: (path, id, key) => timed.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
+  };
+}

@@ -1,0 +1,363 @@
+/**
+ * The database as one script sees it: a transaction on one logical partition, behind the calls of the
+ * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
+ */
+import type { PartitionRecord } from '../../account/index.ts';
+import { asBuffer, isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import type { Dot } from '../../causality/index.ts';
+import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
+import {
+  type ItemKey,
+  itemKey,
+  type Partition,
+  type SourceView,
+  type StoredPut,
+  type Transaction,
+  type TransactionOutcome,
+} from '../../partition/index.ts';
+import {
+  type EffectivePartitionKey,
+  type EpkRange,
+  matchPartitionKey,
+  type PartitionKey,
+  type ReadItem,
+  readItem,
+  setAt,
+  valueAt,
+} from '../../resource/index.ts';
+import { type Runtime, Turns } from '../../runtime/index.ts';
+import { type QuerySource } from '../../scan/index.ts';
+import { type HostAnswer, type HostRequest, outOfTime, ThreadWaits } from '../../script/index.ts';
+import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { IndexingChoice, Preconditions } from '../engine.ts';
+import {
+  decideCreate,
+  decideDelete,
+  decideReplace,
+  decideUpsert,
+  type ItemDecision,
+  idOf,
+  requireVisible,
+  writeCharge,
+} from '../items/item-decision.ts';
+import { keyByRid } from '../items/item-rid.ts';
+import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import type { TokenSeal } from '../requests/token-seal.ts';
+import { type FunctionCallerOptions, functionCaller } from './function-caller.ts';
+
+/** The logical partition that a script works on. */
+export interface ScriptScope {
+  readonly handle: ContainerHandle;
+  readonly record: PartitionRecord;
+  readonly partition: Partition;
+  readonly key: PartitionKey;
+  readonly epk: EffectivePartitionKey;
+  readonly epkRange: EpkRange;
+}
+
+export interface ScriptTransactionOptions extends FunctionCallerOptions {
+  readonly runtime: Runtime;
+  readonly openSource: (partition: Partition, view: SourceView) => Promise<QuerySource>;
+  readonly seal: TokenSeal;
+}
+
+/** The bodies that one run may write, in bytes: they become one log entry. */
+const WRITTEN_BYTES_MAX = 4 << 20;
+const PAGE_SIZE = 100;
+const PAGE_SIZE_MAX = 1000;
+const PAGE_BYTES_MAX = 2 << 20;
+/** After so much the script gets what was answered: its limits of memory and time hold only while it runs. */
+const TURN = { bytes: 4 << 20, ms: 100 };
+/** The end of its time, and what the database itself cannot do: those are for whoever runs the script. */
+const NOT_FOR_SCRIPTS: readonly ErrorCode[] = [
+  'OwnerNotFound',
+  'PartitionKeyRangeGone',
+  'ScriptTimeout',
+  'ServiceUnavailable',
+  'TooManyRequests',
+];
+const NO_PLACE = Buffer.alloc(0);
+
+export class ScriptTransaction {
+  /** How long the functions of its queries have waited for threads, and whoever else is noted here. */
+  readonly waits: ThreadWaits;
+  readonly #options: ScriptTransactionOptions;
+  readonly #scope: ScriptScope;
+  readonly #transaction: Transaction;
+  /** Items that only this transaction knows, by their rid. */
+  readonly #created = new Map<string, ItemKey>();
+  /** What the script was shown of its own writes. */
+  readonly #seen = new Map<ItemKey, StoredPut>();
+  #writtenBytes = 0;
+  #readBytes = 0;
+  #charge = 0;
+  #isRolledBack = false;
+
+  constructor(options: ScriptTransactionOptions, scope: ScriptScope) {
+    this.#options = options;
+    this.#scope = scope;
+    this.waits = new ThreadWaits(options.runtime);
+    this.#transaction = scope.partition.begin(scope.epk);
+  }
+
+  /** Request units so far. */
+  get charge(): number {
+    return this.#charge;
+  }
+
+  /** The item as the transaction sees it now. */
+  get(key: ItemKey): StoredPut | undefined {
+    return this.#transaction.get(key);
+  }
+
+  /** Carries out what a script asked for, in order; see ScriptHost. */
+  async answer(requests: readonly HostRequest[], endMs: number): Promise<HostAnswer[]> {
+    const { runtime } = this.#options;
+    const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
+    const answers: HostAnswer[] = [];
+    for (const request of requests) {
+      if (this.#isOver(endMs)) throw outOfTime();
+      this.#scope.partition.demandOpen();
+      try {
+        const isRead = request.op === 'query' || request.op === 'list';
+        answers.push(isRead ? await this.#query(request, endMs) : this.#perform(request));
+      } catch (error) {
+        if (!(error instanceof DatabaseError) || NOT_FOR_SCRIPTS.includes(error.code)) throw error;
+        answers.push({
+          error: { number: error.kind.status, body: JSON.stringify({ Errors: [error.message] }) },
+        });
+      }
+      if (this.#readBytes >= end.bytes || runtime.monotonicMs() >= end.ms) break;
+    }
+    return answers;
+  }
+
+  /** The run may have been ended, and this rolled back, while a query was under way. */
+  #isOver(endMs: number): boolean {
+    return this.#isRolledBack || this.#options.runtime.monotonicMs() >= endMs;
+  }
+
+  /** Ends conflicts of an item together with what the transaction writes. */
+  settle(key: ItemKey, conflicts: readonly Dot[]): void {
+    this.#transaction.settle(key, conflicts);
+  }
+
+  /** See Transaction. */
+  get isOutdated(): boolean {
+    return this.#transaction.isOutdated;
+  }
+
+  commit(): Promise<TransactionOutcome> {
+    return this.#transaction.commit({ hasWaited: true });
+  }
+
+  rollBack(): Promise<void> {
+    this.#isRolledBack = true;
+    return this.#transaction.rollBack();
+  }
+
+  /** What the script was shown as its own writes, where the log has it under other etags now. */
+  renamed({ puts }: TransactionOutcome): [StoredPut, StoredPut][] {
+    const pairs: [StoredPut, StoredPut][] = [];
+    for (const [key, seen] of this.#seen) {
+      const put = puts.get(key);
+      if (put === undefined) continue;
+      if (put.dot.n !== seen.dot.n) pairs.push([seen, put]);
+    }
+    return pairs;
+  }
+
+  #perform(request: HostRequest): HostAnswer {
+    switch (request.op) {
+      case 'create':
+      case 'upsert':
+        this.#checkOwnLink(request.link);
+        return { resource: this.write(request.op, request.body, request.options) };
+      case 'replace':
+        return { resource: this.replace(this.#keyOf(request.link), request.body, request.options) };
+      case 'delete':
+        this.delete(this.#keyOf(request.link), request.options);
+        return { resource: undefined };
+      default:
+        return { resource: this.#read(this.#keyOf(request.link)) };
+    }
+  }
+
+  #read(key: ItemKey): Json {
+    const visible = requireVisible(this.get(key));
+    this.#charge += readCharge(visible.body.length);
+    this.#readBytes += visible.body.length;
+    return jsonOf(visible);
+  }
+
+  /** Creates an item, or puts it in the place of one that is there. @throws DatabaseError as writes do. */
+  write(op: 'create' | 'upsert', body: Json | undefined, options: JsonObject): Json | undefined {
+    const { handle } = this.#scope;
+    const given = isJsonObject(body) ? body : {};
+    const makesId = options.disableAutomaticIdGeneration !== true && given.id === undefined;
+    const { item, key } = this.#item(makesId ? { id: this.#options.runtime.uuid(), ...given } : given);
+    const terms = conditionsIn(options);
+    const decide = op === 'create' ? decideCreate(handle, item, terms) : decideUpsert(handle, item, terms);
+    return this.#apply(key, decide(this.get(key)));
+  }
+
+  /** @throws DatabaseError as replaces do. */
+  replace(key: ItemKey, body: Json | undefined, options: JsonObject): Json | undefined {
+    const { item, key: named } = this.#item(isJsonObject(body) ? body : {});
+    if (named !== key) throw new DatabaseError('BadRequest', 'The id of an item cannot be changed.');
+    const decide = decideReplace(this.#scope.handle, item, conditionsIn(options));
+    return this.#apply(key, decide(this.get(key)));
+  }
+
+  /** @throws DatabaseError as deletes do. */
+  delete(key: ItemKey, options: JsonObject): void {
+    this.#apply(key, decideDelete(conditionsIn(options))(this.get(key)));
+  }
+
+  #item(body: JsonObject): { readonly item: ReadItem; readonly key: ItemKey } {
+    const { handle, key, epk } = this.#scope;
+    signZeros(body, handle.keyPaths, key);
+    const item = readItem(Buffer.from(stringifyJson(body)), handle.wanted);
+    matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
+    this.#writtenBytes += item.text.length;
+    if (this.#writtenBytes > WRITTEN_BYTES_MAX) {
+      throw new DatabaseError('RequestEntityTooLarge', 'The script writes more than a transaction holds.');
+    }
+    return { item, key: itemKey(epk, idOf(item.members)) };
+  }
+
+  #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {
+    const oldBytes = this.get(key)?.body.length ?? 0;
+    const put = this.#transaction.write(key, intent);
+    this.#charge += writeCharge(status, oldBytes, put?.body.length ?? 0);
+    if (put === undefined) {
+      this.#seen.delete(key);
+      return undefined;
+    }
+    const resource = jsonOf(put);
+    this.#seen.set(key, put);
+    this.#created.set(String(resource._rid), key);
+    return resource;
+  }
+
+  async #query(request: HostRequest, endMs: number): Promise<HostAnswer> {
+    const { runtime, openSource, seal } = this.#options;
+    const { handle, partition, epkRange } = this.#scope;
+    this.#checkOwnLink(request.link);
+    const spec = request.op === 'list' ? { text: 'SELECT * FROM c', parameters: [] } : specOf(request.query);
+    const compiled = handle.computed?.compile(spec.text) ?? compileQuery(spec.text);
+    const { pageSize, continuation: token } = request.options;
+    const purpose = `script ${handle.record.rid} ${epkRange.min} ${compiled.placeText}`;
+    const place = typeof token === 'string' && token !== '' ? seal.open(purpose, token) : NO_PLACE;
+    if (place === undefined) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
+    const source = await openSource(partition, {
+      overlay: this.#transaction.overlay(),
+      withUnindexed: request.op === 'list',
+    });
+    const terms = { endMs, waits: this.waits };
+    const turn = new Turns(runtime).begin();
+    try {
+      const page = await executePage(compiled, {
+        parameters: spec.parameters,
+        source,
+        indexer: source.indexer,
+        ...(compiled.callsFunctions
+          ? { callFunctions: functionCaller(this.#options, handle.record, terms) }
+          : {}),
+        environment: beginEnvironment(runtime, handle),
+        itemCountMax: pageSizeOf(pageSize),
+        bytesMax: PAGE_BYTES_MAX,
+        pause: () => (this.#isOver(endMs) ? Promise.reject(outOfTime()) : turn()),
+        epkRange,
+        ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
+      });
+      this.#charge += page.charge + LOOKUP_CHARGE;
+      for (const row of page.rows) this.#readBytes += row.length;
+      const feed = page.rows.map((row) => JSON.parse(row.toString()) as Json);
+      const next = page.continuation && seal.seal(purpose, Buffer.from(page.continuation, 'base64url'));
+      return { feed, continuation: next };
+    } finally {
+      await source.close();
+    }
+  }
+
+  #checkOwnLink(link: Json | undefined): void {
+    if (typeof link === 'string' && this.#below(link) === '') return;
+    throw foreign(link);
+  }
+
+  /** @throws DatabaseError `BadRequest` when the link is none of an item of this container. */
+  #keyOf(link: Json | undefined): ItemKey {
+    const below = typeof link === 'string' ? this.#below(link) : undefined;
+    const name = below?.startsWith('docs/') ? below.slice(5) : '';
+    if (name === '') throw foreign(link);
+    return this.#created.get(name) ?? keyByRid(this.#scope, name) ?? itemKey(this.#scope.epk, name);
+  }
+
+  /** What the link names below this container, without slashes at its ends; undefined if elsewhere. */
+  #below(link: string): string | undefined {
+    const { handle } = this.#scope;
+    const trimmed = trimSlashes(link);
+    for (const owner of [trimSlashes(handle.selfLink), handle.path]) {
+      if (trimmed === owner) return '';
+      if (trimmed.startsWith(`${owner}/`)) return trimmed.slice(owner.length + 1);
+    }
+    return undefined;
+  }
+}
+
+/** In linear time: without the look behind, each slash of a long run would begin another search. */
+export function trimSlashes(link: string): string {
+  return link.replace(/^\/+|(?<!\/)\/+$/g, '');
+}
+
+/**
+ * Gives a zero in the partition key of `body` the sign that it has in `key`. All that enters or leaves the
+ * sandbox is JSON as JavaScript writes it, with 0 for -0, and as partition key values the two differ.
+ */
+function signZeros(body: JsonObject, paths: ContainerHandle['keyPaths'], key: PartitionKey): void {
+  for (const [place, path] of paths.entries()) {
+    const component = key[place];
+    if (component === 0 && valueAt(body, path) === 0) setAt(body, path, component);
+  }
+}
+
+function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {
+  return {
+    ...(typeof etag === 'string' && etag !== '' ? { ifMatch: etag } : {}),
+    ...(indexAction === 'include' ? { indexing: 'Include' } : {}),
+    ...(indexAction === 'exclude' ? { indexing: 'Exclude' } : {}),
+  };
+}
+
+function jsonOf({ body }: StoredPut): JsonObject {
+  const text = asBuffer(body).toString('utf8');
+  return JSON.parse(text) as JsonObject;
+}
+
+function pageSizeOf(asked: Json | undefined): number {
+  const isCount = typeof asked === 'number' && Number.isSafeInteger(asked) && asked > 0;
+  return isCount ? Math.min(asked, PAGE_SIZE_MAX) : PAGE_SIZE;
+}
+
+function specOf(query: Json | undefined): { text: string; parameters: { name: string; value: Json }[] } {
+  if (typeof query === 'string') return { text: query, parameters: [] };
+  const { query: text, parameters } = isJsonObject(query) ? query : {};
+  if (typeof text !== 'string') throw new DatabaseError('BadRequest', 'A query is a text or an object.');
+  const list = Array.isArray(parameters) ? parameters : [];
+  return {
+    text,
+    parameters: list.flatMap((parameter) => {
+      const { name, value } = isJsonObject(parameter) ? parameter : {};
+      if (typeof name !== 'string') throw new DatabaseError('BadRequest', 'A query parameter has a name.');
+      // JSON has no undefined: one without a value was not given.
+      return value === undefined ? [] : [{ name, value }];
+    }),
+  };
+}
+
+function foreign(link: Json | undefined): DatabaseError {
+  const text = typeof link === 'string' ? link : JSON.stringify(link);
+  return new DatabaseError('BadRequest', `The link '${text}' names nothing in the container of the script.`);
+}

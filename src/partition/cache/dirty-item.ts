@@ -1,0 +1,188 @@
+import { asBuffer, assert, type Json, type JsonObject } from '../../base/index.ts';
+import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../../index/index.ts';
+import type { Incarnation, StoredPut } from '../../merge/index.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+import { type HeldItem, numberOf, type PartitionCache } from './item-cache.ts';
+import { PackedItem } from './packed-item.ts';
+
+/**
+ * An item that the store does not hold in its newest state. Another one takes its place when the item is
+ * written again or the store holds another state of it, so whoever has a list of them has what was so then.
+ *
+ * Most wait as bytes in memory that is used again (decision 007): they live just long enough to grow old.
+ */
+export class DirtyItem {
+  readonly key: ItemKey;
+  /** What the store holds; undefined for nothing. */
+  readonly stored: HeldItem | undefined;
+  /** Of what is visible. */
+  readonly number: Incarnation | undefined;
+  /** How many lists had been made before it came: all later ones have it. */
+  readonly listsBefore: number;
+  /**
+   * What is being written to the store: it may be there already, or not yet. The one thing that may come
+   * later, when this itself begins to be written.
+   */
+  feeding: DirtyItem | undefined;
+  /** Index terms of what is visible, once they were worked out: see `termsBy`. */
+  terms: KnownTerms | undefined;
+  /** Undefined once its bytes were given back. */
+  #form: HeldItem | PackedItem | undefined;
+
+  constructor(key: ItemKey, form: HeldItem | PackedItem, stored: HeldItem | undefined, listsBefore: number) {
+    this.key = key;
+    this.stored = stored;
+    this.number = numberOf(form);
+    this.listsBefore = listsBefore;
+    this.#form = form;
+  }
+
+  /** Only settled items are. */
+  get isPacked(): boolean {
+    return this.#form instanceof PackedItem;
+  }
+
+  get form(): HeldItem | PackedItem {
+    assert(this.#form !== undefined, 'whoever keeps a dirty item has it from a list');
+    return this.#form;
+  }
+
+  /** The item, for who comes by once. */
+  peek(): HeldItem {
+    const { form } = this;
+    return form instanceof PackedItem ? form.unpack(this.key) : form;
+  }
+
+  /** The same without a copy: nothing of its body may be kept while anything is waited for. */
+  view(): HeldItem {
+    const { form } = this;
+    return form instanceof PackedItem ? form.view(this.key) : form;
+  }
+
+  /** The item, unpacked for good. */
+  hold(): HeldItem {
+    const item = this.peek();
+    this.release();
+    this.#form = item;
+    return item;
+  }
+
+  /** Nobody will ask for the item any more. */
+  release(): void {
+    if (this.#form instanceof PackedItem) this.#form.release();
+    this.#form = undefined;
+  }
+
+  /**
+   * Index terms of what is visible. Of an item that is written again and again only the last version is ever
+   * indexed.
+   */
+  termsBy(indexer: Indexer): PackedTerms {
+    if (this.terms?.indexer !== indexer)
+      this.terms = { indexer, packed: termsOf(this.view().visible, indexer) };
+    return this.terms.packed;
+  }
+}
+
+/** Index terms, and by whose rules. */
+interface KnownTerms {
+  readonly indexer: Indexer;
+  readonly packed: PackedTerms;
+}
+
+/** The items of one partition that memory knows better than the store. None of them is in its cache. */
+export class DirtyItems {
+  readonly #items = new Map<ItemKey, DirtyItem>();
+  readonly #cache: PartitionCache;
+  #lists = 0;
+
+  constructor(cache: PartitionCache) {
+    this.#cache = cache;
+  }
+
+  get size(): number {
+    return this.#items.size;
+  }
+
+  has(key: ItemKey): boolean {
+    return this.#items.has(key);
+  }
+
+  get(key: ItemKey): HeldItem | undefined {
+    return this.#items.get(key)?.peek();
+  }
+
+  /** Keys of those of which `isWanted` says so; it must not keep them. */
+  keysWhere(isWanted: (dirty: DirtyItem) => boolean): ItemKey[] {
+    const keys: ItemKey[] = [];
+    for (const dirty of this.#items.values()) if (isWanted(dirty)) keys.push(dirty.key);
+    return keys;
+  }
+
+  /** All as they are now, whatever happens later. */
+  list(): DirtyItem[] {
+    this.#lists++;
+    return [...this.#items.values()];
+  }
+
+  /** All begin to be written to the store. Each stays as it is until it is `fed`. */
+  feed(): DirtyItem[] {
+    const all = [...this.#items.values()];
+    for (const dirty of all) dirty.feeding = dirty;
+    return all;
+  }
+
+  /**
+   * `after` takes the place of `before`. True when it did not wait for the store already; one that is being
+   * fed is on its way, and now will have to be fed once more.
+   */
+  replace(before: HeldItem | undefined, after: HeldItem): boolean {
+    const old = this.#items.get(after.key);
+    if (old === undefined) this.#cache.delete(after.key);
+    const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored);
+    dirty.feeding = old?.feeding;
+    if (old === undefined || old.feeding === old) return true;
+    this.#leave(old);
+    return false;
+  }
+
+  /** The store now holds one that `feed` gave. When that is the item's newest state, it is dirty no more. */
+  fed(given: DirtyItem): void {
+    const { key } = given;
+    const newest = this.#items.get(key);
+    assert(newest?.feeding === given, 'an item is dirty until it is fed');
+    if (newest === given) {
+      this.#items.delete(key);
+      // Most new items are not asked for soon, and a load of them would push out all that is.
+      if (given.stored !== undefined) this.#cache.pack(key, given.form);
+    } else {
+      this.#enter(key, newest.peek(), given.peek()).terms = newest.terms;
+      this.#leave(newest);
+    }
+    this.#leave(given);
+  }
+
+  #enter(key: ItemKey, item: HeldItem, stored: HeldItem | undefined): DirtyItem {
+    // After collection the store has the document already, and the feeder knows it by its identity.
+    const packed = item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
+    const dirty = new DirtyItem(key, packed ?? item, stored, this.#lists);
+    this.#items.set(key, dirty);
+    return dirty;
+  }
+
+  #leave(dirty: DirtyItem): void {
+    if (dirty.listsBefore < this.#lists) dirty.hold();
+    else dirty.release();
+  }
+}
+
+export function termsOf(put: StoredPut | undefined, indexer: Indexer): PackedTerms {
+  if (put === undefined || put.isUnindexed === true) return NO_TERMS;
+  return packTerms(indexer.termsOf(asBuffer(put.body)));
+}
+
+/** Bodies were checked to be JSON objects before they entered any log. */
+export function parseBody(body: Uint8Array): JsonObject {
+  const text = asBuffer(body).toString('utf8');
+  return JSON.parse(text) as Json as JsonObject;
+}

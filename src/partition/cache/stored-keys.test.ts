@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import { createMemoryStore, MemoryStoreState } from '../../store/index.ts';
+import { stateKey } from '../codec/store-key.ts';
+import { StoredKeys } from './stored-keys.ts';
+
+const KEYS = Array.from({ length: 1_000 }, (_, n) => `AA/${n % 2 === 0 ? 'é' : 'e'}${n}`);
+
+/** Of a store that has KEYS, after so many looks in vain. */
+async function open(misses: number) {
+  const store = createMemoryStore({ state: new MemoryStoreState() });
+  await store.write(KEYS.map((key) => ({ key: stateKey(1, key), value: Buffer.of(1) })));
+  const keys = new StoredKeys({ store, number: 1, count: () => KEYS.length });
+  for (let miss = 0; miss < misses; miss++) keys.noteMiss();
+  return { store, keys };
+}
+
+test('a few misses are not worth reading all keys', async () => {
+  const { store, keys } = await open(100);
+  await store.close();
+  expect(keys.lacks('AA/absent')).toBe(false);
+});
+
+test('nothing is said to be lacking that was there before, or came during or after the reading', async () => {
+  const { keys } = await open(500);
+  expect(KEYS.filter((key) => keys.lacks(key))).toEqual([]);
+  keys.add('AA/during');
+  await expect.poll(() => keys.lacks('AA/absent')).toBe(true);
+  keys.add('AA/after');
+  expect([...KEYS, 'AA/during', 'AA/after'].filter((key) => keys.lacks(key))).toEqual([]);
+});
+
+test('a filter of what has come and gone is made anew', async () => {
+  const { keys } = await open(500);
+  await expect.poll(() => keys.lacks('AA/absent')).toBe(true);
+  for (let n = 0; n < 10_000; n++) keys.add(`AA/gone ${n}`);
+  for (let miss = 0; miss < 500; miss++) keys.noteMiss();
+  await expect.poll(() => keys.lacks('AA/gone 1')).toBe(true);
+  expect(KEYS.filter((key) => keys.lacks(key))).toEqual([]);
+});
+
+test('a reading that is broken off lets go of the store, and tells nothing', async () => {
+  const { store, keys } = await open(500);
+  keys.close();
+  await store.close();
+  expect(keys.lacks('AA/absent')).toBe(false);
+});

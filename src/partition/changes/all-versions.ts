@@ -1,0 +1,217 @@
+/**
+ * The change feed in its mode of all versions and deletes: each write as its origin made it, in the order of
+ * this region's log.
+ *
+ * Where regions wrote at the same time, a write may have lost when it came here. Whoever takes the last
+ * change of an item for the item would then be wrong: so what the item shows is told once more behind it.
+ */
+import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
+import type { Lsn } from '../../log/index.ts';
+import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
+import type { Store } from '../../store/index.ts';
+import { candidateOf } from '../cache/item-cache.ts';
+import { decodeEntry, type EntryHead, peekDot } from '../codec/entry.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+import { holds } from '../host/descent.ts';
+import type { Partition } from '../partition.ts';
+import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
+import { glance, isAhead } from './newest-versions.ts';
+import { lsnOf } from './write-search.ts';
+
+/** One version of an item, or its end. */
+export interface ItemVersion {
+  readonly kind: 'create' | 'replace' | 'delete';
+  readonly key: ItemKey;
+  /** Of the entry, in this region: the same for all items of a transaction. */
+  readonly lsn: Lsn;
+  readonly time: HybridTime;
+  /** The item's text; undefined for its end. */
+  readonly body: Uint8Array | undefined;
+  /** Whether it ended by its time to live. */
+  readonly isExpired: boolean;
+  /**
+   * The version before; undefined for a new item, or when nobody knows. Its text is there for an end only.
+   */
+  readonly previous: { readonly lsn: Lsn; readonly body: Uint8Array | undefined } | undefined;
+}
+
+export interface ItemVersions extends Scanned {
+  readonly versions: readonly ItemVersion[];
+  /** Of their texts. */
+  readonly bytes: number;
+}
+
+/** Bytes of the log read at once when it is searched. */
+const READ_BYTES = 64 << 10;
+
+interface Told extends Omit<ItemVersion, 'previous'> {
+  readonly replaced: Dot | undefined;
+  readonly doubt?: Doubt | undefined;
+}
+
+/**
+ * A write to an item that is not there now: a delete that its origin had not seen may have been told before.
+ */
+interface Doubt {
+  readonly key: ItemKey;
+  readonly incarnation: Incarnation;
+  /** What its origin had seen. */
+  readonly context: VersionVector;
+  /** What the reader was told of before. */
+  readonly told: VersionVector;
+}
+
+/** All that was written to the items, and all of it durable here. */
+export async function readVersions(
+  partition: Partition,
+  store: Pick<Store, 'get'>,
+  request: ChangesRequest,
+): Promise<ItemVersions> {
+  const scan = new AllVersions(partition, store, request);
+  const scanned = await scanChanges(partition, request, scan);
+  const doubts = scan.told.flatMap(({ doubt }) => doubt ?? []);
+  const ended = await findEnded(partition, doubts, request.turn);
+  const versions: ItemVersion[] = [];
+  for (const { replaced, doubt, ...version } of scan.told) {
+    versions.push({ ...version, previous: replaced && (await scan.previousOf(version, replaced)) });
+    if (doubt !== undefined && ended.has(doubt)) versions.push(endOf(version));
+    await request.turn();
+  }
+  return { ...scanned, versions, bytes: scan.bytes };
+}
+
+class AllVersions implements ChangeScan {
+  readonly told: Told[] = [];
+  bytes = 0;
+  basedOn: Lsn = 0;
+  readonly #partition: Partition;
+  readonly #store: Pick<Store, 'get'>;
+  readonly #request: ChangesRequest;
+  /** Writes that came by, and where they stand. */
+  readonly #lsns = new Map<string, Lsn>();
+
+  constructor(partition: Partition, store: Pick<Store, 'get'>, request: ChangesRequest) {
+    this.#partition = partition;
+    this.#store = store;
+    this.#request = request;
+  }
+
+  get isFull(): boolean {
+    const { itemCountMax, bytesMax } = this.#request;
+    return this.told.length >= itemCountMax || this.bytes >= bytesMax;
+  }
+
+  take(bytes: Uint8Array, { dot }: EntryHead, lsn: Lsn): number {
+    this.#lsns.set(nameOf(dot), lsn);
+    const { changes, replaced } = decodeEntry(bytes);
+    for (const [place, { itemKey, operation }] of changes.entries()) {
+      if (operation.kind === 'refer' || !holds(this.#request.range, itemKey)) continue;
+      const item = glance(this.#partition, this.#store, itemKey);
+      this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
+      const shown = candidateOf(item);
+      if (operation.kind !== 'settle') {
+        const isNew = replaced !== undefined && replaced[place] === undefined;
+        const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
+        this.#tell({ ...toldOf(operation, isNew), key: itemKey, lsn, replaced: replaced?.[place], doubt });
+      }
+      if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
+      // What the item shows is due to others.
+      const { time, body } = shown;
+      this.#tell({ kind: 'replace', time, body, isExpired: false, key: itemKey, lsn, replaced: undefined });
+    }
+    return changes.length;
+  }
+
+  #tell(told: Told): void {
+    this.told.push(told);
+    this.bytes += told.body?.length ?? 0;
+  }
+
+  async previousOf({ kind, key }: Omit<Told, 'replaced'>, replaced: Dot): Promise<ItemVersion['previous']> {
+    const lsn = this.#lsns.get(nameOf(replaced)) ?? (await lsnOf(this.#partition, replaced));
+    if (lsn === undefined) return undefined;
+    if (kind !== 'delete') return { lsn, body: undefined };
+    const [bytes] = await this.#partition.read(lsn, 1);
+    const changes = bytes === undefined ? [] : decodeEntry(bytes).changes;
+    const put = changes.findLast((one) => one.itemKey === key && one.operation.kind === 'put')?.operation;
+    return { lsn, body: put?.kind === 'put' ? put.body : undefined };
+  }
+}
+
+/**
+ * Those of whose items the reader was told before that they had been deleted, by somebody who did not see the
+ * write. One search for all of a page: after a cut each would go through all that was written here meanwhile.
+ */
+async function findEnded(
+  partition: Partition,
+  doubts: readonly Doubt[],
+  turn: ChangesRequest['turn'],
+): Promise<ReadonlySet<Doubt>> {
+  const ended = new Set<Doubt>();
+  // It only grows along a page.
+  const told = doubts.at(-1)?.told;
+  if (told === undefined) return ended;
+  const byKey = new Map<ItemKey, Doubt[]>();
+  let lsn = told.total();
+  for (const doubt of doubts) {
+    const others = byKey.get(doubt.key);
+    if (others === undefined) byKey.set(doubt.key, [doubt]);
+    else others.push(doubt);
+    lsn = Math.min(lsn, partition.coveredLsn(doubt.context));
+  }
+  for (let left = told.total() - lsn; left > 0 && ended.size < doubts.length; ) {
+    const entries = await partition.read(lsn + 1, READ_BYTES);
+    if (entries.length === 0) break;
+    for (const bytes of entries) {
+      if (!told.covers(peekDot(bytes))) continue;
+      left -= 1;
+      for (const { itemKey, operation } of decodeEntry(bytes).changes) {
+        if (operation.kind !== 'delete') continue;
+        for (const doubt of byKey.get(itemKey) ?? []) if (ends(operation, doubt)) ended.add(doubt);
+      }
+    }
+    lsn += entries.length;
+    await turn();
+  }
+  return ended;
+}
+
+function ends(
+  { dot, incarnations }: Extract<ItemOperation, { kind: 'delete' }>,
+  { incarnation, context, told }: Doubt,
+): boolean {
+  return told.covers(dot) && !context.covers(dot) && incarnations.includes(incarnation);
+}
+
+/** How an operation on an item is told. */
+function toldOf(
+  operation: ItemOperation,
+  isNew: boolean,
+): Pick<Told, 'kind' | 'time' | 'body' | 'isExpired'> {
+  const { time } = operation;
+  if (operation.kind !== 'put')
+    return { kind: 'delete', time, body: undefined, isExpired: operation.kind === 'expire' };
+  return { kind: isNew ? 'create' : 'replace', time, body: operation.body, isExpired: false };
+}
+
+function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {
+  const { lsn, body } = version;
+  return { ...version, kind: 'delete', body: undefined, previous: { lsn, body } };
+}
+
+/**
+ * `seen`: what the reader is told of with this operation. Undefined when its origin had seen all the rest.
+ */
+function doubtIn(key: ItemKey, operation: ItemOperation, seen: VersionVector): Doubt | undefined {
+  if (operation.kind !== 'put' || operation.context.total() >= seen.total() - 1) return undefined;
+  return { key, incarnation: operation.incarnation, context: operation.context, told: seen.clone() };
+}
+
+/** Whether it is what the operation wrote, and nothing else. */
+function isMadeBy({ dot, patch }: StoredPut, operation: ItemOperation): boolean {
+  return patch?.merged === undefined && sameDot(dot, operation.dot);
+}
+
+function nameOf({ origin, n }: Dot): string {
+  return `${origin}.${n}`;
+}

@@ -1,0 +1,27 @@
+import type { Dot } from '../../causality/index.ts';
+import type { StoredPut } from '../../merge/index.ts';
+import { candidateOf, type HeldItem } from '../cache/item-cache.ts';
+import type { Change, Entry } from '../codec/entry.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+
+interface Recorded {
+  /** Whether the container wants to know every version of its items: see decision 111. */
+  readonly keepsHistory: boolean;
+  lookup(key: ItemKey): HeldItem | undefined;
+  shown(item: HeldItem | undefined): StoredPut | undefined;
+}
+
+/** The entry that changes become which are not applied yet. */
+export function recorded(changes: readonly Change[], items: Recorded): Entry {
+  if (!items.keepsHistory) return { changes };
+  const ended = new Set<ItemKey>();
+  const replaced = changes.map(({ itemKey, operation }): Dot | undefined => {
+    const item = items.lookup(itemKey);
+    // An expiry takes away what is not there any more for whoever writes: it has expired, or gave way.
+    const visible = operation.kind === 'expire' ? candidateOf(item) : items.shown(item);
+    const isThere = !ended.has(itemKey);
+    if (operation.kind === 'delete') ended.add(itemKey);
+    return isThere ? visible?.dot : undefined;
+  });
+  return { changes, replaced };
+}

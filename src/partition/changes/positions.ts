@@ -1,0 +1,121 @@
+import { ByteReader } from '../../base/index.ts';
+import { type Dot, VersionVector } from '../../causality/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
+import type { Store } from '../../store/index.ts';
+import { boundKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
+
+interface Checkpoint {
+  readonly lsn: Lsn;
+  readonly vector: VersionVector;
+}
+
+/** Places in a log, the last one included. */
+export interface Stretch {
+  readonly first: Lsn;
+  readonly last: Lsn;
+}
+
+/** How many entries lie between two checkpoints at the least. */
+const SPACING = 1024;
+/** So many are kept in memory at the most, some 160 bytes each. */
+const COUNT_MAX = 4096;
+/** So many of the newest are never thinned out: most readers are near the end. */
+const NEWEST = 1024;
+
+/**
+ * Maps a reader's vector to a place in our log. Our order of entries is our own, so a vector has no exact
+ * place; but vectors only grow along the log, so the latest checkpoint that the reader covers is a place
+ * before which it misses nothing.
+ */
+export class Positions {
+  /** By rising LSN; every vector covers the ones before it. */
+  #checkpoints: Checkpoint[] = [];
+  /** How many entries lie between two old ones. */
+  #oldSpacing = SPACING;
+
+  constructor(lsn: Lsn, vector: VersionVector) {
+    if (lsn > 0) this.#checkpoints.push({ lsn, vector: vector.clone() });
+  }
+
+  /** Takes note that the log up to `lsn` amounts to `vector`. */
+  note(lsn: Lsn, vector: VersionVector): void {
+    const last = this.#checkpoints.at(-1)?.lsn ?? 0;
+    if (lsn - last < SPACING) return;
+    this.#checkpoints.push({ lsn, vector: vector.clone() });
+    if (this.#checkpoints.length > COUNT_MAX) this.#thinOut();
+  }
+
+  /** Old ones come to lie further apart, evenly: who goes on from the middle of a log reads little twice. */
+  #thinOut(): void {
+    const newest = this.#checkpoints.splice(-NEWEST);
+    for (;;) {
+      let last = 0;
+      this.#checkpoints = this.#checkpoints.filter(({ lsn }) => {
+        if (lsn - last < this.#oldSpacing) return false;
+        last = lsn;
+        return true;
+      });
+      if (this.#checkpoints.length <= COUNT_MAX / 2) break;
+      this.#oldSpacing *= 2;
+    }
+    this.#checkpoints.push(...newest);
+  }
+
+  /** The highest known LSN up to which `vector` covers everything. */
+  coveredBy(vector: VersionVector): Lsn {
+    const count = this.#countWhile((checkpoint) => vector.coversAll(checkpoint.vector));
+    return this.#checkpoints[count - 1]?.lsn ?? 0;
+  }
+
+  /** Where a write can stand that the log has by `end`. */
+  stretchOf({ origin, n }: Dot, end: Checkpoint): Stretch {
+    const count = this.#countWhile(({ vector }) => vector.get(origin) < n);
+    const before = this.#checkpoints[count - 1];
+    const after = this.#checkpoints[count] ?? end;
+    // Each write of its origin that lies between it and a checkpoint takes a place too.
+    return {
+      first: (before?.lsn ?? 0) + n - (before?.vector.get(origin) ?? 0),
+      last: after.lsn - (after.vector.get(origin) - n),
+    };
+  }
+
+  /** How many checkpoints there are before the first one of which `isBefore` is false. */
+  #countWhile(isBefore: (checkpoint: Checkpoint) => boolean): number {
+    let low = 0;
+    let high = this.#checkpoints.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const checkpoint = this.#checkpoints[middle];
+      if (checkpoint !== undefined && isBefore(checkpoint)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Checkpoints after `lsn`, for the feeder to store. */
+  after(lsn: Lsn): readonly Checkpoint[] {
+    // From the end, which is where the feeder is.
+    const last = this.#checkpoints.findLastIndex((checkpoint) => checkpoint.lsn <= lsn);
+    return this.#checkpoints.slice(last + 1);
+  }
+
+  /** Reads back what earlier processes stored. */
+  async load(store: Store, partition: PartitionNumber): Promise<void> {
+    if ((this.#checkpoints.at(-1)?.lsn ?? 0) < SPACING) return;
+    const snapshot = store.snapshot();
+    const cursor = snapshot.scan({ from: boundKey(partition, 'c'), to: kindEnd(partition, 'c') });
+    const stored: Checkpoint[] = [];
+    for (;;) {
+      const pairs = await cursor.next(500);
+      for (const [key, value] of pairs) {
+        stored.push({ lsn: trailingNumber(key), vector: VersionVector.decode(new ByteReader(value)) });
+      }
+      if (pairs.length < 500) break;
+    }
+    await cursor.close();
+    await snapshot.close();
+    const known = stored.at(-1)?.lsn ?? 0;
+    this.#checkpoints = [...stored, ...this.#checkpoints.filter((checkpoint) => checkpoint.lsn > known)];
+    if (this.#checkpoints.length > COUNT_MAX) this.#thinOut();
+  }
+}

@@ -1,0 +1,55 @@
+import type { HybridClock, Origin } from '../../causality/index.ts';
+import type { Indexer } from '../../index/index.ts';
+import type { Log, PartitionNumber } from '../../log/index.ts';
+import type { UniqueKeys } from '../../resource/index.ts';
+import type { Runtime, SpareTime } from '../../runtime/index.ts';
+import type { Store } from '../../store/index.ts';
+import type { CollectorOptions } from '../gc/collector.ts';
+import type { ExpiryOptions } from '../ttl/expiry.ts';
+import type { Descent } from './descent.ts';
+
+export interface PartitionHostOptions extends Pick<CollectorOptions, 'mayExpire'>, Partial<ExpiryOptions> {
+  readonly runtime: Runtime;
+  /** For hosts that share an event loop. Default: one of its own. */
+  readonly spareTime?: SpareTime | undefined;
+  readonly log: Log;
+  readonly store: Store;
+  readonly clock: HybridClock;
+  /** Bytes of recently used items kept in memory, over all partitions. */
+  readonly cacheBytesMax: number;
+  /** Writes wait while the store lags by more than this many bytes. */
+  readonly dirtyBytesMax: number;
+  /**
+   * The store is fed when so many items wait for it, two seconds after the first, or sooner when many are
+   * new. Default 1024.
+   */
+  readonly batchItems?: number;
+  /** See PartitionOptions; asked for at each write, since levels change. */
+  readonly admitWrite?: (partition: PartitionNumber, head: number) => void;
+  /**
+   * Bytes of vectors kept in memory, over all partitions, for those that have vector indexes. Default 256
+   * MiB.
+   */
+  readonly vectorBytesMax?: number;
+  /** The store failed: this node must be opened anew. */
+  readonly onFailed: (reason: unknown) => void;
+}
+
+/** What a container demands of its items, and where a partition comes from. */
+export interface PartitionRules {
+  /** In seconds; -1 for items with one of their own only. */
+  readonly defaultTtl?: number | undefined;
+  readonly uniqueKeys?: UniqueKeys | undefined;
+  /** Undefined for a partition that its container was made with. */
+  readonly descent?: Descent | undefined;
+  /** Whether entries say what they replaced. */
+  readonly keepsHistory?: boolean;
+}
+
+/** A partition that is to take over a part of another one. */
+export interface Heir {
+  readonly number: PartitionNumber;
+  readonly origin: Origin;
+  readonly indexer: Indexer;
+  readonly rules: PartitionRules & { readonly descent: Descent };
+}

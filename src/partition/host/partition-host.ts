@@ -1,0 +1,475 @@
+import { assert, WeightedCache } from '../../base/index.ts';
+import type { Origin, VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Indexer } from '../../index/index.ts';
+import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
+import { type Cancel, SpareTime, Turns } from '../../runtime/index.ts';
+import type { QuerySource } from '../../scan/index.ts';
+import { ItemCache } from '../cache/item-cache.ts';
+import { type ItemVersions, readVersions } from '../changes/all-versions.ts';
+import type { ChangesRequest } from '../changes/change-scan.ts';
+import { type ChangedItems, readNewest } from '../changes/newest-versions.ts';
+import { decodePosition } from '../codec/record.ts';
+import { expiryMarkKey, positionKey, stateKey } from '../codec/store-key.ts';
+import { ViewFeeder } from '../flush/view-feeder.ts';
+import { Collector } from '../gc/collector.ts';
+import { IndexCompactor } from '../indexing/index-compactor.ts';
+import { needsConversion } from '../indexing/index-conversion.ts';
+import { VectorMemory } from '../indexing/vector-views.ts';
+import { Partition } from '../partition.ts';
+import { openSource, type SourceMeans, type SourceView } from '../read/partition-source.ts';
+import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
+import { buildExpiryIndex, hasExpiryIndex } from '../ttl/expiry-index.ts';
+import { PartitionLog } from '../write/partition-log.ts';
+import type { Heir, PartitionHostOptions, PartitionRules } from './host-options.ts';
+import { clearViews, storedPartitions } from './stored-partitions.ts';
+
+interface Growing {
+  readonly partition: Partition;
+  readonly log: PartitionLog;
+  /** Ends when it has caught up with what the log had: one round after the other. */
+  round: Promise<void>;
+}
+
+/** Applies what the log has and memory lacks, after all earlier rounds: two at once would apply it twice. */
+function catchUp(growing: Growing, pause: () => Promise<void>, chunkBytes?: number): Promise<void> {
+  growing.round = growing.round.then(() => growing.partition.recover(pause, chunkBytes));
+  return growing.round;
+}
+
+/** For what nobody waits for, beside those who serve: the store has so much less to catch up on. */
+const BACKGROUND_SHARE = 0.25;
+/** Applied at one go: some milliseconds of work. */
+const GROWING_CHUNK_BYTES = 32 << 10;
+/** Longer than any operation that may still read from a partition that was split. */
+const RETIRED_VIEWS_MS = 10_000;
+
+/** Few enough that queries can go through all dirty items, enough that a batch is worth its sync. */
+const BATCH_ITEMS = 1024;
+/** Blocks of indexes are kept in memory up to this part of what items may take, beside them. */
+const BLOCK_CACHE_SHARE = 4;
+/** Some 180,000 vectors of 256 dimensions, or 35,000 of 1,536, with their graphs. */
+const VECTOR_BYTES_MAX = 256 * 1024 * 1024;
+
+/** All physical partitions of one region's node: they share its log, store, cache and feeder. */
+export class PartitionHost implements PartitionTable {
+  readonly #options: PartitionHostOptions;
+  readonly #cache: ItemCache;
+  readonly #means: SourceMeans;
+  readonly #vectorMemory: VectorMemory;
+  readonly #compactor: IndexCompactor;
+  readonly #feeder: ViewFeeder;
+  readonly #collector: Collector;
+  readonly #partitions = new Map<PartitionNumber, Partition>();
+  /** Those that are to take over from others, and do not serve yet. */
+  readonly #growing = new Map<PartitionNumber, Promise<Growing>>();
+  /** How to cancel what is to happen to those that were split. */
+  readonly #retiring = new Set<Cancel>();
+  #isStopped = false;
+  readonly #openedListeners = new Set<OpenedListener>();
+  readonly #durableListeners = new Set<(numbers: readonly PartitionNumber[]) => void>();
+  readonly #droppedListeners = new Set<(number: PartitionNumber) => void>();
+  readonly #removeLogListener: () => void;
+
+  constructor(options: PartitionHostOptions) {
+    this.#options = options;
+    this.#cache = new ItemCache(options.cacheBytesMax);
+    this.#means = {
+      blocks: new WeightedCache(options.cacheBytesMax / BLOCK_CACHE_SHARE),
+      turn: new Turns(options.runtime).begin(),
+    };
+    this.#collector = new Collector({
+      ...options,
+      turn: this.#means.turn,
+      room: () => this.#feeder.room(BACKGROUND_SHARE),
+    });
+    this.#vectorMemory = new VectorMemory(options.vectorBytesMax ?? VECTOR_BYTES_MAX);
+    const { spareTime = new SpareTime(options.runtime) } = options;
+    this.#compactor = new IndexCompactor({
+      ...options,
+      spareTime,
+      onMerged: (partition) => this.#feeder.markBehind(partition),
+    });
+    this.#feeder = new ViewFeeder({
+      ...options,
+      spareTime,
+      batchItems: options.batchItems ?? BATCH_ITEMS,
+      compactor: this.#compactor,
+    });
+    this.#removeLogListener = options.log.onDurable((numbers) => this.#logAdvanced(numbers));
+  }
+
+  #logAdvanced(numbers: readonly PartitionNumber[]): void {
+    for (const number of numbers) this.#partitions.get(number)?.logAdvanced();
+    for (const listener of this.#durableListeners) listener(numbers);
+  }
+
+  /**
+   * Opens a partition and catches it up with its log. `origin`: under which this region writes.
+   * @throws LogDamagedError when the log no longer has what the store lacks.
+   */
+  async open(
+    number: PartitionNumber,
+    origin: Origin,
+    indexer: Indexer,
+    rules: PartitionRules = {},
+  ): Promise<Partition> {
+    assert(!this.#partitions.has(number), 'a partition is opened once');
+    const growing = await (this.#growing.get(number) ?? this.#load(number, origin, indexer, rules));
+    const { partition, log, round } = growing;
+    await round;
+    this.#growing.delete(number);
+    log.settle();
+    await catchUp(growing, async () => this.#feeder.room());
+    this.#enter(partition);
+    await this.setDefaultTtl(partition, rules.defaultTtl);
+    return partition;
+  }
+
+  async #load(
+    number: PartitionNumber,
+    origin: Origin,
+    indexer: Indexer,
+    { descent, uniqueKeys, keepsHistory = false }: PartitionRules,
+  ): Promise<Growing> {
+    const { store, clock, runtime } = this.#options;
+    const log = new PartitionLog(this.#options.log, number, descent?.ancestors);
+    await this.#discardFalsePosition(number, log);
+    const partition = new Partition({
+      number,
+      origin,
+      descent,
+      log,
+      store,
+      cache: this.#cache.forPartition(),
+      clock,
+      indexer,
+      uniqueKeys,
+      vectorViews: { runtime, memory: this.#vectorMemory },
+      onDirty: (...change) => this.#feeder.markDirty(...change),
+      room: () => this.#feeder.room(),
+      turn: this.#means.turn,
+      admitWrite: this.#options.admitWrite,
+      expiryMs: this.#options.expiryMs ?? (() => runtime.nowMs()),
+      endsByEntry: this.#options.endsByEntry,
+      onBroken: this.#options.onFailed,
+    });
+    partition.keepsHistory = keepsHistory;
+    // Whatever recovery feeds has to be in the order of deadlines too.
+    partition.expiry.isIndexed = hasExpiryIndex(store, number);
+    if (log.head() > partition.fed.lsn + 1) {
+      throw new LogDamagedError(
+        `partition ${number}: the log starts at ${log.head()}, the store ends at ${partition.fed.lsn}`,
+      );
+    }
+    await partition.load();
+    return { partition, log, round: Promise.resolve() };
+  }
+
+  /**
+   * In one step: whoever finds it may write to it, and who keeps account of writes must know it by then.
+   * `parent`: whose place it takes, and who is there still.
+   */
+  #enter(partition: Partition, parent?: PartitionNumber): void {
+    const { number } = partition;
+    this.#partitions.set(number, partition);
+    for (const listener of this.#openedListeners) listener(number, parent);
+    if (needsConversion(partition)) this.#feeder.markConverting(partition);
+    // Also one without items says how far it has come: else it would go through all of its log at each start.
+    if (parent !== undefined) this.#feeder.markBehind(partition);
+  }
+
+  /**
+   * A store that claims more than the log has belongs to another log, or was being cleared: its views of this
+   * partition are worthless.
+   */
+  async #discardFalsePosition(number: PartitionNumber, log: PartitionLog): Promise<void> {
+    const stored = this.#options.store.get(positionKey(number));
+    if (stored === undefined || decodePosition(stored).lsn <= log.tail()) return;
+    await clearViews(this.#options.store, number);
+  }
+
+  // --- splits ------------------------------------------------------------------------------------------
+
+  /**
+   * Makes the views of a partition that is to take over a part of one that serves, from what that one has
+   * written so far, while others have their turn. To be repeated, or to be followed by `succeed`.
+   */
+  async grow(heir: Heir): Promise<void> {
+    const { number, origin, indexer, rules } = heir;
+    assert(!this.#partitions.has(number), 'what serves has grown up');
+    let growing = this.#growing.get(number);
+    if (growing === undefined) {
+      growing = this.#load(number, origin, indexer, rules);
+      this.#growing.set(number, growing);
+    }
+    const grown = await growing;
+    const { partition } = grown;
+    this.setIndexer(partition, indexer);
+    partition.keepsHistory = rules.keepsHistory ?? false;
+    await this.setDefaultTtl(partition, rules.defaultTtl);
+    const pause = async () => {
+      await this.#means.turn();
+      await this.#feeder.room(BACKGROUND_SHARE);
+    };
+    try {
+      await catchUp(grown, pause, GROWING_CHUNK_BYTES);
+    } catch (error) {
+      // The logs go with the container.
+      if (!partition.isEnded) throw error;
+    }
+  }
+
+  /**
+   * Puts the heirs in the place of a partition that is open: none of its writes is missing in them, and none
+   * is made after they serve. What waits for the partition, and what is written to it from here on, is
+   * refused with `PartitionKeyRangeGone`: it has not happened, and can be tried again with the heirs.
+   */
+  async succeed(parent: PartitionNumber, heirs: readonly Heir[]): Promise<void> {
+    const before = this.#partitions.get(parent);
+    assert(before !== undefined, 'only what is open is succeeded');
+    const moved = new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
+    await this.#retireSkipped(heirs, moved);
+    // Nearly all of the work, while it still serves.
+    for (const heir of heirs) await this.grow(heir);
+    await before.seal(moved);
+    const ready: Partition[] = [];
+    for (const { number } of heirs) {
+      const growing = await this.#growing.get(number);
+      assert(growing !== undefined, 'heirs have grown');
+      growing.log.settle();
+      await catchUp(growing, async () => undefined);
+      ready.push(growing.partition);
+    }
+    if (this.#isStopped || this.#partitions.get(parent) !== before) return;
+    for (const partition of ready) {
+      this.#growing.delete(partition.number);
+      this.#enter(partition, parent);
+    }
+    this.#leave(before, moved);
+    this.#retire(before);
+  }
+
+  /** A region that hears of two splits at once has grown partitions for the first that will never serve. */
+  async #retireSkipped(heirs: readonly Heir[], reason: DatabaseError): Promise<void> {
+    for (const number of heirs.flatMap(({ rules }) => rules.descent?.ancestors ?? [])) {
+      const growing = this.#growing.get(number);
+      if (growing === undefined) continue;
+      const { partition } = await growing;
+      if (this.#isStopped || partition.isEnded) continue;
+      this.#leave(partition, reason);
+      this.#retire(partition);
+    }
+  }
+
+  /** Who still reads from it finds everything in its place for a while. */
+  #retire(partition: Partition): void {
+    const cancel = this.#options.runtime.after(RETIRED_VIEWS_MS, () => {
+      this.#retiring.delete(cancel);
+      this.#forgetViews(partition).catch(this.#failUnlessStopped);
+    });
+    this.#retiring.add(cancel);
+  }
+
+  /** For work that a stop does not wait for, closing the store under it: the next start does the rest. */
+  readonly #failUnlessStopped = (error: unknown): void => {
+    if (!this.#isStopped) this.#options.onFailed(error);
+  };
+
+  async #forgetViews(partition: Partition): Promise<void> {
+    partition.cache.clear();
+    // A batch under way may still hold keys of it; later ones will not.
+    await this.#feeder.batchEnd();
+    await this.#compactor.leave(partition);
+    await clearViews(this.#options.store, partition.number);
+  }
+
+  /**
+   * Removes what earlier processes left of partitions that nobody serves from any more. `kept`: logs that
+   * others rest on are kept too. To be called before any partition is opened.
+   */
+  async forgetOthers(
+    serving: ReadonlySet<PartitionNumber>,
+    isKept: (number: PartitionNumber) => boolean,
+  ): Promise<void> {
+    const { log, store } = this.#options;
+    for (const number of await storedPartitions(store)) {
+      if (!serving.has(number)) await clearViews(store, number);
+    }
+    for (const number of log.partitions()) if (!isKept(number)) await log.drop(number);
+  }
+
+  /** Removes partitions with all they hold. Those that came from one another go together. */
+  async drop(...numbers: readonly PartitionNumber[]): Promise<void> {
+    const grown: Partition[] = [];
+    for (const number of numbers) {
+      const growing = await this.#growing.get(number)?.catch(() => undefined);
+      if (growing !== undefined) grown.push(growing.partition);
+    }
+    const open = [...numbers.flatMap((number) => this.#partitions.get(number) ?? []), ...grown];
+    // First of all: a log of which a part is gone looks damaged to whoever still reads in it.
+    for (const partition of open)
+      this.#leave(partition, new DatabaseError('OwnerNotFound', 'Owner resource does not exist'));
+    for (const partition of open) await this.#forgetViews(partition);
+    for (const number of numbers) await this.forget(number);
+  }
+
+  #leave(partition: Partition, reason: DatabaseError): void {
+    const { number } = partition;
+    this.#growing.delete(number);
+    const wasOpen = this.#partitions.delete(number);
+    partition.end(reason);
+    this.#feeder.forget(partition);
+    if (wasOpen) for (const listener of this.#droppedListeners) listener(number);
+  }
+
+  /** Removes what is left of a partition that is not open. */
+  async forget(number: PartitionNumber): Promise<void> {
+    assert(!this.#partitions.has(number), 'an open partition is dropped');
+    await clearViews(this.#options.store, number);
+    await this.#options.log.drop(number);
+  }
+
+  /** The container's policy may have changed: queries and writes follow it from here on. */
+  setIndexer(partition: Partition, indexer: Indexer): void {
+    if (partition.indexer === indexer || partition.isEnded) return;
+    partition.indexer = indexer;
+    if (needsConversion(partition)) this.#feeder.markConverting(partition);
+  }
+
+  /**
+   * The container's time to live may have changed: readers follow it from here on. Resolves when queries can
+   * tell, which takes a while when items are already there and the container had none.
+   */
+  async setDefaultTtl(partition: Partition, defaultTtl: number | undefined): Promise<void> {
+    if (partition.isEnded) return;
+    const { expiry } = partition;
+    const { store } = this.#options;
+    expiry.defaultTtl = defaultTtl;
+    // One build at a time, and it ends with the mark; the rule may have changed once more by then.
+    while (expiry.building !== undefined) await expiry.building;
+    if (partition.isEnded) return;
+    if (expiry.defaultTtl === undefined && expiry.isIndexed) {
+      expiry.isIndexed = false;
+      await store.write([{ key: expiryMarkKey(partition.number), value: undefined }]);
+    } else if (expiry.defaultTtl !== undefined && !expiry.isIndexed) {
+      const build = { partition, store, batchEnd: () => this.#feeder.batchEnd() };
+      expiry.building = buildExpiryIndex(build)
+        .catch(this.#failUnlessStopped)
+        .finally(() => {
+          expiry.building = undefined;
+        });
+    }
+    await expiry.building;
+  }
+
+  get(number: PartitionNumber): Partition | undefined {
+    return this.#partitions.get(number);
+  }
+
+  numbers(): Iterable<PartitionNumber> {
+    return this.#partitions.keys();
+  }
+
+  /** Whether the store has items of the partition in the range, or had of late. */
+  async hasItems(number: PartitionNumber, { min, max }: EpkRange): Promise<boolean> {
+    const snapshot = this.#options.store.snapshot();
+    const cursor = snapshot.scan({ from: stateKey(number, min), to: stateKey(number, max) });
+    try {
+      return (await cursor.next(1)).length > 0;
+    } finally {
+      await cursor.close();
+      await snapshot.close();
+    }
+  }
+
+  /** Resolves when the store has caught up enough for another write; undefined when it has. */
+  room(): Promise<void> | undefined {
+    return this.#feeder.room();
+  }
+
+  /** Not to be written to; see `SourceView`. */
+  openSource(partition: Partition, view: SourceView = {}): Promise<QuerySource> {
+    return openSource(partition, this.#options.store, this.#means, view);
+  }
+
+  /** See all-versions.ts. */
+  readVersions(partition: Partition, request: ChangesRequest): Promise<ItemVersions> {
+    return readVersions(partition, this.#options.store, request);
+  }
+
+  /** See newest-versions.ts. */
+  readNewest(partition: Partition, request: ChangesRequest): Promise<ChangedItems> {
+    return readNewest(partition, this.#options.store, request);
+  }
+
+  /** See Collector. */
+  collect(
+    stableIn: (partition: Partition) => VersionVector,
+    isOurs: (origin: Origin) => boolean,
+    members: () => readonly Origin[],
+  ): Promise<void> {
+    return this.#collector.collect([...this.#partitions.values()], { stableIn, isOurs, members });
+  }
+
+  endDue(mayEnd: () => boolean): Promise<void> {
+    return this.#collector.endDue([...this.#partitions.values()], mayEnd);
+  }
+
+  /** Resolves when the store has everything that was acknowledged before the call. */
+  drain(): Promise<void> {
+    return this.#feeder.drain();
+  }
+
+  /** Bytes held in memory for items: cached, waiting for the store, and their vectors. */
+  memory(): { readonly cachedBytes: number; readonly dirtyBytes: number; readonly vectorBytes: number } {
+    return {
+      cachedBytes: this.#cache.bytes,
+      dirtyBytes: this.#feeder.dirtyBytes,
+      vectorBytes: this.#vectorMemory.bytes,
+    };
+  }
+
+  onOpened(listener: OpenedListener): () => void {
+    this.#openedListeners.add(listener);
+    return () => this.#openedListeners.delete(listener);
+  }
+
+  onDurable(listener: (numbers: readonly PartitionNumber[]) => void): () => void {
+    this.#durableListeners.add(listener);
+    return () => this.#durableListeners.delete(listener);
+  }
+
+  onDropped(listener: (number: PartitionNumber) => void): () => void {
+    this.#droppedListeners.add(listener);
+    return () => this.#droppedListeners.delete(listener);
+  }
+
+  /** Feeds the store what is left; the log and the store stay open, they are the caller's. */
+  async close(): Promise<void> {
+    await this.#feeder.drain();
+    this.#endAll();
+    await this.#feeder.stop();
+    await this.#compactor.stop();
+    this.#removeLogListener();
+  }
+
+  #endAll(): void {
+    const reason = new DatabaseError('ServiceUnavailable', 'The region is stopping.');
+    this.#isStopped = true;
+    for (const cancel of this.#retiring) cancel();
+    for (const partition of this.#partitions.values()) partition.end(reason);
+    for (const growing of this.#growing.values()) {
+      growing.then(({ partition }) => partition.end(reason)).catch(() => undefined);
+    }
+  }
+
+  /** Stops at once, as a crash would. */
+  async abandon(): Promise<void> {
+    this.#endAll();
+    this.#removeLogListener();
+    await this.#feeder.stop();
+    await this.#compactor.stop();
+  }
+}

@@ -1,0 +1,91 @@
+import { StepCounter, sortInTurns } from '../../base/index.ts';
+import { findTerms, type TermText } from '../../index/index.ts';
+import type { ItemNumber } from '../../scan/index.ts';
+import { comparePostings, type TermPosting } from '../read/source-cursors.ts';
+import type { UnstoredItem } from '../read/unstored-item.ts';
+
+/** What others wait for at most: items whose terms are known, and one whose terms are not counts as many. */
+const ITEMS_PER_TURN = 512;
+const UNKNOWN_TERMS_COST = 64;
+/** Scans of one path after which it pays to sort all of it: a list of values can ask a thousand times. */
+const SCANS_MIN = 4;
+
+export interface PostingsScan {
+  /** With which the terms of a path begin; both bounds do. */
+  readonly path: TermText;
+  readonly from: TermText;
+  readonly to: TermText;
+  readonly after?: TermPosting | undefined;
+  readonly reverse?: boolean;
+}
+
+/**
+ * Postings of the items that the store lacks. There can be many thousands, so nothing is worked out before a
+ * scan asks for it, and then while others have their turn.
+ */
+export class MemoryPostings {
+  readonly #items: ReadonlyMap<ItemNumber, UnstoredItem>;
+  readonly #turn: () => Promise<void>;
+  readonly #scans = new Map<TermText, number>();
+  /** All postings of a path in order. */
+  readonly #paths = new Map<TermText, Promise<readonly TermPosting[]>>();
+
+  constructor(items: ReadonlyMap<ItemNumber, UnstoredItem>, turn: () => Promise<void>) {
+    this.#items = items;
+    this.#turn = turn;
+  }
+
+  /** In the order of the scan. */
+  async scan({ path, from, to, after, reverse = false }: PostingsScan): Promise<TermPosting[]> {
+    if (this.#items.size === 0) return [];
+    const isWanted = (term: TermText) => term >= from && term < to;
+    const all = this.#wholePath(path);
+    const sorted = all === undefined ? await this.#gather(path, isWanted) : within(await all, from, to);
+    if (reverse) sorted.reverse();
+    if (after === undefined) return sorted;
+    const sign = reverse ? -1 : 1;
+    return sorted.filter((posting) => comparePostings(posting, after) * sign > 0);
+  }
+
+  /** Undefined as long as it is not worth it. */
+  #wholePath(path: TermText): Promise<readonly TermPosting[]> | undefined {
+    const scans = (this.#scans.get(path) ?? 0) + 1;
+    this.#scans.set(path, scans);
+    if (scans < SCANS_MIN) return undefined;
+    let all = this.#paths.get(path);
+    if (all === undefined) {
+      all = this.#gather(path, () => true);
+      this.#paths.set(path, all);
+    }
+    return all;
+  }
+
+  async #gather(path: TermText, isWanted: (term: TermText) => boolean): Promise<TermPosting[]> {
+    const found: TermPosting[] = [];
+    const steps = new StepCounter(ITEMS_PER_TURN);
+    for (const item of this.#items.values()) {
+      steps.add(item.hasTerms ? 1 : UNKNOWN_TERMS_COST);
+      const terms: TermText[] = [];
+      findTerms(item.terms, path, terms);
+      for (const term of terms) if (isWanted(term)) found.push({ term, number: item.number });
+      if (steps.isDue()) await this.#turn();
+    }
+    return sortInTurns(found, comparePostings, this.#turn);
+  }
+}
+
+function within(postings: readonly TermPosting[], from: TermText, to: TermText): TermPosting[] {
+  return postings.slice(placeOf(postings, from), placeOf(postings, to));
+}
+
+/** Where the first posting stands whose term is not below `bound`. */
+function placeOf(postings: readonly TermPosting[], bound: TermText): number {
+  let from = 0;
+  let to = postings.length;
+  while (from < to) {
+    const middle = (from + to) >> 1;
+    if ((postings[middle] as TermPosting).term < bound) from = middle + 1;
+    else to = middle;
+  }
+  return from;
+}

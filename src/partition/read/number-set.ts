@@ -1,0 +1,103 @@
+import { ORIGIN_MAX } from '../../causality/index.ts';
+import type { Incarnation } from '../../merge/index.ts';
+
+/** Numbers of items that one region makes one after the other lie so far apart. */
+const STRIDE = ORIGIN_MAX + 1;
+const PAGE_WORDS = 1024;
+const PAGE_SPAN = PAGE_WORDS * 32 * STRIDE;
+
+interface Page {
+  /** One for each item that a region made. */
+  readonly bits: Uint32Array;
+  count: number;
+}
+
+/**
+ * A set of item numbers that takes about a bit for each when they were made one after the other, and that can
+ * be copied at any moment: copies share what none of them changes.
+ */
+export class NumberSet {
+  /** By range of numbers and region. */
+  readonly #pages: Map<number, Page>;
+  /** Pages that no copy has. */
+  #own = new Set<Page>();
+
+  constructor(pages?: ReadonlyMap<number, Page>) {
+    this.#pages = new Map(pages);
+  }
+
+  get isEmpty(): boolean {
+    return this.#pages.size === 0;
+  }
+
+  has(number: Incarnation): boolean {
+    const page = this.#pages.get(pageOf(number));
+    if (page === undefined) return false;
+    const bit = bitOf(number);
+    return ((page.bits[bit >>> 5] as number) & (1 << (bit & 31))) !== 0;
+  }
+
+  add(number: Incarnation): void {
+    if (this.has(number)) return;
+    const page = this.#open(pageOf(number));
+    const bit = bitOf(number);
+    page.bits[bit >>> 5] = (page.bits[bit >>> 5] as number) | (1 << (bit & 31));
+    page.count += 1;
+  }
+
+  delete(number: Incarnation): void {
+    if (!this.has(number)) return;
+    const place = pageOf(number);
+    const page = this.#open(place);
+    const bit = bitOf(number);
+    page.bits[bit >>> 5] = (page.bits[bit >>> 5] as number) & ~(1 << (bit & 31));
+    page.count -= 1;
+    if (page.count === 0) this.#drop(place, page);
+  }
+
+  /** A page to be changed. */
+  #open(place: number): Page {
+    const known = this.#pages.get(place);
+    if (known !== undefined && this.#own.has(known)) return known;
+    const bits = known === undefined ? new Uint32Array(PAGE_WORDS) : known.bits.slice();
+    const page = { bits, count: known?.count ?? 0 };
+    this.#pages.set(place, page);
+    this.#own.add(page);
+    return page;
+  }
+
+  #drop(place: number, page: Page): void {
+    this.#pages.delete(place);
+    this.#own.delete(page);
+  }
+
+  /** As it is now, whatever becomes of either. */
+  copy(): NumberSet {
+    this.#own = new Set();
+    return new NumberSet(this.#pages);
+  }
+
+  /** Takes up to `count` numbers out. */
+  take(count: number): Incarnation[] {
+    const taken: Incarnation[] = [];
+    for (const [place, { bits }] of this.#pages) {
+      const first = Math.floor(place / STRIDE) * PAGE_SPAN + (place % STRIDE);
+      for (let bit = 0; bit < PAGE_WORDS * 32 && taken.length < count; bit++) {
+        if (bits[bit >>> 5] === 0) bit |= 31;
+        else if (((bits[bit >>> 5] as number) & (1 << (bit & 31))) !== 0) taken.push(first + bit * STRIDE);
+      }
+      if (taken.length >= count) break;
+    }
+    for (const number of taken) this.delete(number);
+    return taken;
+  }
+}
+
+function pageOf(number: Incarnation): number {
+  const high = Math.floor(number / PAGE_SPAN);
+  return high * STRIDE + ((number - high * PAGE_SPAN) % STRIDE);
+}
+
+function bitOf(number: Incarnation): number {
+  return Math.floor((number - Math.floor(number / PAGE_SPAN) * PAGE_SPAN) / STRIDE);
+}

@@ -1,0 +1,408 @@
+/**
+ * What queries read: the store's snapshot, corrected by the items that were dirty at that same moment.
+ * A dirty item hides whatever the store has under its old number, and shows itself under its new one.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { asBuffer } from '../../base/index.ts';
+import type { Indexer, TermText } from '../../index/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
+import type { StoredPut } from '../../merge/index.ts';
+import type { EpkRange, VectorEmbedding } from '../../resource/index.ts';
+import type {
+  Estimate,
+  IndexScope,
+  ItemNumber,
+  Nearest,
+  NearestRequest,
+  NumberCursor,
+  Posting,
+  PostingCursor,
+  QuerySource,
+  SourceItem,
+  ValueCursor,
+} from '../../scan/index.ts';
+import type { Store, StoreSnapshot } from '../../store/index.ts';
+import { type DirtyItem, termsOf } from '../cache/dirty-item.ts';
+import type { PartitionCache } from '../cache/item-cache.ts';
+import { epkOf } from '../codec/item-key.ts';
+import { decodeDocument } from '../codec/record.ts';
+import { documentKey, kindEnd, manifestKey, trailingNumber } from '../codec/store-key.ts';
+import { commonCoverage } from '../indexing/index-conversion.ts';
+import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
+import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from '../indexing/index-runs.ts';
+import { MemoryPostings } from '../indexing/memory-postings.ts';
+import type { VectorViews } from '../indexing/vector-views.ts';
+import type { Partition } from '../partition.ts';
+import type { TransactionOverlay } from '../write/transaction.ts';
+import {
+  ConvertedCursor,
+  comparePostings,
+  countOf,
+  HiddenNumbers,
+  IndexPostings,
+  inRange,
+  KeyedNumbers,
+  MergedCursor,
+  type Passing,
+  StoredNumbers,
+  StoredPostings,
+  StoredValues,
+  type TermPosting,
+} from './source-cursors.ts';
+import { UnstoredItem } from './unstored-item.ts';
+
+/** Items met by a scan of numbers and kept for the load that is likely to follow. */
+const MET_MAX = 1024;
+/** Who loads more items than this reads each once: what others read often must not give way to them. */
+const SCANNED_MIN = 1_024;
+/** Unstored items looked at before others have their turn: a millisecond or two when all are packed. */
+const ITEMS_PER_TURN = 1024;
+
+/** What a source shows beside what is committed and indexed. */
+export interface SourceView {
+  /** A transaction's own writes, for a query inside it. */
+  readonly overlay?: TransactionOverlay;
+  /** Also the items that stay out of the index: for lists of all items. Only scans of numbers give them. */
+  readonly withUnindexed?: boolean;
+  /** Also the items that have expired and are not taken away yet: for whoever ends them. */
+  readonly withExpired?: boolean;
+}
+
+/** What sources share. */
+export interface SourceMeans {
+  readonly blocks: BlockCache;
+  /** Lets other work of the process run. */
+  readonly turn: () => Promise<void>;
+}
+
+/**
+ * Opens a source on the newest state; it is given out once all of the state is durable.
+ * @throws DatabaseError the reason why the partition has ended, if it has.
+ */
+export async function openSource(
+  partition: Partition,
+  store: Store,
+  means: SourceMeans,
+  view: SourceView,
+): Promise<QuerySource> {
+  if (partition.expiry.building !== undefined) await partition.expiry.building;
+  if (partition.expiry.hides) await partition.due.reach();
+  // The views of one that has ended may go at any time, and its order of deadlines may be unfinished.
+  partition.demandOpen();
+  // All of one moment, though there is more in it than others should have to wait for.
+  const source = new PartitionSource(partition, store, means, view);
+  const unstored = partition.dirty.list();
+  const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
+  const { indexer } = partition;
+  const { lsn } = partition.applied;
+  try {
+    await source.correct(unstored, shown, indexer);
+    if (view.overlay !== undefined) source.lay(view.overlay, indexer);
+    await partition.settled(lsn);
+    return source;
+  } catch (error) {
+    await source.close();
+    throw error;
+  }
+}
+
+class PartitionSource implements QuerySource {
+  readonly #number: PartitionNumber;
+  readonly #snapshot: StoreSnapshot;
+  readonly #cache: PartitionCache;
+  /** How many batches had been begun when the snapshot was taken. */
+  readonly #batches: number;
+  readonly lsn: Lsn;
+  readonly #blocks: BlockCache;
+  /** Manifests that the snapshot may have; one, unless a batch was being written when it was taken. */
+  readonly #manifests: readonly [Manifest, ...Manifest[]];
+  readonly indexer: QuerySource['indexer'];
+  #index: IndexReader | undefined;
+  #vectors: VectorViews | undefined;
+  readonly #embeddings: readonly VectorEmbedding[];
+  /** Dirty items that are visible, by number. */
+  readonly #dirty = new Map<ItemNumber, UnstoredItem>();
+  /** Those that would be, were their time not up. */
+  readonly #expired = new Map<ItemNumber, UnstoredItem>();
+  readonly #postings: MemoryPostings;
+  /** Numbers under which the store shows something that is no longer so. */
+  readonly #hidden: HiddenNumbers;
+  readonly #passing: Passing;
+  /**
+   * Items that a scan of numbers met on its way, for the `load` that will follow. Never cleared but replaced:
+   * a map's old table keeps the new one and all that is in it alive until a major collection (see Slots).
+   */
+  #met = new Map<ItemNumber, SourceItem>();
+  #loaded = 0;
+  readonly #withUnindexed: boolean;
+
+  constructor(partition: Partition, store: Store, { blocks, turn }: SourceMeans, view: SourceView) {
+    this.#withUnindexed = view.withUnindexed === true;
+    this.#number = partition.number;
+    this.#blocks = blocks;
+    this.#postings = new MemoryPostings(this.#dirty, turn);
+    const { committed, pending } = partition.index;
+    this.#manifests = pending === undefined ? [committed] : [committed, pending];
+    this.#snapshot = store.snapshot();
+    this.#cache = partition.cache;
+    this.#batches = partition.cache.documents.batches;
+    this.lsn = partition.applied.lsn;
+    const hidesExpired = partition.expiry.hides && view.withExpired !== true;
+    this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
+    this.#passing = { hidden: this.#hidden, turn };
+    this.#vectors = partition.vectors;
+    const { indexer } = partition;
+    this.indexer = commonCoverage(this.#manifests, indexer);
+    this.#embeddings = indexer.vectors;
+  }
+
+  /** Takes note of all that the store did not have when the snapshot was taken. */
+  async correct(
+    unstored: readonly DirtyItem[],
+    shown: (visible: StoredPut | undefined) => StoredPut | undefined,
+    indexer: Indexer,
+  ): Promise<void> {
+    for (let place = 0; place < unstored.length; place++) {
+      if ((place + 1) % ITEMS_PER_TURN === 0) await this.#passing.turn();
+      const dirty = unstored[place] as DirtyItem;
+      const { stored, feeding } = dirty;
+      const item = dirty.hold();
+      // Whether the store shows the item as it was fed last or as it is being fed, nobody can tell: hide
+      // both.
+      if (stored?.visible !== undefined) this.#hidden.add(stored.visible.incarnation);
+      if (feeding?.number !== undefined) this.#hidden.add(feeding.number);
+      const { visible } = item;
+      if (visible === undefined || this.#isLeftOut(visible)) continue;
+      const isKnown = dirty.terms?.indexer === indexer;
+      const terms = isKnown ? dirty.termsBy(indexer) : () => dirty.termsBy(indexer);
+      const items = shown(visible) === undefined ? this.#expired : this.#dirty;
+      items.set(visible.incarnation, new UnstoredItem(item.key, visible, terms));
+    }
+  }
+
+  lay({ hidden, shown }: TransactionOverlay, indexer: Indexer): void {
+    // They are shared: they neither know what a transaction has written, nor may they learn it.
+    if (hidden.length > 0 || shown.length > 0) this.#vectors = undefined;
+    for (const number of hidden) {
+      this.#hidden.add(number);
+      this.#dirty.delete(number);
+    }
+    for (const { key, put } of shown) {
+      if (this.#isLeftOut(put)) continue;
+      const terms = () => termsOf(put, indexer);
+      this.#dirty.set(put.incarnation, new UnstoredItem(key, put, terms));
+    }
+  }
+
+  #isLeftOut({ isUnindexed }: StoredPut): boolean {
+    return isUnindexed === true && !this.#withUnindexed;
+  }
+
+  get #reader(): IndexReader {
+    this.#index ??= new IndexReader(this.#number, this.#snapshot, this.#manifest(), this.#blocks);
+    return this.#index;
+  }
+
+  /** The manifest that the snapshot has. */
+  #manifest(): Manifest {
+    const [committed, pending] = this.#manifests;
+    if (pending === undefined) return committed;
+    const stored = this.#snapshot.get(manifestKey(this.#number));
+    return stored !== undefined && decodeManifest(stored).version === pending.version ? pending : committed;
+  }
+
+  get state(): string {
+    return `${this.#number} ${this.lsn}${this.#withUnindexed ? ' all' : ''}`;
+  }
+
+  scanIndex(scan: IndexScope & { reverse?: boolean; after?: Posting }): PostingCursor {
+    const reverse = scan.reverse === true;
+    const range = termRange(scan);
+    const after = placeAfter(scan);
+    const added = () => this.#postings.scan({ ...range, after, reverse });
+    const parts = this.#reader.scan({ ...range, reverse, ...(after === undefined ? {} : { after }) });
+    const postings = new StoredPostings(parts, this.#passing);
+    const compare = reverse ? (a: TermPosting, b: TermPosting) => comparePostings(b, a) : comparePostings;
+    return new IndexPostings(new MergedCursor(postings, added, compare), scan.pathId.length);
+  }
+
+  scanIndexNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
+    const range = termRange(scan);
+    const after = placeAfter(scan);
+    const parts = this.#reader.scan(after === undefined ? range : { ...range, after });
+    const stored = new StoredNumbers(parts, this.#passing);
+    if (this.#dirty.size === 0) return stored;
+    // What memory adds comes in its place where numbers rise, which is where there is one value.
+    const added = async () => numbersOf(await this.#postings.scan({ ...range, after }));
+    return new MergedCursor(stored, added, compareNumbers);
+  }
+
+  scanValues(scan: IndexScope): ValueCursor {
+    const range = termRange(scan);
+    const added = () => this.#postings.scan(range);
+    return new StoredValues(this.#reader.scan(range), this.#passing, added, scan.pathId.length);
+  }
+
+  async count(scope?: IndexScope): Promise<number> {
+    const range = scope === undefined ? ALL_RANGE : termRange(scope);
+    const stored = await countOf(this.#reader, range, this.#passing);
+    if (scope === undefined) return stored + this.#dirty.size;
+    return stored + (await this.#postings.scan(termRange(scope))).length;
+  }
+
+  estimate(scope: IndexScope | { readonly epkRange: EpkRange } | undefined): Estimate {
+    let range = ALL_RANGE;
+    if (scope !== undefined) {
+      range =
+        'epkRange' in scope
+          ? { from: keyBound(scope.epkRange.min), to: keyBound(scope.epkRange.max) }
+          : termRange(scope);
+    }
+    return this.#reader.estimate(range.from, range.to);
+  }
+
+  scanNumbers(scan: { epkRange?: EpkRange; after?: ItemNumber; isBare?: boolean }): NumberCursor {
+    const after = scan.after ?? -1;
+    const added: ItemNumber[] = [];
+    for (const item of this.#dirty.values()) {
+      if (item.number > after && inRange(item.epk, scan.epkRange)) added.push(item.number);
+    }
+    added.sort(compareNumbers);
+    return new MergedCursor(this.#storedNumbers(scan, after), () => added, compareNumbers);
+  }
+
+  #storedNumbers({ epkRange, isBare }: { epkRange?: EpkRange; isBare?: boolean }, after: ItemNumber) {
+    if (epkRange !== undefined) {
+      const bounds = this.#withUnindexed ? [keyBound, unindexedBound] : [keyBound];
+      const scans = bounds.map((bound) =>
+        this.#reader.scan({ from: bound(epkRange.min), to: bound(epkRange.max) }),
+      );
+      return new KeyedNumbers(scans, epkRange, after, this.#passing);
+    }
+    if (isBare !== true || this.#withUnindexed) return this.#allNumbers(after);
+    const parts = this.#reader.scan({ ...ALL_RANGE, after: { term: ALL_TERM, number: after } });
+    return new StoredNumbers(parts, this.#passing);
+  }
+
+  #allNumbers(after: ItemNumber): NumberCursor {
+    const cursor = this.#snapshot.scan({
+      from: documentKey(this.#number, after + 1),
+      to: kindEnd(this.#number, 'd'),
+    });
+    return new ConvertedCursor(cursor, (key, value) => this.#meet(key, value));
+  }
+
+  #meet(key: Buffer, value: Buffer): ItemNumber | undefined {
+    const number = trailingNumber(key);
+    if (this.#hidden.has(number)) return undefined;
+    const item = this.#sourceItem(number, value);
+    if (item === undefined) return undefined;
+    // Whoever scans without loading must not fill the memory with what it passes by.
+    if (this.#met.size >= MET_MAX) this.#met = new Map();
+    this.#met.set(number, item);
+    return number;
+  }
+
+  async nearest(request: NearestRequest): Promise<Nearest | undefined> {
+    const { path, vector } = request;
+    const embedding = this.#embeddings.find((each) => isDeepStrictEqual(each.path, path));
+    if (embedding?.dimensions !== vector.length) return undefined;
+    return this.#vectors?.nearest(this, embedding, request);
+  }
+
+  *expiredNumbers(count: number): Generator<readonly ItemNumber[]> {
+    yield* this.#hidden.expired(count);
+    const unstored = [...this.#expired.keys()];
+    for (let place = 0; place < unstored.length; place += count) yield unstored.slice(place, place + count);
+  }
+
+  async loadWithExpired(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
+    const items = await this.load(numbers);
+    return numbers.map((number, place) => items[place] ?? this.#expiredItem(number));
+  }
+
+  #expiredItem(number: ItemNumber): SourceItem | undefined {
+    if (!this.#hidden.isExpired(number)) return this.#expired.get(number);
+    const value = this.#snapshot.get(documentKey(this.#number, number));
+    return value && this.#sourceItem(number, value);
+  }
+
+  async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
+    const items: (SourceItem | undefined)[] = new Array(numbers.length);
+    this.#loaded += numbers.length;
+    const missing: number[] = [];
+    const keys: Buffer[] = [];
+    for (let place = 0; place < numbers.length; place++) {
+      const number = numbers[place] as ItemNumber;
+      const known = this.#inMemory(number);
+      if (known !== undefined) items[place] = known;
+      else if (!this.#hidden.has(number)) {
+        missing.push(place);
+        keys.push(documentKey(this.#number, number));
+      }
+    }
+    if (keys.length > 0) {
+      const values = await this.#snapshot.getMany(keys);
+      for (let i = 0; i < missing.length; i++) {
+        const value = values[i];
+        const place = missing[i] as number;
+        const item = value && this.#sourceItem(numbers[place] as ItemNumber, value);
+        if (item === undefined) continue;
+        items[place] = item;
+        if (!this.#withUnindexed) this.#cache.documents.keep(item, this.#batches);
+      }
+    }
+    if (this.#met.size > 0) this.#met = new Map();
+    return items;
+  }
+
+  #inMemory(number: ItemNumber): SourceItem | undefined {
+    const dirty = this.#dirty.get(number) ?? this.#met.get(number);
+    if (dirty !== undefined) return dirty;
+    if (this.#hidden.has(number)) return undefined;
+    const cached =
+      this.#loaded > SCANNED_MIN ? this.#cache.peekByNumber(number) : this.#cache.getByNumber(number);
+    if (cached?.visible === undefined || this.#mayBeLater(cached.lsn)) {
+      return this.#cache.documents.get(number, this.#batches);
+    }
+    if (this.#isLeftOut(cached.visible)) return undefined;
+    return { number, text: asBuffer(cached.visible.body), epk: epkOf(cached.key) };
+  }
+
+  /** Than this source shows. What was loaded from the store has the LSN 0, whichever batch put it there. */
+  #mayBeLater(lsn: Lsn): boolean {
+    return lsn === 0 ? this.#cache.documents.batches !== this.#batches : lsn > this.lsn;
+  }
+
+  #sourceItem(number: ItemNumber, value: Buffer): SourceItem | undefined {
+    const { key, put } = decodeDocument(value, number);
+    return this.#isLeftOut(put) ? undefined : { number, text: asBuffer(put.body), epk: epkOf(key) };
+  }
+
+  close(): Promise<void> {
+    return this.#snapshot.close();
+  }
+}
+
+function numbersOf(postings: readonly TermPosting[]): ItemNumber[] {
+  return postings.map(({ number }) => number);
+}
+
+const ALL_RANGE = { from: ALL_TERM, to: `${ALL_TERM}\0` };
+
+function termRange({ pathId, range }: IndexScope) {
+  const path = textOf(pathId);
+  return { path, from: path + textOf(range.from), to: path + textOf(range.to) };
+}
+
+function placeAfter({ pathId, after }: IndexScope & { after?: Posting }): TermPosting | undefined {
+  return after && { term: textOf(pathId) + textOf(after.value), number: after.number };
+}
+
+function textOf(bytes: Uint8Array): TermText {
+  return asBuffer(bytes).toString('latin1');
+}
+
+function compareNumbers(a: number, b: number): number {
+  return a - b;
+}

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+import type { PostingScan } from '../indexing/index-reader.ts';
+import { type Cursor, HiddenNumbers, StoredNumbers, StoredPostings, StoredValues } from './source-cursors.ts';
+
+/** As many items have each value, and of all those only the last is shown. */
+const VALUES = 9;
+const ITEMS = 1_000;
+const LAST = VALUES * ITEMS - 1;
+
+function makeScan(): PostingScan {
+  const parts = Array.from({ length: VALUES }, (_, value) => ({
+    term: `p${value}`,
+    numbers: Array.from({ length: ITEMS }, (_, at) => value * ITEMS + at),
+  }));
+  return { next: () => parts.shift(), pending: undefined } as unknown as PostingScan;
+}
+
+function passing() {
+  const hidden = new HiddenNumbers(undefined);
+  for (let number = 0; number < LAST; number++) hidden.add(number);
+  const state = { turns: 0, hidden, turn: async () => void state.turns++ };
+  return state;
+}
+
+const KINDS = {
+  postings: (how: ReturnType<typeof passing>): Cursor<unknown> => new StoredPostings(makeScan(), how),
+  numbers: (how: ReturnType<typeof passing>): Cursor<unknown> => new StoredNumbers(makeScan(), how),
+  values: (how: ReturnType<typeof passing>): Cursor<unknown> =>
+    new StoredValues(makeScan(), how, () => [], 1),
+};
+
+test.each([
+  ['postings', { term: `p${VALUES - 1}`, number: LAST }],
+  ['numbers', LAST],
+  ['values', { value: Buffer.from(`${VALUES - 1}`), numbers: [LAST] }],
+] as const)('%s behind many hidden items are found, and others have their turn', async (kind, last) => {
+  const how = passing();
+  const cursor = KINDS[kind](how);
+  expect(await cursor.next(1)).toEqual([last]);
+  expect(how.turns).toBeGreaterThanOrEqual(4);
+  expect(await cursor.next(1)).toEqual([]);
+});

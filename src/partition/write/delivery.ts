@@ -1,0 +1,28 @@
+import { assert } from '../../base/index.ts';
+import type { VersionVector } from '../../causality/index.ts';
+import { decodeEntry, type Entry, peekDot } from '../codec/entry.ts';
+
+interface Delivery extends Pick<Entry, 'changes'> {
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * Those entries that are new to a region which has `applied`, decoded, in order. Everything is read and
+ * checked before anything is applied: a damaged entry must not leave half a batch behind.
+ */
+export function deliverable(applied: VersionVector, entries: readonly Uint8Array[]): Delivery[] {
+  const seen = applied.clone();
+  const fresh: Delivery[] = [];
+  for (const bytes of entries) {
+    const dot = peekDot(bytes);
+    if (seen.covers(dot)) continue;
+    assert(dot.n === seen.get(dot.origin) + 1, 'entries of one origin arrive in order');
+    const { changes } = decodeEntry(bytes);
+    const context = changes[0]?.operation.context;
+    assert(context !== undefined, 'an entry changes something');
+    assert(seen.coversAll(context), 'causal delivery: what an entry saw is here before it');
+    fresh.push({ changes, bytes });
+    seen.advance(dot.origin, dot.n);
+  }
+  return fresh;
+}

@@ -1,0 +1,83 @@
+import { assert } from '../../base/index.ts';
+import type { Log, Lsn, PartitionNumber } from '../../log/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
+import { withoutOthers } from '../codec/entry.ts';
+import { holds } from '../host/descent.ts';
+
+/**
+ * The log of one partition: for one that came from a split, the whole log of its parent, and its own behind
+ * that. Nothing is copied: a parent's log ends with its split and is kept for as long as it has descendants.
+ * So an entry has one place and one content in all of them.
+ *
+ * While the parent still serves, its log grows, and this one with it; it is appended to only after that.
+ */
+export class PartitionLog {
+  readonly #log: Log;
+  readonly #number: PartitionNumber;
+  /** Oldest first. */
+  readonly #ancestors: readonly PartitionNumber[];
+  /** Length of what the ancestors wrote; undefined while that may still grow. */
+  #inherited: Lsn | undefined;
+
+  constructor(log: Log, number: PartitionNumber, ancestors: readonly PartitionNumber[] = []) {
+    this.#log = log;
+    this.#number = number;
+    this.#ancestors = ancestors;
+    if (ancestors.length === 0) this.#inherited = 0;
+  }
+
+  /** The ancestors write no more: here their part ends. */
+  settle(): void {
+    this.#inherited = this.#sumOfTails();
+  }
+
+  #sumOfTails(): Lsn {
+    let sum = 0;
+    for (const ancestor of this.#ancestors) sum += this.#log.tail(ancestor);
+    return sum;
+  }
+
+  /** LSN of the last durable entry. */
+  tail(): Lsn {
+    return (this.#inherited ?? this.#sumOfTails()) + this.#log.tail(this.#number);
+  }
+
+  /** LSN of the oldest entry from which on all are kept; tail + 1 when none is. */
+  head(): Lsn {
+    let head = 1;
+    let before = 0;
+    for (const number of [...this.#ancestors, this.#number]) {
+      const kept = this.#log.head(number);
+      if (kept > 1) head = before + kept;
+      before += this.#log.tail(number);
+    }
+    return head;
+  }
+
+  /** See Log.read; what it gives ends where an ancestor’s part does. */
+  read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
+    let before = 0;
+    for (const ancestor of this.#ancestors) {
+      const length = this.#log.tail(ancestor);
+      if (fromLsn <= before + length) return this.#log.read(ancestor, fromLsn - before, bytesMax);
+      before += length;
+    }
+    return this.#log.read(this.#number, fromLsn - before, bytesMax);
+  }
+
+  /**
+   * The same, for whoever is interested in one range only. What ancestors wrote about other items comes
+   * without what it did to them: others who begin with a child would else store their log once for each.
+   */
+  async readWithin(range: EpkRange | undefined, fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
+    const entries = await this.read(fromLsn, bytesMax);
+    if (range === undefined || fromLsn > (this.#inherited ?? Number.POSITIVE_INFINITY)) return entries;
+    return entries.map((bytes) => withoutOthers(bytes, (key) => holds(range, key)));
+  }
+
+  /** See Log.append, but for what it resolves with. Only after `settle`. */
+  append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
+    assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');
+    return this.#log.append(this.#number, expectedTail - this.#inherited, entries);
+  }
+}

@@ -1,0 +1,171 @@
+import { expect, test } from 'vitest';
+import { type Origin, VersionVector } from '../../causality/index.ts';
+import type { PartitionTable, ReplicatedPartition } from '../../partition/index.ts';
+import { type LevelDemand, Levels } from './levels.ts';
+
+const PARTITION = 7;
+const BOUND = { operationsMax: 100, lagMsMax: 300_000 };
+
+/** Region 1, which writes, as its levels see it. */
+class Writer {
+  nowMs = 0;
+  readonly vector = new VersionVector();
+  /** What region 3 had when merge state was dropped. */
+  restedOn: VersionVector | undefined;
+  /** How many writes region 3 had, as is on record. */
+  heardBefore = 0;
+  demand = DEMAND;
+  readonly levels: Levels;
+
+  constructor(before = 0) {
+    this.vector.advance(1, before);
+    this.levels = new Levels({
+      runtime: { monotonicMs: () => this.nowMs },
+      self: 1,
+      table: this.#table(),
+      demand: () => this.demand,
+      revision: () => 0,
+      heardBefore: (_, origin) => (origin === 3 ? this.heardBefore : 0),
+      changeQuorum: () => Promise.reject(new RangeError('no set is kept')),
+    });
+    this.levels.opened(PARTITION);
+  }
+
+  #table(): PartitionTable {
+    const knownOf = (origin: Origin) => (origin === 3 ? this.restedOn : undefined);
+    const partition = { number: PARTITION, vector: this.vector, tail: () => this.#written, knownOf };
+    const none = () => () => undefined;
+    return {
+      get: (number) => (number === PARTITION ? (partition as unknown as ReplicatedPartition) : undefined),
+      numbers: () => [PARTITION],
+      onOpened: none,
+      onDurable: none,
+      onDropped: none,
+    };
+  }
+
+  get #written(): number {
+    return this.vector.get(1);
+  }
+
+  write(count: number): void {
+    this.vector.advance(1, this.#written + count);
+    this.levels.durable([PARTITION]);
+  }
+
+  /**
+   * `origin` says that it has `n` of the writes. Gives the ages of those that it did not have, and their
+   * numbers.
+   */
+  hear(origin: Origin, n = this.#written): [ms: number, count: number][] {
+    const ages: [number, number][] = [];
+    const vector = new VersionVector([[1, n]]);
+    this.levels.reported(PARTITION, origin, vector, (...age) => ages.push(age));
+    return ages;
+  }
+
+  backlog() {
+    return this.levels.backlog(PARTITION, this.#written);
+  }
+}
+
+const DEMAND: LevelDemand = {
+  kind: 'bounded',
+  ...BOUND,
+  members: [1, 2, 3],
+  everybody: [1, 2, 3],
+  offline: [],
+  retired: [],
+  writers: [1],
+  quorum: { epoch: 1, origins: [1, 2, 3] },
+};
+
+test('what a region that is down had on its disk still counts when the membership changes', () => {
+  const writer = new Writer();
+  writer.write(1_000);
+  writer.hear(2);
+  writer.hear(3);
+  writer.nowMs = BOUND.lagMsMax * 2;
+  writer.write(10);
+  writer.hear(2);
+  writer.levels.retain(new Set());
+  expect(writer.backlog()).toBeUndefined();
+  expect(writer.hear(2), 'nothing that it lacked before').toEqual([]);
+  writer.write(BOUND.operationsMax - 10);
+  writer.hear(2);
+  expect(writer.backlog()).toMatchObject({ origin: 3, operations: BOUND.operationsMax });
+});
+
+test('after a restart a region has at least what merge state was dropped on', () => {
+  const writer = new Writer(1_000);
+  writer.hear(2);
+  expect(writer.backlog()).toMatchObject({ origin: 3, operations: 1_000 });
+  writer.restedOn = new VersionVector([[1, 990]]);
+  expect(writer.backlog()).toBeUndefined();
+  expect(writer.levels.ask(3), 'nobody knows how old the ten are that it lacks').toBe(0);
+});
+
+test('what is on record of a region counts until it says what it has, and never for its lease', () => {
+  const writer = new Writer(1_000);
+  writer.hear(2);
+  writer.heardBefore = 1_000;
+  expect(writer.backlog()).toBeUndefined();
+  expect(writer.levels.ask(3)).toBe(0);
+  // It has an older disk, which nobody could know.
+  writer.hear(3, 400);
+  expect(writer.backlog()).toMatchObject({ origin: 3, operations: 600 });
+});
+
+test('a region that fell behind by more than K while it did not count gets no lease, young as that is', () => {
+  const writer = new Writer();
+  writer.write(BOUND.operationsMax + 2);
+  writer.hear(3, 1);
+  expect(writer.levels.ask(3)).toBe(0);
+  writer.hear(3, 2);
+  expect(writer.levels.ask(3)).toBeGreaterThan(0);
+});
+
+test.each([
+  { what: 'its holder did not count', change: { members: [2, 3] } },
+  { what: 'K was lower', change: { operationsMax: 10 } },
+])('a lease does not outlast a time in which $what', ({ change }) => {
+  const region = new Writer();
+  const configure = (fields: Partial<LevelDemand> = {}) => {
+    region.demand = { ...DEMAND, writers: [2], ...fields };
+    region.levels.configure();
+  };
+  configure();
+  region.levels.take(2, { askedAtMs: 0, leaseMs: 1_000, revision: 0 });
+  expect(region.levels.holdsLease()).toBe(true);
+  configure(change);
+  configure();
+  expect(region.levels.holdsLease()).toBe(false);
+});
+
+test('however long a region is out of reach, each write that it lacks counts, and for its age', () => {
+  const writer = new Writer();
+  const [soon, late] = [{ count: 0 }, { count: 0 }];
+  const count = ([ms, times]: [number, number]) => {
+    (ms > 5_000 ? late : soon).count += times;
+  };
+  const second = () => {
+    writer.nowMs += 1_000;
+    writer.write(100);
+    writer.hear(2);
+  };
+  for (let seconds = 0; seconds < 600; seconds++) {
+    second();
+    for (const age of writer.hear(3)) count(age);
+  }
+  expect([soon.count, late.count]).toEqual([60_000, 0]);
+  for (let seconds = 0; seconds < 600; seconds++) second();
+  const missing: [number, number][] = [];
+  writer.levels.lacking(2, () => expect.unreachable('region 2 lacks nothing'));
+  writer.levels.lacking(3, (...age) => missing.push(age));
+  expect(writer.hear(3)).toEqual(missing);
+  for (const age of missing) count(age);
+  expect(soon.count + late.count).toBe(120_000);
+  // Those of the last five seconds are no later than some of the others.
+  expect(late.count / 60_000).toBeGreaterThan(0.98);
+  expect(late.count / 60_000).toBeLessThan(1);
+});

@@ -1,0 +1,82 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { runs } from '../../../test/kit/properties.ts';
+import { OwnWrites } from './own-writes.ts';
+
+test('the oldest write that somebody lacks', () => {
+  const own = new OwnWrites(5, 0);
+  own.note(6, 100);
+  own.note(7, 105);
+  own.note(9, 300);
+  expect(own.ageAfter(9, 1_000)).toBe(0);
+  expect(own.ageAfter(8, 1_000)).toBe(700);
+  // Shares a mark with the sixth: seems older, never younger.
+  expect(own.ageAfter(6, 1_000)).toBe(900);
+  expect(own.ageAfter(4, 1_000)).toBe(Number.POSITIVE_INFINITY);
+  expect(own.waitingMs(4, 1_000)).toBe(1_000);
+  own.prune(7);
+  expect(own.ageAfter(7, 1_000)).toBe(700);
+});
+
+test('how many writes became durable when', () => {
+  const own = new OwnWrites(5, 0);
+  const told = (before: number, until = Number.POSITIVE_INFINITY) => {
+    const told: [number, number][] = [];
+    own.each(before, until, (atMs, count) => told.push([atMs, count]));
+    return told;
+  };
+  own.note(8, 100);
+  own.note(9, 105);
+  own.note(20, 300);
+  // Nobody took notes of the first five.
+  expect(told(0)).toEqual([
+    [100, 4],
+    [300, 11],
+  ]);
+  expect(told(7, 10)).toEqual([
+    [100, 2],
+    [300, 1],
+  ]);
+  expect(told(20)).toEqual([]);
+  own.prune(9);
+  // Others' writes became durable.
+  own.note(20, 400);
+  expect(told(0)).toEqual([[300, 11]]);
+  own.prune(20);
+  own.note(20, 500);
+  own.note(22, 600);
+  expect(told(0)).toEqual([[600, 2]]);
+  expect(own.copy().ageAfter(20, 1_000)).toBe(400);
+});
+
+test('ages are never younger than the truth nor much older, however many writes there are', () => {
+  // Many at once, a steady flow, and silence.
+  const gap = fc.oneof(fc.nat(40), fc.constant(10), fc.nat(100_000));
+  fc.assert(
+    fc.property(fc.array(gap, { minLength: 300, maxLength: 1_500 }), fc.nat(), (gapsMs, pick) => {
+      const own = new OwnWrites(0, 0);
+      const atMs: number[] = [];
+      let nowMs = 0;
+      for (const gapMs of gapsMs) {
+        nowMs += gapMs;
+        atMs.push(nowMs);
+        own.note(atMs.length, nowMs);
+      }
+      const acknowledged = pick % atMs.length;
+      const truth = nowMs - (atMs[acknowledged] ?? 0);
+      const told = own.ageAfter(acknowledged, nowMs);
+      expect(told).toBeGreaterThanOrEqual(truth);
+      expect(told).toBeLessThanOrEqual(truth * 1.25 + 10);
+    }),
+    { numRuns: runs(30) },
+  );
+});
+
+test('somebody who is always three seconds behind does not seem to fall back further and further', () => {
+  const own = new OwnWrites(0, 0);
+  for (let n = 1; n <= 60_000; n++) {
+    own.note(n, n * 10);
+    own.prune(n - 300);
+  }
+  expect(own.ageAfter(60_000 - 300, 600_000)).toBeLessThan(4_000);
+});

@@ -1,0 +1,273 @@
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { assert } from '../../base/index.ts';
+import type { Channel, Network } from './network.ts';
+
+/** Longest frame that is sent or accepted, in bytes. */
+const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+const HEADER_BYTES = 4;
+const CONNECT_TIMEOUT_MS = 3_000;
+/** How long a caller may take to show its proof. Generous: a region's start fails when it is turned away. */
+const PROOF_TIMEOUT_MS = 10_000;
+
+/**
+ * Frames over TCP: each is its length (4 bytes, big-endian) and its bytes. Nagle's delay is off, since
+ * senders batch by themselves. Addresses are `host:port`, IPv6 hosts in brackets.
+ *
+ * Only networks with the same `secret` hear each other: both sides begin with a proof of it, and send no
+ * frame before they have the other's. Nothing is encrypted.
+ */
+export function createTcpNetwork(secret: string): Network {
+  return {
+    connect(address) {
+      return new Promise((resolve, reject) => {
+        const { host, port } = parseAddress(address);
+        const socket = connect({ host, port, noDelay: true });
+        const fail = (error: Error): void => {
+          socket.destroy();
+          reject(error);
+        };
+        socket.setTimeout(CONNECT_TIMEOUT_MS, () => fail(new TcpNetworkError(`no answer from ${address}`)));
+        socket.once('error', fail);
+        socket.once('connect', () => {
+          socket.setTimeout(0);
+          socket.removeAllListeners('timeout');
+          socket.off('error', fail);
+          socket.write(proofOf(secret, 'caller', port));
+          resolve(new TcpChannel(socket, proofOf(secret, 'listener', port)));
+        });
+      });
+    },
+    listen(address, accept) {
+      return new Promise((resolve, reject) => {
+        const { host, port } = parseAddress(address);
+        const sockets = new Set<Socket>();
+        const server = createServer({ noDelay: true }, (socket) => {
+          sockets.add(socket);
+          socket.once('close', () => sockets.delete(socket));
+          admit(socket, secret, accept);
+        });
+        server.once('error', reject);
+        server.listen({ host, port }, () => {
+          server.off('error', reject);
+          // A failing accept (no file descriptor left) costs that connection; whoever called tries again.
+          server.on('error', () => undefined);
+          resolve({ address: formatAddress(server, host), close: () => closeServer(server, sockets) });
+        });
+      });
+    },
+  };
+}
+
+/**
+ * Anybody may take the port of a process that died, and is then called by its peers. So the secret itself is
+ * never sent, and what he hears is good neither as an answer nor at another port.
+ */
+function proofOf(secret: string, side: 'caller' | 'listener', port: number): Buffer {
+  return createHmac('sha256', secret).update(`${side} ${port}`).digest();
+}
+
+/** Until its proof has come, a caller is told nothing and `accept` does not learn of it. */
+function admit(socket: Socket, secret: string, accept: (channel: Channel) => void): void {
+  const port = socket.localPort ?? 0;
+  const timer = setTimeout(() => socket.destroy(), PROOF_TIMEOUT_MS);
+  socket.once('close', () => clearTimeout(timer));
+  const channel = new TcpChannel(socket, proofOf(secret, 'caller', port), () => {
+    clearTimeout(timer);
+    socket.write(proofOf(secret, 'listener', port));
+    accept(channel);
+  });
+}
+
+/** Takes `proof` off the beginning of the stream and leaves the rest; any other beginning ends the socket. */
+function awaitProof(socket: Socket, proof: Buffer, onProven: () => void): void {
+  const check = (): void => {
+    const shown: Buffer | null = socket.read(proof.length);
+    if (shown === null) return;
+    socket.off('readable', check);
+    // It is shorter when the stream has ended.
+    if (shown.length === proof.length && timingSafeEqual(shown, proof)) onProven();
+    else socket.destroy();
+  };
+  socket.on('readable', check);
+}
+
+class TcpNetworkError extends Error {
+  override name = 'TcpNetworkError';
+}
+
+function parseAddress(address: string): { host: string; port: number } {
+  const [, host = '', digits = ''] = /^(.+):(\d{1,5})$/.exec(address) ?? [];
+  const port = Number(digits);
+  if (host === '' || port > 65_535) throw new TcpNetworkError(`'${address}' is not of the form host:port`);
+  return { host: host.replace(/^\[(.*)\]$/, '$1'), port };
+}
+
+function formatAddress(server: Server, host: string): string {
+  const bound = server.address();
+  assert(bound !== null && typeof bound === 'object', 'a TCP server is bound to an address');
+  return host.includes(':') ? `[${host}]:${bound.port}` : `${host}:${bound.port}`;
+}
+
+function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    for (const socket of sockets) socket.destroy();
+  });
+}
+
+class TcpChannel implements Channel {
+  readonly #socket: Socket;
+  readonly #frames = new FrameReader();
+  #isProven = false;
+  #isClosed = false;
+  #onFrame: ((frame: Buffer) => void) | undefined;
+  #onClose: (() => void) | undefined;
+
+  /** Frames are given out, and leave, only behind the other side's `proof`. */
+  constructor(socket: Socket, proof: Buffer, onProven?: () => void) {
+    this.#socket = socket;
+    // 'close' follows every error and is where we act.
+    socket.on('error', () => undefined);
+    socket.on('end', () => socket.destroy());
+    socket.on('close', () => this.#closed());
+    // Whoever has taken the port of a process that died must not read what is asked of that one.
+    socket.cork();
+    awaitProof(socket, proof, () => {
+      this.#isProven = true;
+      socket.uncork();
+      if (this.#isClosed) this.#end();
+      else this.#flow();
+      onProven?.();
+    });
+  }
+
+  get queuedBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  get arrivingBytes(): number {
+    return this.#frames.bytes;
+  }
+
+  send(frame: Uint8Array): void {
+    assert(frame.length <= FRAME_BYTES_MAX, 'frames are at most 64 MiB');
+    if (this.#isClosed || this.#socket.destroyed) return;
+    const header = Buffer.allocUnsafe(HEADER_BYTES);
+    header.writeUInt32BE(frame.length);
+    this.#socket.cork();
+    this.#socket.write(header);
+    this.#socket.write(frame);
+    this.#socket.uncork();
+  }
+
+  onFrame(handler: (frame: Buffer) => void): void {
+    assert(this.#onFrame === undefined, 'a channel has one owner');
+    this.#onFrame = handler;
+    this.#flow();
+  }
+
+  onClose(handler: () => void): void {
+    assert(this.#onClose === undefined, 'a channel has one owner');
+    this.#onClose = handler;
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    // Finishes what was sent, then closes; a peer that does not read must not keep the socket for ever.
+    this.#socket.setTimeout(CONNECT_TIMEOUT_MS, () => this.#socket.destroy());
+    if (this.#isProven) this.#end();
+  }
+
+  /** Not before the proof: ending a socket uncorks it. */
+  #end(): void {
+    this.#socket.end();
+    this.#socket.resume();
+  }
+
+  #flow(): void {
+    const handler = this.#onFrame;
+    if (handler === undefined || !this.#isProven) return;
+    // Without a listener the socket does not flow, so whatever came earlier waits in it.
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk, handler));
+  }
+
+  #receive(chunk: Buffer, handler: (frame: Buffer) => void): void {
+    if (this.#isClosed) return;
+    this.#frames.push(chunk);
+    for (let frame = this.#frames.next(); frame !== undefined; frame = this.#frames.next()) {
+      handler(frame);
+      if (this.#isClosed) return;
+    }
+    if (this.#frames.isTooLong) this.#socket.destroy();
+  }
+
+  #closed(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#onClose?.();
+  }
+}
+
+/** Cuts a stream of bytes into frames. Holds no more than was really received, whatever a header claims. */
+class FrameReader {
+  #chunks: Buffer[] = [];
+  #bytes = 0;
+  /** Length of the frame under way; undefined while its header is incomplete. */
+  #length: number | undefined;
+
+  /** Received and not given out yet. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Whether the frame under way may not be accepted: there is no way on from here. */
+  get isTooLong(): boolean {
+    return this.#length !== undefined && this.#length > FRAME_BYTES_MAX;
+  }
+
+  push(chunk: Buffer): void {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+  }
+
+  /** The next whole frame: a view when it came in one chunk. */
+  next(): Buffer | undefined {
+    if (this.#length === undefined) {
+      if (this.#bytes < HEADER_BYTES) return undefined;
+      this.#length = this.#take(HEADER_BYTES).readUInt32BE();
+    }
+    if (this.isTooLong || this.#bytes < this.#length) return undefined;
+    const frame = this.#take(this.#length);
+    this.#length = undefined;
+    return frame;
+  }
+
+  #take(length: number): Buffer {
+    this.#bytes -= length;
+    const first = this.#chunks[0];
+    if (first !== undefined && first.length > length) {
+      this.#chunks[0] = first.subarray(length);
+      return first.subarray(0, length);
+    }
+    const parts: Buffer[] = [];
+    let missing = length;
+    let used = 0;
+    while (missing > 0) {
+      const chunk = this.#chunks[used];
+      assert(chunk !== undefined, 'as many bytes are there as were counted');
+      if (chunk.length > missing) {
+        parts.push(chunk.subarray(0, missing));
+        this.#chunks[used] = chunk.subarray(missing);
+        missing = 0;
+      } else {
+        parts.push(chunk);
+        missing -= chunk.length;
+        used++;
+      }
+    }
+    this.#chunks.splice(0, used);
+    return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts, length);
+  }
+}

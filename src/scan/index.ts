@@ -1,0 +1,71 @@
+/** Access paths shared by all query languages: item sources, index lookups, candidates and ordered scans. */
+export {
+  type Access,
+  EVERYTHING,
+  type ExceptAccess,
+  type FilterAccess,
+  intersection,
+  NOTHING,
+  POINTS_MIN,
+  type PointsAccess,
+  type ScanAccess,
+  UNKNOWN,
+  union,
+  unionSteps,
+} from './access.ts';
+export { type Candidates, chooseCandidates, mayGather } from './candidates.ts';
+export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
+export {
+  type CandidateScope,
+  estimateAccess,
+  GATHER_MAX,
+  type Gathered,
+  gatherCandidates,
+  gatherMax,
+  VALUES_PER_LOAD,
+} from './gathering.ts';
+export { type IndexCoverage, type IndexedPath, indexedPath } from './indexed-path.ts';
+export { JoinedSource, SourcesApart } from './joined-source.ts';
+export { narrowed } from './narrowing.ts';
+export { rankOf } from './number-stream.ts';
+export {
+  consumedIn,
+  IndexEntries,
+  type IsConsumed,
+  isCutString,
+  type KeyedItem,
+  type OrderedEntries,
+  type OrderedEntry,
+  SortedEntries,
+  type SortedPlace,
+  sortKeyed,
+} from './ordered-entries.ts';
+export { PostingMeter } from './posting-meter.ts';
+export type {
+  Estimate,
+  IndexScope,
+  ItemNumber,
+  Nearest,
+  NearestRequest,
+  NumberCursor,
+  Posting,
+  PostingCursor,
+  QuerySource,
+  SourceItem,
+  ValueCursor,
+  ValuePostings,
+  ValueRange,
+} from './source.ts';
+export {
+  canonicalText,
+  compareForOrder,
+  compareRelational,
+  deepEqual,
+  elementOf,
+  emptyObject,
+  isInheritedName,
+  isPrimitive,
+  memberOf,
+  VALUE_DEPTH_MAX,
+  type Value,
+} from './values.ts';

@@ -1,0 +1,66 @@
+/** What the parent asks of a region's process, and what that process is told at birth. */
+import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { StartOptions } from '../../config/index.ts';
+import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
+import type { LocalRegionOptions } from '../region/local-region.ts';
+import type { RegionAddresses } from '../region/region-face.ts';
+import type { ClockError } from './fault-book.ts';
+
+/** One line of JSON on the child's standard input. */
+export interface RegionBirth {
+  readonly region: string;
+  readonly paths: LocalRegionOptions['paths'];
+  /** Where the parent serves the directory, and where it waits for the child's control channel. */
+  readonly directoryAddress: string;
+  readonly controlAddress: string;
+  /** Of the network between the processes. It must not get into arguments, which all users can read. */
+  readonly networkSecret: string;
+  readonly host: string;
+  /** 0: any free one, told in the answer to `open`. */
+  readonly port: number;
+  readonly tls: { readonly key: string; readonly cert: string };
+  readonly keys: LocalRegionOptions['keys'];
+  readonly operationTimeoutMs: number;
+  /** Between regions. */
+  readonly latency: StartOptions['latency'];
+}
+
+export type ControlQuestion =
+  /** Opens the region, which may take long. */
+  | { readonly kind: 'open'; readonly faults: readonly ListedLinkFault[]; readonly clock: ClockError }
+  /** Takes the region's port. */
+  | { readonly kind: 'listen' }
+  /** Lets clients in. */
+  | { readonly kind: 'admit' }
+  /** Where everybody listens now: for the other regions, and for clients. */
+  | { readonly kind: 'places'; readonly places: readonly RegionPlace[] }
+  | { readonly kind: 'add-fault'; readonly id: string; readonly fault: LinkFault }
+  | { readonly kind: 'remove-fault'; readonly id: string }
+  | { readonly kind: 'clock'; readonly error: ClockError }
+  | { readonly kind: 'status' }
+  | { readonly kind: 'metrics' }
+  | { readonly kind: 'collect' }
+  | { readonly kind: 'close' };
+
+export interface RegionPlace {
+  readonly region: string;
+  readonly port: number;
+  readonly addresses: RegionAddresses;
+}
+
+export type ControlAnswer =
+  | { readonly kind: 'place'; readonly place: RegionPlace }
+  | { readonly kind: 'status'; readonly status: RegionStatus }
+  | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
+  | { readonly kind: 'done' }
+  /** See RegionDamagedError; the process ends after it. */
+  | { readonly kind: 'damaged'; readonly finding: string }
+  /** `cause` is there when the region's port could not be opened. */
+  | { readonly kind: 'failed'; readonly message: string; readonly cause?: PortFailure | undefined };
+
+/** What the system says of a port that it does not give. */
+export interface PortFailure {
+  /** EADDRINUSE, EACCES … */
+  readonly code: string;
+  readonly port: number;
+}

@@ -1,0 +1,104 @@
+import { createHash } from 'node:crypto';
+import { assert } from '../../base/index.ts';
+import { type FileLog, LogLockedError, openFileLog } from '../../log/index.ts';
+import type { Disk, Runtime } from '../../runtime/index.ts';
+
+/**
+ * Where durable state lies:
+ *
+ *   format              version of this layout
+ *   account/            log of the embedded directory; who has it open uses the whole data directory
+ *   tls/                the development certificate authority, its key and the server's certificate
+ *   regions/<name>/log    the region's partition logs
+ *   regions/<name>/store  the region's views; may be deleted at any time
+ */
+export class DataDirectory {
+  readonly path: string;
+  readonly #disk: Disk;
+
+  private constructor(path: string, disk: Disk) {
+    this.path = path;
+    this.#disk = disk;
+  }
+
+  /** The account's log is to be opened next. @throws DataDirectoryError when a newer version wrote it. */
+  static async open(disk: Disk, path: string): Promise<DataDirectory> {
+    await disk.makeDirectory(path);
+    await checkFormat(disk, path);
+    return new DataDirectory(path, disk);
+  }
+
+  /**
+   * Opens the log of the account, and with it keeps other processes from the whole directory.
+   * @throws DataDirectoryError when one uses it, and as `openFileLog`.
+   */
+  async openAccount(runtime: Runtime): Promise<FileLog> {
+    try {
+      return await openFileLog({ runtime, disk: this.#disk, directory: `${this.path}/account` });
+    } catch (error) {
+      if (!(error instanceof LogLockedError)) throw error;
+      throw new DataDirectoryError(`the data directory ${this.path} is in use by another process`);
+    }
+  }
+
+  get tls(): string {
+    return `${this.path}/tls`;
+  }
+
+  region(name: string): { readonly root: string; readonly log: string; readonly store: string } {
+    const root = `${this.path}/regions/${slug(name)}`;
+    return { root, log: `${root}/log`, store: `${root}/store` };
+  }
+
+  /** Deletes the directory, once all in it is closed: for state that was ephemeral from the start. */
+  async destroy(): Promise<void> {
+    await this.#disk.removeTree(this.path);
+  }
+}
+
+/** The data directory cannot be used; the message is for the person who started the server. */
+export class DataDirectoryError extends Error {
+  override name = 'DataDirectoryError';
+}
+
+const FORMAT = 1;
+
+async function checkFormat(disk: Disk, path: string): Promise<void> {
+  const names = await disk.list(path);
+  if (!names.includes('format')) {
+    // Whole or not at all: nobody could start over half a one.
+    await disk.remove(`${path}/format.new`);
+    const file = await disk.open(`${path}/format.new`, 'create');
+    await file.write(0, [Buffer.from(`${FORMAT}\n`)]);
+    await file.sync();
+    await file.close();
+    await disk.rename(`${path}/format.new`, `${path}/format`);
+    await disk.syncDirectory(path);
+    return;
+  }
+  const file = await disk.open(`${path}/format`, 'read');
+  const text = (await file.read(0, 64)).toString('utf8').trim();
+  await file.close();
+  const format = Number(text);
+  if (!Number.isSafeInteger(format) || format < 1) {
+    throw new DataDirectoryError(`the data directory ${path} has an unreadable format file ('${text}')`);
+  }
+  if (format > FORMAT) {
+    throw new DataDirectoryError(
+      `the data directory ${path} has format ${format}, but this version knows formats up to ${FORMAT}`,
+    );
+  }
+}
+
+/** What file systems allow a name. */
+export const NAME_BYTES_MAX = 255;
+
+/** A file name for a region name: readable, and different for different names. */
+function slug(name: string): string {
+  assert(name !== '', 'regions have names');
+  const whole = encodeURIComponent(name).replaceAll('-', '%2D').replaceAll('%20', '-');
+  if (whole.length <= NAME_BYTES_MAX) return whole;
+  // A letter takes up to twelve bytes here. No whole name has a plus, which is escaped.
+  const mark = `+${createHash('sha256').update(name).digest('hex')}`;
+  return whole.slice(0, NAME_BYTES_MAX - mark.length) + mark;
+}

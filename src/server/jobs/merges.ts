@@ -1,0 +1,77 @@
+import {
+  type ContainerRecord,
+  type Directory,
+  dueReport,
+  type MergeRecord,
+  rangeById,
+} from '../../account/index.ts';
+import type { Origin, VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+
+export interface MergesOptions {
+  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  readonly origin: Origin;
+  /** What a partition has durably here; undefined when it is not open, or its parent serves yet. */
+  readonly vectorOf: (partition: PartitionNumber) => VersionVector | undefined;
+}
+
+/** A region's part in the merges of the account: its word in each round, when that is due. */
+export class Merges {
+  readonly #options: MergesOptions;
+  /** Merges of which a word is on its way. */
+  readonly #reporting = new Set<string>();
+  #isStopped = false;
+
+  constructor(options: MergesOptions) {
+    this.#options = options;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** To be called when the account has changed, and at a steady pace: writes arrive unannounced. */
+  async look(): Promise<void> {
+    const reports: Promise<void>[] = [];
+    for (const { rid, merges } of Object.values(this.#options.directory.state.containers)) {
+      if (merges !== undefined) reports.push(...merges.map(({ id }) => this.#report(rid, id)));
+    }
+    await Promise.all(reports);
+  }
+
+  /** Until nothing is due: a region's own word may be the one that begins the next round. */
+  async #report(containerRid: string, mergeId: string): Promise<void> {
+    const { directory, origin } = this.#options;
+    const name = `${containerRid} ${mergeId}`;
+    if (this.#reporting.has(name)) return;
+    this.#reporting.add(name);
+    try {
+      while (!this.#isStopped) {
+        const { containers, epoch } = directory.state;
+        const container = containers[containerRid];
+        const merge = container?.merges?.find(({ id }) => id === mergeId);
+        const positions = container && merge && this.#positionsIn(container, merge);
+        const report = merge && positions && dueReport(merge, { epoch, origin, positions });
+        if (report === undefined) return;
+        await directory.execute({ kind: 'reportMerge', containerRid, ...report });
+      }
+    } catch (error) {
+      // The account has moved on, or nobody knows the outcome: the next look tells.
+      if (!(error instanceof DatabaseError)) throw error;
+    } finally {
+      this.#reporting.delete(name);
+    }
+  }
+
+  /** Undefined unless all partitions of both ranges are open. */
+  #positionsIn(container: ContainerRecord, { parents }: MergeRecord) {
+    const positions: Record<string, [Origin, number][]> = {};
+    for (const { id, number } of parents.flatMap((parent) => rangeById(container, parent).partitions)) {
+      const vector = this.#options.vectorOf(number);
+      if (vector === undefined) return undefined;
+      positions[id] = [...vector.entries()];
+    }
+    return positions;
+  }
+}

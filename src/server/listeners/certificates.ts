@@ -1,0 +1,102 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createDevelopmentCertificates, type Disk, type Readers } from '../../runtime/index.ts';
+
+/** PEM texts for a listener. */
+export interface ServerCertificate {
+  readonly key: string;
+  readonly cert: string;
+}
+
+/**
+ * The development certificate for `hosts`, kept in `directory` so that a client that trusts `ca.pem` once
+ * need not be told again. The server's certificate is renewed when it runs out or another host is named;
+ * the authority when it runs out, or is to sign and cannot.
+ */
+export async function loadCertificate(
+  disk: Disk,
+  directory: string,
+  { hosts, nowMs }: { readonly hosts: readonly string[]; readonly nowMs: number },
+): Promise<ServerCertificate> {
+  await disk.makeDirectory(directory);
+  const names = await disk.list(directory);
+  const hasAuthority = names.includes('ca.pem') && names.includes('ca-key.pem');
+  const authority = hasAuthority
+    ? {
+        key: await readText(disk, `${directory}/ca-key.pem`),
+        cert: await readText(disk, `${directory}/ca.pem`),
+      }
+    : undefined;
+  if (authority !== undefined && names.includes('server.pem') && names.includes('server-key.pem')) {
+    const kept = {
+      key: await readText(disk, `${directory}/server-key.pem`),
+      cert: await readText(disk, `${directory}/server.pem`),
+    };
+    if (isUsable(kept, { authority: authority.cert, hosts, nowMs })) return kept;
+  }
+  const canSign = authority !== undefined && isInForce(authority, nowMs);
+  const made = createDevelopmentCertificates({ hosts, nowMs, ...(canSign ? { authority } : {}) });
+  await writeText(disk, `${directory}/ca.pem`, made.authority.cert, 'all');
+  // Whoever reads this key can be any host to all who trust the authority.
+  await writeText(disk, `${directory}/ca-key.pem`, made.authority.key, 'owner');
+  await writeText(disk, `${directory}/server.pem`, made.cert, 'all');
+  await writeText(disk, `${directory}/server-key.pem`, made.key, 'owner');
+  await disk.syncDirectory(directory);
+  return { key: made.key, cert: made.cert };
+}
+
+/** A week before it runs out a certificate is renewed: servers run for days. */
+const RENEW_BEFORE_MS = 7 * 86_400_000;
+
+function isUsable(
+  kept: ServerCertificate,
+  wanted: { readonly authority: string; readonly hosts: readonly string[]; readonly nowMs: number },
+): boolean {
+  const { authority, hosts, nowMs } = wanted;
+  const issuer = unexpired(authority, nowMs);
+  if (issuer === undefined || !isInForce(kept, nowMs)) return false;
+  const certificate = new X509Certificate(kept.cert);
+  return certificate.verify(issuer.publicKey) && hosts.every((host) => names(certificate, host));
+}
+
+function isInForce({ cert, key }: ServerCertificate, nowMs: number): boolean {
+  try {
+    // A renewal that was cut short leaves a new certificate with the old key.
+    return unexpired(cert, nowMs)?.checkPrivateKey(createPrivateKey(key)) === true;
+  } catch {
+    return false;
+  }
+}
+
+/** Undefined when the text is damaged, or the certificate about to run out. */
+function unexpired(cert: string, nowMs: number): X509Certificate | undefined {
+  try {
+    const certificate = new X509Certificate(cert);
+    return Date.parse(certificate.validTo) - RENEW_BEFORE_MS < nowMs ? undefined : certificate;
+  } catch {
+    return undefined;
+  }
+}
+
+function names(certificate: X509Certificate, host: string): boolean {
+  // Which of the two it is shows in the characters; to ask for the address of a name is an error.
+  const isAddress = /^[\d.]+$/.test(host) || host.includes(':');
+  return (isAddress ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
+}
+
+async function readText(disk: Disk, path: string): Promise<string> {
+  const file = await disk.open(path, 'read');
+  const text = (await file.read(0, 1 << 16)).toString('utf8');
+  await file.close();
+  return text;
+}
+
+/** Whole or not at all: a start that is cut short must not leave half a key behind. */
+async function writeText(disk: Disk, path: string, text: string, readers: Readers): Promise<void> {
+  const fresh = `${path}.new`;
+  await disk.remove(fresh);
+  const file = await disk.open(fresh, 'create', readers);
+  await file.write(0, [Buffer.from(text)]);
+  await file.sync();
+  await file.close();
+  await disk.rename(fresh, path);
+}

@@ -1,0 +1,79 @@
+import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
+import { createMemoryLog } from '../../log/index.ts';
+import { PartitionHost, ViewsForgetfulError } from '../../partition/index.ts';
+import { createLocalNetwork, createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
+import { createInProcessRunner } from '../../script/index.ts';
+import { LocalRegion } from './local-region.ts';
+
+const PATH = { database: 'd', container: 'c' };
+const runtime = createNodeRuntime();
+
+/** The only region of a Strong account; `onListen` takes place each time that it is about to be open. */
+async function openAlone(onListen = (): void => undefined): Promise<{ local: LocalRegion; root: string }> {
+  const root = await mkdtemp(join(tmpdir(), 'orrery-region-'));
+  const initial = initialAccountState({
+    id: 'tested',
+    tokenSecret: 'secret',
+    regions: ['One'],
+    multipleWriteRegions: false,
+    consistency: { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 },
+  });
+  const network = createLocalNetwork(runtime);
+  const addresses = { replication: 'replication', forwarding: 'forwarding' };
+  const fatal: unknown[] = [];
+  const local = new LocalRegion({
+    runtime,
+    disk: createNodeDisk(),
+    network: {
+      connect: (address) => network.connect(address),
+      listen: (address, accept) => {
+        if (address === addresses.forwarding) onListen();
+        return network.listen(address, accept);
+      },
+    },
+    directory: await openEmbeddedDirectory({ runtime, log: createMemoryLog({ runtime }), initial }),
+    region: 'One',
+    runner: createInProcessRunner(runtime),
+    paths: { root, log: join(root, 'log'), store: join(root, 'store') },
+    listenAddresses: addresses,
+    addressesOf: () => addresses,
+    keys: { primary: Buffer.from('a key').toString('base64') },
+    endpoints: () => [],
+    operationTimeoutMs: 10_000,
+    regionsInProcess: () => 1,
+    log: () => undefined,
+    onFatal: (reason) => fatal.push(reason),
+  });
+  onTestFinished(async () => {
+    await local.close();
+    await rm(root, { recursive: true });
+    expect(fatal).toEqual([]);
+  });
+  await local.open();
+  return { local, root };
+}
+
+test.skipIf(process.platform === 'win32')('log and store are closed to other users', async () => {
+  const { root } = await openAlone();
+  for (const folder of ['log', 'store']) expect((await stat(join(root, folder))).mode & 0o077).toBe(0);
+});
+
+test('a region that is admitted while it builds its store anew serves once that is done', async () => {
+  let onListen = (): void => undefined;
+  const { local } = await openAlone(() => onListen());
+  onListen = () => local.admit();
+  const forgetful = new ViewsForgetfulError('the views have forgotten too much');
+  vi.spyOn(PartitionHost.prototype, 'collect').mockRejectedValueOnce(forgetful);
+  await vi.waitUntil(() => local.isServing, { timeout: 30_000 });
+  const engine = local.region?.engine;
+  await engine?.resources.createDatabase({ id: 'd' }, undefined);
+  const container = { id: 'c', partitionKey: { paths: ['/id'], kind: 'Hash' } };
+  await engine?.resources.createContainer('d', container, undefined);
+  const body = Buffer.from(JSON.stringify({ id: 'a' }));
+  expect((await engine?.items.create({ path: PATH, partitionKey: ['a'], body }))?.status).toBe(201);
+  expect((await engine?.items.read({ path: PATH, partitionKey: ['a'], id: 'a' }))?.status).toBe(200);
+});

@@ -1,0 +1,494 @@
+/**
+ * One region's node: its partitions over one log and one store, its engine, its replication. Everything that
+ * touches the world is handed in, so the simulator opens exactly this.
+ */
+import {
+  type AccountChange,
+  type AccountState,
+  type ContainerRecord,
+  demandWriteRole,
+  hubOf,
+  takesWrites,
+} from '../../account/index.ts';
+import type { PartitionStatus } from '../../api/management/index.ts';
+import { assert } from '../../base/index.ts';
+import { HybridClock, type Origin } from '../../causality/index.ts';
+import {
+  createEngine,
+  createForwarder,
+  type Engine,
+  type EngineParts,
+  type Forwarder,
+  numbersOf,
+  type Peer,
+  serveForwarding,
+  servingPartition,
+} from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Partition, PartitionHost, type PartitionTable } from '../../partition/index.ts';
+import { Levels, type Replication, startReplication } from '../../replication/index.ts';
+import type { NetworkListener, Runtime } from '../../runtime/index.ts';
+import { ExpiryRounds } from '../jobs/expiry-rounds.ts';
+import { Merges } from '../jobs/merges.ts';
+import { RANGE_BYTES_MAX, Splits } from '../jobs/splits.ts';
+import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { RegionClock } from './region-clock.ts';
+import type {
+  NodeMetrics,
+  NodeStatus,
+  Region,
+  RegionAddresses,
+  RegionMemory,
+  RegionOptions,
+} from './region-face.ts';
+import { StabilityBook } from './stability-book.ts';
+
+const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
+const COLLECT_EVERY_MS = 1000;
+const SESSION_PATIENCE_MS = 1000;
+const FORWARD_TIMEOUT_MS = 2000;
+const ROOM_PATIENCE_MS = 5000;
+const OPERATION_TIMEOUT_MS = 5000;
+/** Long enough for a round trip round the globe. */
+const BOUND_RETRY_MS = 250;
+
+/** Resolves when its partitions are open and replication has begun, not when it has caught up. */
+export async function openRegion(options: RegionOptions): Promise<Region> {
+  const node = new RegionNode(options);
+  await node.open();
+  return node;
+}
+
+class RegionNode implements Region {
+  readonly name: string;
+  readonly origin: Origin;
+  readonly #options: RegionOptions;
+  readonly #host: PartitionHost;
+  readonly #parts: EngineParts;
+  readonly #forwarder: Forwarder;
+  readonly #splits: Splits;
+  readonly #merges: Merges;
+  readonly #expiryRounds: ExpiryRounds;
+  readonly #book: StabilityBook;
+  readonly #levels: Levels;
+  readonly #clock: RegionClock;
+  readonly #hybridClock: HybridClock;
+  readonly runtime: Runtime;
+  readonly #removals: (() => void)[] = [];
+  #neighbours: ReadonlySet<string>;
+  #replication: Replication | undefined;
+  #forwardListener: NetworkListener | undefined;
+  #cancelCollection: () => void = () => undefined;
+  /** The round of collection under way. */
+  #collecting: Promise<void> | undefined;
+  #isAdmitted: boolean;
+  #isStopped = false;
+
+  constructor(options: RegionOptions) {
+    const { log, store, directory, region, onFailed } = options;
+    this.#options = options;
+    this.#isAdmitted = options.awaitsAdmission !== true;
+    this.#clock = new RegionClock(options.runtime);
+    this.runtime = this.#clock.runtime;
+    const { runtime } = this;
+    this.#hybridClock = new HybridClock(runtime);
+    this.name = region;
+    this.origin = originOf(directory.state, region);
+    const memory = options.memory ?? MEMORY_DEFAULT;
+    this.#host = new PartitionHost({
+      runtime,
+      spareTime: options.spareTime,
+      log,
+      store,
+      clock: this.#hybridClock,
+      expiryMs: () => this.#clock.peers.earliestMs(),
+      endsByEntry: () => directory.state.consistency.level === 'Strong',
+      mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
+      ...memory,
+      admitWrite: (partition, head) => this.#admitWrite(partition, head),
+      onFailed,
+    });
+    this.#levels = new Levels({
+      runtime,
+      self: this.origin,
+      table: this.#host,
+      demand: () => levelDemand(directory.state),
+      revision: () => directory.state.revision,
+      awaitsBeginning: options.awaitsAdmission ?? false,
+      heardBefore: (partition, origin, writer) =>
+        this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,
+      changeQuorum: (expectedEpoch, origins) =>
+        directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
+    });
+    void log.failed.then((reason) => {
+      if (!this.#isStopped) onFailed(reason);
+    });
+    this.#forwarder = createForwarder({
+      runtime,
+      network: options.network,
+      addressOf: (name) => options.addressesOf(name)?.forwarding,
+      timeoutMs: FORWARD_TIMEOUT_MS,
+    });
+    this.#parts = createEngine({
+      runtime,
+      region,
+      origin: this.origin,
+      directory,
+      host: this.#host,
+      forwarder: this.#forwarder,
+      gate: this.#levels,
+      operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
+      runner: options.runner,
+      decidesConflicts: (partition) => this.#decidesConflicts(partition),
+      peersOf: (partition) => this.#peersOf(partition),
+      onFailed: (reason) => {
+        if (!this.#isStopped) onFailed(reason);
+      },
+      sessionPatienceMs: SESSION_PATIENCE_MS,
+      clockCheck: () => this.#clock.checking,
+      roomPatienceMs: ROOM_PATIENCE_MS,
+    });
+    this.#expiryRounds = new ExpiryRounds({
+      ...options,
+      host: this.#host,
+      isAdmitted: () => this.#isAdmitted && this.#replication !== undefined,
+      isClockConfirmed: () => this.#clock.peers.isConfirmed,
+    });
+    this.#splits = this.#createSplits();
+    const vectorOf = (number: number) => this.#host.get(number)?.vector;
+    this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
+    this.#book = new StabilityBook(this.origin, directory.state);
+    this.#neighbours = neighboursOf(directory.state, region);
+  }
+
+  #createSplits(): Splits {
+    const { directory, region, rangeBytesMax, onFailed } = this.#options;
+    return new Splits({
+      runtime: this.runtime,
+      directory,
+      region,
+      origin: this.origin,
+      prepare: (container) => this.#parts.prepareSplits(container),
+      bytesOf: (number) => this.#host.get(number)?.applied.itemBytes,
+      hasItems: (number, range) => this.#host.hasItems(number, range),
+      silenceMs: (name) => this.#silenceMs(name),
+      rangeBytesMax: rangeBytesMax ?? RANGE_BYTES_MAX,
+      onFailed,
+    });
+  }
+
+  get engine(): Engine {
+    return this.#parts.engine;
+  }
+
+  get partitions(): PartitionTable {
+    return this.#host;
+  }
+
+  get addresses(): RegionAddresses {
+    assert(this.#replication !== undefined && this.#forwardListener !== undefined, 'the region is open');
+    return { replication: this.#replication.address, forwarding: this.#forwardListener.address };
+  }
+
+  async open(): Promise<void> {
+    const { directory, network, listenAddresses } = this.#options;
+    try {
+      // First, so that no container is missed that comes or goes while the others are opened.
+      this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
+      // Until then others report their positions in it.
+      this.#removals.push(this.#host.onDropped((number) => this.#book.forget(number)));
+      await this.#dropForgotten();
+      for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
+      if (directory.state.regions.length > 1) this.#clock.beginCheck();
+      this.#replication = await this.#startReplication();
+      // Last: who asks is answered by what the account's level promises, which replication keeps count of.
+      this.#forwardListener = await serveForwarding(
+        network,
+        listenAddresses.forwarding,
+        this.#parts.localItems,
+      );
+    } catch (error) {
+      await this.abandon();
+      throw error;
+    }
+    this.#scheduleCollection();
+    this.#expiryRounds.look();
+  }
+
+  /** Containers may have been deleted while this region was down. */
+  async #dropForgotten(): Promise<void> {
+    const { containers, next } = this.#options.directory.state;
+    const serving = new Set<number>();
+    const kept = new Set<number>();
+    for (const container of Object.values(containers)) {
+      const { partitions, splits = [] } = container;
+      const growing = splits.flatMap(({ children }) => children);
+      for (const { number } of [...partitions, ...growing]) serving.add(number);
+      for (const number of numbersOf(container)) kept.add(number);
+    }
+    await this.#host.forgetOthers(serving, (number) => kept.has(number) || number >= next.partition);
+  }
+
+  #startReplication(): Promise<Replication> {
+    const { runtime, network, directory, region, listenAddresses, addressesOf, onFailed } = this.#options;
+    return startReplication({
+      runtime,
+      network,
+      account: directory.state.id,
+      epoch: () => directory.state.epoch,
+      self: { region, origin: this.origin },
+      listenAddress: listenAddresses.replication,
+      members: () => {
+        // A region whose address is not known yet is as good as unreachable; membersChanged() tells when it
+        // is.
+        const reachable = directory.state.regions.map((other) => ({
+          region: other.name,
+          origin: other.origin,
+          address: addressesOf(other.name)?.replication ?? '',
+        }));
+        return reachable.filter((member) => member.address !== '');
+      },
+      neighbours: () => this.#neighbours,
+      retired: () => directory.state.retiredOrigins,
+      table: this.#host,
+      levels: this.#levels,
+      clocks: this.#clock.peers,
+      onReport: (partition, origin, vector) =>
+        this.#book.observe(partition, origin, directory.state.epoch, vector.clone()),
+      onFailure: onFailed,
+    });
+  }
+
+  #accountChanged(state: AccountState, previous: AccountState, change: AccountChange): void {
+    const areRegionsChanged = state.regions !== previous.regions || state.epoch !== previous.epoch;
+    if (state.consistency !== previous.consistency || state.quorum !== previous.quorum || areRegionsChanged) {
+      if (this.#levels.configure()) this.#replication?.restart('the consistency level changed');
+      this.#expiryRounds.look();
+    }
+    if (
+      state.topology !== previous.topology ||
+      state.consistency !== previous.consistency ||
+      areRegionsChanged
+    ) {
+      this.#neighbours = neighboursOf(state, this.name);
+      this.#replication?.membersChanged();
+    }
+    if (state.epoch !== previous.epoch) {
+      this.#book.membershipChanged(state);
+      this.#replication?.membersChanged();
+    }
+    for (const record of change.containers?.put ?? []) void this.#attempt(this.#openContainer(record));
+    for (const rid of change.containers?.removed ?? []) {
+      const record = previous.containers[rid];
+      if (record !== undefined) void this.#attempt(this.#parts.drop(record));
+    }
+  }
+
+  async #openContainer(record: ContainerRecord): Promise<void> {
+    await this.#parts.open(record);
+    await Promise.all([this.#splits.look(), this.#merges.look()]);
+  }
+
+  async #attempt(work: Promise<void>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
+      if (!this.#isStopped) this.#options.onFailed(error);
+    }
+  }
+
+  /**
+   * In the step in which a write is decided: once the account says so, no region writes any more that is not
+   * to. @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
+   */
+  #admitWrite(partition: number, head: number): void {
+    demandWriteRole(this.#options.directory.state, this.name);
+    if (this.#levels.kind !== 'bounded') return;
+    const backlog = this.#levels.backlog(partition, head);
+    if (backlog === undefined) return;
+    const { regions } = this.#options.directory.state;
+    const slowest = regions.find(({ origin }) => origin === backlog.origin)?.name;
+    throw new DatabaseError(
+      'StalenessBoundReached',
+      `The region '${slowest}' lacks ${backlog.operations} operations, the oldest for ` +
+        `${Math.round(backlog.ms)} ms: more would break the account's staleness bound.`,
+      { retryAfterMs: BOUND_RETRY_MS },
+    );
+  }
+
+  /**
+   * Whether this region is the hub, and has all that any member has of hubs before it: one that decided anew
+   * what such a one had decided would do twice what is to be done once.
+   */
+  #decidesConflicts(partition: Partition): boolean {
+    // While the region opens nobody counts yet what the others lack of its writes.
+    if (this.#replication === undefined || this.#clock.checking !== undefined) return false;
+    const { state } = this.#options.directory;
+    if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
+      return false;
+    if (originOf(state, this.name) !== this.origin) return false;
+    // Since the account was made there has been no other hub, and no other life of this one.
+    if (state.epoch === 1) return true;
+    return this.#book.hasHeardAll(partition.number, partition.vector);
+  }
+
+  #peersOf({ number }: Partition): ReadonlyMap<Origin, Peer> {
+    const reports = this.#replication?.reports(number);
+    const peers = new Map<Origin, Peer>();
+    for (const { name, origin } of this.#options.directory.state.regions) {
+      const isConnected = this.#replication?.isConnected(name) === true;
+      if (origin !== this.origin) peers.set(origin, { reported: reports?.get(origin), isConnected });
+    }
+    return peers;
+  }
+
+  /**
+   * Whether conflicts wait for this region's merge procedures. Right after it has become the hub it may not
+   * decide them yet; it will before long, unless that takes a region that is offline.
+   */
+  #owesDecisions(): boolean {
+    const { state } = this.#options.directory;
+    if (hubOf(state).region !== this.name || state.regions.some(({ phase }) => phase === 'offline'))
+      return false;
+    const merged = Object.values(state.containers).filter(
+      ({ definition }) => definition.conflictResolutionPolicy.conflictResolutionProcedure !== '',
+    );
+    return merged.some(({ partitions }) =>
+      partitions.some((range) => {
+        const partition = servingPartition(this.#host, range);
+        return partition !== undefined && partition.unsettled.counts.undecided > 0;
+      }),
+    );
+  }
+
+  #scheduleCollection(): void {
+    this.#cancelCollection = this.#options.runtime.after(COLLECT_EVERY_MS, () => {
+      const news = this.#clock.news();
+      if (news !== undefined) this.#options.warn?.(`region ${this.name}: ${news}`);
+      // That this region decides conflicts from now on may rest on what others reported.
+      this.#parts.decideConflicts();
+      void this.#attempt(this.#splits.tick());
+      void this.#attempt(this.#merges.look());
+      // A round may take a while when a region comes back: nothing else waits for its end.
+      this.#collecting ??= this.#attempt(this.collect()).finally(() => {
+        this.#collecting = undefined;
+      });
+      this.#scheduleCollection();
+    });
+  }
+
+  #silenceMs(region: string): number | undefined {
+    return this.#replication?.status().peers.find((peer) => peer.region === region)?.lastHeardMs;
+  }
+
+  collect(): Promise<void> {
+    const isOurs = (origin: Origin) => endsItemsOf(this.#options.directory.state, this.name, origin);
+    const stableIn = (partition: Partition) => this.#book.stable(partition.number, partition.vector);
+    // The directory may already name a newcomer, who has reported nothing yet.
+    return this.#host.collect(stableIn, isOurs, () => this.#book.members);
+  }
+
+  status(): NodeStatus {
+    const { directory } = this.#options;
+    const partitions: PartitionStatus[] = [];
+    for (const record of Object.values(directory.state.containers)) {
+      for (const range of record.partitions) {
+        const partition = servingPartition(this.#host, range);
+        if (partition !== undefined) partitions.push(this.#partitionStatus(record.rid, range.id, partition));
+      }
+    }
+    return {
+      region: this.name,
+      origin: this.origin,
+      role: takesWrites(directory.state, this.name) ? 'readWrite' : 'read',
+      revision: directory.state.revision,
+      isSettled: !this.#isWriting(),
+      isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !this.#owesDecisions(),
+      partitions,
+    };
+  }
+
+  /** Whether something that this region decided is on its way into the log yet. */
+  #isWriting(): boolean {
+    const { origin } = this;
+    return [...this.#host.numbers()].some((number) => {
+      const partition = this.#host.get(number);
+      return partition !== undefined && partition.applied.vector.get(origin) > partition.vector.get(origin);
+    });
+  }
+
+  metrics(): NodeMetrics {
+    const { quorum, consistency } = this.#options.directory.state;
+    const isStrong = consistency.level === 'Strong';
+    return {
+      region: this.name,
+      operations: this.#parts.meter.snapshot(),
+      peers: this.#replication?.status().peers ?? [],
+      lease: this.#levels.needsLeases ? this.#levels.lease() : undefined,
+      quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
+      clockCorrectionMs: this.#clock.peers.correctionMs,
+      clockRefusals: this.#hybridClock.refused,
+      ...this.#host.memory(),
+    };
+  }
+
+  #partitionStatus(container: string, pkRangeId: string, partition: Partition): PartitionStatus {
+    const { siblings, tombstones, conflicts } = partition.unsettled.counts;
+    const lag = Object.fromEntries(this.#replication?.lag(partition.number) ?? []);
+    return {
+      container,
+      pkRangeId,
+      vector: [...partition.vector.entries()],
+      lsn: partition.durableLsn,
+      applied: partition.fed.lsn,
+      bytes: partition.applied.itemBytes,
+      siblings,
+      tombstones,
+      conflicts,
+      lag,
+      lease: this.#levels.lease(),
+    };
+  }
+
+  admit(): void {
+    this.#isAdmitted = true;
+    this.#levels.begin();
+  }
+
+  pause(): void {
+    this.#replication?.pause();
+  }
+
+  resume(): void {
+    this.#replication?.resume();
+  }
+
+  membersChanged(): void {
+    this.#replication?.membersChanged();
+  }
+
+  async close(): Promise<void> {
+    await this.#stop();
+    await this.#replication?.close();
+    await this.#host.close();
+  }
+
+  async abandon(): Promise<void> {
+    await this.#stop();
+    this.#replication?.abandon();
+    await this.#host.abandon();
+  }
+
+  async #stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelCollection();
+    for (const remove of this.#removals) remove();
+    this.#clock.endCheck();
+    this.#splits.stop();
+    this.#merges.stop();
+    this.#expiryRounds.stop();
+    this.#parts.stop();
+    this.#forwarder.close();
+    await this.#forwardListener?.close();
+  }
+}

@@ -1,0 +1,16 @@
+import { isInheritedName } from '../../scan/index.ts';
+import { type DocumentPath, isSamePath } from './document-path.ts';
+
+/** Properties of an item, each once; undefined when more of it is looked at. */
+export type TouchedPaths = readonly DocumentPath[] | undefined;
+
+/** Looking for more names than this takes as long as parsing the item. */
+const PATHS_MAX = 8;
+const STEPS_MAX = 16;
+
+/** The same and one path more; the item itself is the path without steps. */
+export function withPath(touched: TouchedPaths, path: DocumentPath): TouchedPaths {
+  if (touched === undefined || touched.some((known) => isSamePath(known, path))) return touched;
+  const isPlain = path.length > 0 && path.length <= STEPS_MAX && !path.some(isInheritedName);
+  return isPlain && touched.length < PATHS_MAX ? [...touched, path] : undefined;
+}

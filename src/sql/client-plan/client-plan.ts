@@ -1,0 +1,392 @@
+import { assert, finish, finishInTurns, type Json, type JsonObject, type Steps } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  type EpkRange,
+  type PartitionKeyDefinition,
+  pointRange,
+  type SearchPolicies,
+} from '../../resource/index.ts';
+import { callsAggregate, isGathering as gathers } from '../binder/block.ts';
+import {
+  type CompiledQuery,
+  compileQuery,
+  frameFor,
+  type Window,
+  windowOf,
+} from '../binder/compiled-query.ts';
+import { orderPaths } from '../binder/order-key.ts';
+import { findAggregate } from '../eval/aggregates.ts';
+import { planningEnvironment } from '../eval/environment.ts';
+import { jsonSteps } from '../eval/long-values.ts';
+import { outputNames } from '../eval/projection.ts';
+import type { QuerySpec } from '../query-spec.ts';
+import { printExpression, printOrder, printOrderAsWritten, printQuery, quote } from '../syntax/printer.ts';
+import { type CallNode, COUNT_MAX, type Expression, type OrderItem, type Query } from '../syntax/syntax.ts';
+import { checkFeatures } from './client-features.ts';
+import { hybridPlan } from './hybrid-plan.ts';
+import { FIRST_RANGE, isSinglePoint, type PlanRange, partitionKeyRanges } from './partition-key-ranges.ts';
+import { FILTER_PLACEHOLDER, fromText, payloadText, rowAlias, whereText } from './rewritten-query.ts';
+
+/**
+ * The plan by which a client spreads a query over ranges and puts the answers together: what it has to do,
+ * the text that each range is to run instead (empty: the original), and the ranges. Everything in it can be
+ * executed here. The text of a filter stands in the rewritten query in place of what the client fills in
+ * when it goes on. A query that ranks by several scores has a plan of its own: see `hybridPlan`. `features`
+ * are those that the client says it has; undefined when it does not say.
+ * @throws DatabaseError `BadRequest` for a query that cannot be executed, or not by parts.
+ */
+export function planForClient(
+  spec: QuerySpec,
+  target: PlanTarget,
+  features?: ReadonlySet<string>,
+): JsonObject {
+  return finish(planSteps(compileQuery(spec.query), spec, target, features));
+}
+
+/**
+ * The same as JSON. What makes it long, a text that `prepareQuery` has made ready or the thousands of values
+ * that a partition key may have, is gone through while others have their turn.
+ */
+export function planTextInTurns(
+  spec: QuerySpec,
+  target: PlanTarget,
+  features: ReadonlySet<string> | undefined,
+  turn: () => Promise<void>,
+): string | Promise<string> {
+  const steps = planTextSteps(planSteps(compileQuery(spec.query), spec, target, features));
+  const first = steps.next();
+  return first.done === true ? first.value : turn().then(() => finishInTurns(steps, turn));
+}
+
+/** Ranges that are written at one go. */
+const RANGES_AT_ONCE = 512;
+
+function* planTextSteps(making: Steps<ClientPlan>): Steps<string> {
+  const plan = yield* making;
+  return plan.queryRanges.length > RANGES_AT_ONCE ? yield* jsonSteps(plan) : JSON.stringify(plan);
+}
+
+/**
+ * Where all rows are of a query that has those of one partition key only, or none at all: then nobody has to
+ * put parts together. Undefined of all others.
+ */
+export async function soleKeyRange(
+  compiled: CompiledQuery,
+  parameters: QuerySpec['parameters'],
+  { partitionKey, search }: PlanTarget,
+  turn: () => Promise<void>,
+): Promise<EpkRange | undefined> {
+  const frame = frameFor(compiled, parameters, planningEnvironment(search));
+  const ranges = await finishInTurns(partitionKeyRanges(compiled, frame, partitionKey), turn);
+  const [point] = isSinglePoint(ranges) ? ranges : [];
+  return point && pointRange(point.min);
+}
+
+function* planSteps(
+  compiled: CompiledQuery,
+  spec: QuerySpec,
+  target: PlanTarget,
+  features: ReadonlySet<string> | undefined,
+): Steps<ClientPlan> {
+  const frame = frameFor(compiled, spec.parameters, planningEnvironment(target.search));
+  const queryRanges = yield* partitionKeyRanges(compiled, frame, target.partitionKey);
+  const counted = countedDistinct(compiled, features);
+  if (isServableAsOne(compiled) && counted === undefined) return planAsOne(compiled, spec.query);
+  if (features !== undefined) checkFeatures(compiled.tree, features, counted !== undefined);
+  if (compiled.tree.isRanked) {
+    const hybridSearchQueryInfo = hybridPlan({ compiled, parameters: spec.parameters, frame });
+    return { partitionedQueryExecutionInfoVersion: 2, hybridSearchQueryInfo, queryRanges };
+  }
+  const query: PlannedQuery = {
+    compiled,
+    window: windowOf(compiled, frame),
+    isDescending: yield* frame.work.settled(() => compiled.ranking?.isDescending(frame)),
+    // A client sorts by score whatever ranges there are, and leaves out what OFFSET says.
+    isSinglePoint: compiled.ranking === undefined && isSinglePoint(queryRanges),
+    isCombining: compiled.isGathering || compiled.block.isDistinct,
+  };
+  const info = { ...queryInfo(query), ...(counted ?? rewritten(query)) };
+  return { partitionedQueryExecutionInfoVersion: 2, queryInfo: info, queryRanges };
+}
+
+/**
+ * Behind a query that is to be answered for the whole container, whatever range the request names: clients
+ * that follow plans always name one.
+ */
+const AS_ONE = '\n/* over all partition key ranges */';
+
+/** The request of one range is answered for all of them: nothing is left to the client. */
+function planAsOne(compiled: CompiledQuery, text: string): ClientPlan {
+  const queryInfo = { ...NOTHING_TO_DO, hasSelectValue: compiled.tree.selection.kind === 'value' };
+  return {
+    partitionedQueryExecutionInfoVersion: 2,
+    queryInfo: { ...queryInfo, rewrittenQuery: text + AS_ONE },
+    queryRanges: [{ ...FIRST_RANGE }],
+  };
+}
+
+/** Whether a plan has said that the query is to be answered for the whole container. */
+export function isPlannedAsOne({ query }: QuerySpec): boolean {
+  return query.endsWith(AS_ONE);
+}
+
+interface ClientPlan extends JsonObject {
+  readonly queryRanges: PlanRange[];
+}
+
+/** What a plan has to know of the container. */
+export interface PlanTarget {
+  readonly partitionKey: PartitionKeyDefinition;
+  readonly search: SearchPolicies;
+}
+
+/** Whether ranges can be read one after the other and their rows put side by side: nothing spans them. */
+export function isServableAcrossPartitions(compiled: CompiledQuery): boolean {
+  const { tree, order, readsItems } = compiled;
+  return (
+    readsItems &&
+    !compiled.isGathering &&
+    order.length === 0 &&
+    tree.top === undefined &&
+    tree.offset === undefined &&
+    !tree.isDistinct &&
+    !tree.isRanked
+  );
+}
+
+/**
+ * Whether rows exist only when the items of all ranges were read, and no client knows how to put them
+ * together, or groups in an order: then nobody but the server can.
+ */
+export function isServableAsOne({ block, isGathering, order }: CompiledQuery): boolean {
+  return block.inner !== undefined || (isGathering && order.length > 0);
+}
+
+/** Names of the aggregates in plans. */
+const AGGREGATE_TYPES: Readonly<Record<string, string>> = {
+  COUNT: 'Count',
+  COUNTIF: 'CountIf',
+  SUM: 'Sum',
+  AVG: 'Average',
+  MIN: 'Min',
+  MAX: 'Max',
+  MAKELIST: 'MakeList',
+  ARRAY_AGG: 'MakeList',
+  MAKESET: 'MakeSet',
+};
+
+interface PlannedQuery {
+  readonly compiled: CompiledQuery;
+  readonly window: Window;
+  /** The direction of an order by score. */
+  readonly isDescending: boolean | undefined;
+  /** One partition key: its range can do more of the work by itself. */
+  readonly isSinglePoint: boolean;
+  /** Rows of several pages or ranges become one row. */
+  readonly isCombining: boolean;
+}
+
+/** What a plan says when the server does all of the work. */
+const NOTHING_TO_DO = {
+  distinctType: 'None',
+  top: null,
+  offset: null,
+  limit: null,
+  orderBy: [],
+  orderByExpressions: [],
+  groupByExpressions: [],
+  groupByAliases: [],
+  groupByAliasToAggregateType: {},
+  aggregates: [],
+  rewrittenQuery: '',
+  hasSelectValue: false,
+  dCountInfo: null,
+  hasNonStreamingOrderBy: false,
+} as const satisfies JsonObject;
+
+function queryInfo({ compiled, window, isSinglePoint, isCombining }: PlannedQuery): JsonObject {
+  const { tree } = compiled;
+  // A single partition leaves rows out by itself, unless its rows have to be combined first.
+  const hasWindow = tree.offset !== undefined && (isCombining || !isSinglePoint);
+  return {
+    ...NOTHING_TO_DO,
+    distinctType: tree.isDistinct ? (isOrderedDistinct(tree) ? 'Ordered' : 'Unordered') : 'None',
+    top: tree.top === undefined ? null : window.take,
+    offset: hasWindow ? window.skip : null,
+    limit: hasWindow ? window.take : null,
+    hasSelectValue: tree.selection.kind === 'value',
+  };
+}
+
+/** Whether equal rows come one after the other: what is selected is what it is ordered by. */
+function isOrderedDistinct({ selection, orderBy }: Query): boolean {
+  if (orderBy === undefined || selection.kind === 'star') return false;
+  const selected =
+    selection.kind === 'value' ? [selection.expression] : selection.items.map((item) => item.expression);
+  const texts = selected.map(printExpression);
+  return (
+    texts.length === orderBy.length &&
+    orderBy.every((item, index) => printExpression(item.expression) === texts[index])
+  );
+}
+
+/** The parts of the plan that depend on the class of the query. */
+function rewritten(query: PlannedQuery): JsonObject {
+  const { compiled, isCombining, isSinglePoint } = query;
+  const { tree } = compiled;
+  if (compiled.isGathering) return rewriteGroups(compiled);
+  if (tree.orderBy !== undefined && compiled.ranking === undefined) orderPaths(compiled.order);
+  // The one range that has rows runs the original text: nothing of the order or the window is left to do.
+  if (tree.offset !== undefined && isSinglePoint && !isCombining) return {};
+  if (tree.orderBy !== undefined) return rewriteOrder(query, tree.orderBy);
+  if (tree.isDistinct && (tree.top !== undefined || tree.offset !== undefined))
+    return { rewrittenQuery: printQuery({ ...tree, top: undefined, offset: undefined, limit: undefined }) };
+  if (tree.offset === undefined) return {};
+  return { rewrittenQuery: printQuery({ ...tree, offset: undefined, limit: undefined }) + windowText(query) };
+}
+
+/**
+ * OFFSET and LIMIT for one range: rows to be left out are chosen among those of all ranges, so none is
+ * here. Rows that are combined first are not counted in a range.
+ */
+function windowText({ compiled, window, isCombining }: PlannedQuery): string {
+  if (compiled.tree.offset === undefined || isCombining) return '';
+  const { skip, take } = window;
+  return ` OFFSET 0 LIMIT ${Math.min(COUNT_MAX, skip + take)}`;
+}
+
+function rewriteOrder(query: PlannedQuery, orderBy: readonly OrderItem[]): JsonObject {
+  const { compiled, window } = query;
+  const { tree, ranking } = compiled;
+  const alias = rowAlias(compiled);
+  const { payload, definedness } = payloadText(compiled, alias);
+  const keys = orderBy.map((item) => printExpression(item.expression));
+  const items = keys.map((key) => `{"item": ${key}}`).join(', ');
+  const conditions = [
+    tree.where && `(${printExpression(tree.where)})`,
+    definedness,
+    `(${FILTER_PLACEHOLDER})`,
+  ];
+  const where = conditions.filter((condition) => condition !== undefined).join(' AND ');
+  const order = ranking === undefined ? printOrder(orderBy) : printOrderAsWritten(orderBy);
+  const top = tree.top === undefined || query.isCombining ? '' : `TOP ${window.take} `;
+  return {
+    orderBy: orderBy.map((item) => ((query.isDescending ?? item.isDescending) ? 'Descending' : 'Ascending')),
+    hasNonStreamingOrderBy: ranking !== undefined,
+    orderByExpressions: keys,
+    rewrittenQuery:
+      `SELECT ${top}${alias}._rid, [${items}] AS orderByItems, ${payload} AS payload${fromText(compiled)} ` +
+      `WHERE (${where}) ORDER BY ${order}${windowText(query)}`,
+  };
+}
+
+/** Aggregates and GROUP BY: each range gives its groups, with its share of every aggregate. */
+function rewriteGroups(compiled: CompiledQuery): JsonObject {
+  const { selection, where, groupBy } = compiled.tree;
+  const rest = `${fromText(compiled)}${whereText(where)}`;
+  const keys = (groupBy ?? []).map(printExpression);
+  const items = keys.map((key) => `{"item": ${key}}`).join(', ');
+  const start = groupBy === undefined ? 'SELECT' : `SELECT [${items}] AS groupByItems,`;
+  const end = groupBy === undefined ? rest : `${rest} GROUP BY ${keys.join(', ')}`;
+  const group = { groupByExpressions: keys };
+  assert(selection.kind !== 'star', 'only expressions are grouped');
+  if (selection.kind === 'value') {
+    const { expression } = selection;
+    const call = soleAggregate(expression);
+    const payload = call === undefined ? printExpression(expression) : `[${partText(call)}]`;
+    return {
+      ...group,
+      aggregates: call === undefined ? [] : [typeOf(call)],
+      rewrittenQuery:
+        groupBy === undefined ? `SELECT VALUE ${payload}${rest}` : `${start} ${payload} AS payload${end}`,
+    };
+  }
+  const names = outputNames(selection.items);
+  const types: { [alias: string]: Json } = Object.create(null) as JsonObject;
+  const members = selection.items.map(({ expression }, index) => {
+    const name = names[index] ?? '';
+    const call = soleAggregate(expression);
+    types[name] = call === undefined ? null : typeOf(call);
+    return `${quote(name)}: ${call === undefined ? printExpression(expression) : partText(call)}`;
+  });
+  return {
+    ...group,
+    groupByAliases: names,
+    groupByAliasToAggregateType: types,
+    rewrittenQuery: `${start} {${members.join(', ')}} AS payload${end}`,
+  };
+}
+
+/**
+ * `SELECT COUNT(1) FROM (SELECT DISTINCT …)`, for clients that count distinct rows of all ranges themselves:
+ * the ranges give the rows. Undefined for every other query, and for other clients.
+ */
+function countedDistinct(
+  { tree, block }: CompiledQuery,
+  features: ReadonlySet<string> | undefined,
+): JsonObject | undefined {
+  const { selection, from, where, groupBy, isDistinct } = tree;
+  const [source, joined] = from ?? [];
+  if (features?.has('DCount') !== true || joined !== undefined || source?.collection.kind !== 'subquery')
+    return undefined;
+  const { query } = source.collection;
+  // A range would make these rows of its own items alone.
+  if (block.inner === undefined || gathers(block.inner.block)) return undefined;
+  // A client counts last: its window would cut the rows, and not the count.
+  if (tree.top !== undefined || tree.offset !== undefined) return undefined;
+  const isPlain = query.isDistinct && where === undefined;
+  if (!isPlain || groupBy !== undefined || isDistinct || source.iterates || selection.kind === 'star')
+    return undefined;
+  const [item, second] = selection.kind === 'list' ? selection.items : [selection];
+  const call = item?.expression;
+  if (second !== undefined || call?.kind !== 'call' || call.name.toUpperCase() !== 'COUNT') return undefined;
+  const [operand] = call.operands;
+  const countsRows =
+    (operand?.kind === 'constant' && operand.value !== undefined) ||
+    (operand?.kind === 'name' && operand.name === source.alias);
+  if (!countsRows) return undefined;
+  const [name] = selection.kind === 'list' ? outputNames(selection.items) : [''];
+  return {
+    distinctType: 'Unordered',
+    dCountInfo: { dCountAlias: name ?? '' },
+    rewrittenQuery: printQuery(query),
+  };
+}
+
+function composition(): DatabaseError {
+  return new DatabaseError('BadRequest', 'Compositions of aggregates and other expressions are not allowed.');
+}
+
+/** The aggregate that the expression is; undefined when it calls none. */
+function soleAggregate(expression: Expression): CallNode | undefined {
+  if (!callsAggregate(expression)) return undefined;
+  if (expression.kind !== 'call' || !callsAggregate({ ...expression, operands: [] })) throw composition();
+  return expression;
+}
+
+function typeOf(call: CallNode): string {
+  const aggregate = findAggregate(call.name);
+  const type = aggregate && AGGREGATE_TYPES[aggregate.name];
+  assert(type !== undefined, 'every aggregate has a name in plans');
+  return type;
+}
+
+/** One range's share of an aggregate, in the form that clients add up. */
+function partText(call: CallNode): string {
+  const [operand] = call.operands;
+  assert(operand !== undefined, 'compiling checks the argument count');
+  const x = printExpression(operand);
+  const type = typeOf(call);
+  switch (type) {
+    case 'Average':
+      return `{"item": {"sum": SUM(${x}), "count": COUNT(${x})}}`;
+    case 'Min':
+    case 'Max': {
+      const name = type === 'Min' ? 'min' : 'max';
+      const extreme = `${type.toUpperCase()}(${x})`;
+      return `{"item": ${extreme}, "item2": {"${name}": ${extreme}, "count": COUNT(${x})}}`;
+    }
+    default:
+      return `{"item": ${call.name.toUpperCase()}(${x})}`;
+  }
+}

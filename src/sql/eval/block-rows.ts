@@ -1,0 +1,173 @@
+import type { Steps } from '../../base/index.ts';
+import type { Value } from '../../scan/index.ts';
+import type { Frame } from '../binder/binder.ts';
+import type { Block } from '../binder/block.ts';
+import { type MemoryCount, QueryMemory } from '../execution/query-memory.ts';
+import type { Predicate } from './evaluate.ts';
+import { DistinctRows, Groups } from './grouping.ts';
+import { LATER } from './long-work.ts';
+import { RowCursor } from './row-levels.ts';
+import { PENDING_CALL } from './user-functions.ts';
+
+/** Gives the rows of a query to `visit`, which ends it with false. */
+export type RowVisitor = (row: Exclude<Value, undefined>) => boolean;
+
+/** Reads the rows of a query inside a query for the row that is in the frame. */
+export interface RowReader {
+  /** At one go. `LATER` when that would take long: then what was visited does not count. */
+  readonly read: (frame: Frame, visit: RowVisitor) => undefined | typeof LATER;
+  /** In pieces. */
+  readonly steps: (frame: Frame, visit: RowVisitor) => Steps<void>;
+}
+
+/** Elements looked at before asking whether it was enough. */
+const STEPS_AT_ONCE = 512;
+
+export function rowReader(block: Block): RowReader {
+  // One evaluation at one go runs to its end before another can begin, so they can share what they need.
+  const shared = new RowReading(block, false);
+  const { grouping } = block;
+  return {
+    read(frame, visit) {
+      // What is made at one go is little.
+      const memory = new QueryMemory();
+      const groups = grouping && new Groups(grouping, memory);
+      const give = emitter(block, frame, visit, memory);
+      shared.begin();
+      if (shared.advance(frame, groups === undefined ? give : adder(groups, frame)) === 'busy') return LATER;
+      for (const group of groups?.all() ?? []) {
+        groups?.show(group, frame);
+        if (!give()) return undefined;
+        frame.work.effort += block.effort;
+        if (frame.work.isDue) return LATER;
+      }
+      return undefined;
+    },
+    *steps(frame, visit) {
+      const reading = new RowReading(block, true);
+      const groups = grouping && new Groups(grouping, frame.work);
+      const give = emitter(block, frame, visit, frame.work);
+      const take = groups === undefined ? give : adder(groups, frame);
+      reading.begin();
+      const advance = () => reading.advance(frame, take);
+      while ((yield* frame.work.settled(advance)) === 'busy') yield;
+      let place = 0;
+      for (const group of groups?.all() ?? []) {
+        groups?.show(group, frame);
+        if (!(yield* frame.work.settled(give))) return;
+        if (++place % STEPS_AT_ONCE === 0) yield;
+      }
+    },
+  };
+}
+
+/**
+ * The rows that the sources of a query make, as they come; able to go on where an evaluation was put off.
+ */
+class RowReading {
+  readonly #block: Block;
+  readonly #isResumed: boolean;
+  readonly #cursor: RowCursor;
+  #isBegun = false;
+  /** A row was found and not yet taken. */
+  #hasRow = false;
+
+  constructor(block: Block, isResumed: boolean) {
+    this.#block = block;
+    this.#isResumed = isResumed;
+    this.#cursor = new RowCursor(block.levels, isResumed);
+  }
+
+  begin(): void {
+    this.#isBegun = false;
+    this.#hasRow = false;
+  }
+
+  /** Has rows taken; `busy` when it was enough for one go. */
+  advance(frame: Frame, take: () => boolean): 'end' | 'busy' {
+    try {
+      return this.#advance(frame, take);
+    } catch (error) {
+      if (error === PENDING_CALL && this.#isBegun) this.#askAhead(frame);
+      throw error;
+    }
+  }
+
+  /**
+   * A function has to be called for the present row: asks for the calls that the next rows need too, as far
+   * as there is time. To begin to run functions takes longer than hundreds of calls.
+   */
+  #askAhead(frame: Frame): void {
+    const { levels, grouping, projection, effort } = this.#block;
+    const { slots, work } = frame;
+    const present = levels.map(({ slot }) => slots[slot]);
+    const cursor = this.#cursor.ahead((level) => ({
+      ...level,
+      values: () => known(level.values, frame) ?? [],
+      filter: level.filter && (() => known(level.filter as Predicate, frame) === true),
+    }));
+    work.lookAhead(() => {
+      while (cursor.next(frame, STEPS_AT_ONCE) === 'row') {
+        if (grouping === undefined) known(projection.value, frame);
+        for (const { evaluate } of grouping?.keys ?? []) known(evaluate, frame);
+        for (const { operand } of grouping?.aggregates ?? []) known(operand, frame);
+        work.effort += effort;
+        work.rest();
+      }
+    });
+    for (const [place, { slot }] of levels.entries()) slots[slot] = present[place];
+  }
+
+  #advance(frame: Frame, take: () => boolean): 'end' | 'busy' {
+    const { work } = frame;
+    if (!this.#isBegun) {
+      const { predicate } = this.#block;
+      if (predicate !== undefined && !predicate(frame)) return 'end';
+      this.#cursor.begin(frame);
+      this.#isBegun = true;
+    }
+    for (;;) {
+      if (!this.#hasRow) {
+        const found = this.#cursor.next(frame, STEPS_AT_ONCE);
+        if (found === 'end') return 'end';
+        this.#hasRow = found === 'row';
+      }
+      if (this.#hasRow) {
+        if (!take()) return 'end';
+        this.#hasRow = false;
+        work.countRow();
+        work.effort += this.#block.effort;
+        if (this.#isResumed) work.commit();
+      }
+      if (work.isDue) return 'busy';
+    }
+  }
+}
+
+/** Undefined when a function has to be called first. */
+function known<T>(evaluate: (frame: Frame) => T, frame: Frame): T | undefined {
+  try {
+    return evaluate(frame);
+  } catch (error) {
+    if (error !== PENDING_CALL) throw error;
+    return undefined;
+  }
+}
+
+function adder(groups: Groups, frame: Frame): () => boolean {
+  return () => {
+    groups.add(frame);
+    return true;
+  };
+}
+
+/** Makes a row of what the frame holds, unless it has no value or came before. */
+function emitter(block: Block, frame: Frame, visit: RowVisitor, memory: MemoryCount): () => boolean {
+  const distinct = block.isDistinct ? new DistinctRows(memory, block.site) : undefined;
+  const { value } = block.projection;
+  return () => {
+    const row = value(frame);
+    if (row === undefined || distinct?.add(row, frame) === false) return true;
+    return visit(row);
+  };
+}

@@ -1,0 +1,453 @@
+import { assert, finish, type Json, type Steps, unreachable } from '../../base/index.ts';
+import { elementOf, emptyObject, isInheritedName, isPrimitive, memberOf } from '../../scan/index.ts';
+import { type Binder, type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import { faultOfCall } from '../binder/call-faults.ts';
+import { pathOf } from '../binder/document-path.ts';
+import { isLiteral } from '../binder/literal.ts';
+import { withPath } from '../binder/touched-paths.ts';
+import { lastPrepared } from '../functions/built-in-function.ts';
+import { findFunction } from '../functions/function-table.ts';
+import {
+  type ArrayNode,
+  type BinaryNode,
+  type CallNode,
+  type ConstantNode,
+  type Expression,
+  type InNode,
+  type LikeNode,
+  type LogicalNode,
+  type NameNode,
+  partsOf,
+  type UnaryNode,
+} from '../syntax/syntax.ts';
+import { isAggregateName } from './aggregates.ts';
+import { NO_ENVIRONMENT } from './environment.ts';
+import { callOf, onceInExecution, userCallOf } from './function-call.ts';
+import { compileLike, likeEffort, likeSteps, matchesLike } from './like-pattern.ts';
+import { EFFORT_OF_LARGE, LATER, LongWork } from './long-work.ts';
+import {
+  compileBetween,
+  compileBinary,
+  compileCalculation,
+  isArithmetic,
+  isEqual,
+  negate,
+} from './operators.ts';
+import { NO_FUNCTIONS } from './user-functions.ts';
+import { arrayOf, constantOf, literalArrayOf, literalOf, objectOf } from './whole-numbers.ts';
+
+/** Whether a row is kept: the expression is exactly true. */
+export type Predicate = (frame: Frame) => boolean;
+
+/**
+ * Turns a tree into a closure, once per query text; rows then cost calls and no look-ups. What needs no row
+ * and no parameter is evaluated here. @throws DatabaseError `BadRequest` for names and functions that do not
+ * exist, wrong argument counts, and constructs that cannot be executed.
+ */
+export function compileExpression(expression: Expression, binder: Binder): Evaluator {
+  const prepared = binder.preparedOf(expression);
+  if (prepared !== undefined) return prepared;
+  binder.steps.add();
+  if (expression.kind === 'constant') return literalOf(expression);
+  const array = expression.kind === 'array' ? arrayInText(expression) : undefined;
+  // Shared by all rows: nothing changes a value.
+  if (array !== undefined) return array;
+  const evaluator = compileNode(expression, binder);
+  if (!isLiteral(expression)) return evaluator;
+  const frame = frameOfText();
+  const value = frame.work.attempt(() => evaluator(frame));
+  // What takes long is worked out once for each execution, while others have their turn. So is what may be
+  // large: there its memory counts, and it is not kept with the text.
+  if (value === LATER || frame.work.effort > EFFORT_OF_LARGE) return onceInExecution(evaluator, binder);
+  return constantOf(evaluator, value, frame);
+}
+
+/** For what needs no row and no parameter. */
+function frameOfText(): Frame {
+  const work = new LongWork();
+  return { slots: [], parameters: [], environment: NO_ENVIRONMENT, functions: NO_FUNCTIONS, work };
+}
+
+/** The same, of a long text piece by piece. */
+export function* expressionSteps(expression: Expression, binder: Binder): Steps<Evaluator> {
+  const isPrepared = binder.preparedOf(expression) !== undefined;
+  const size = binder.isPiecemeal && !isPrepared ? binder.sizeOf(expression) : 0;
+  if (size > LONG_LIST) yield;
+  if (size > AT_ONCE_MAX) yield* prepareSteps(expression, binder);
+  return compileExpression(expression, binder);
+}
+
+/** Expressions with up to so many parts are compiled at one go. */
+const AT_ONCE_MAX = 32;
+/** So many constants are looked at as fast as one part is compiled. */
+const CONSTANTS_LIKE_PART = 32;
+/** More than so many parts take a turn of their own whenever they are gone through. */
+const LONG_LIST = 2_048;
+
+/**
+ * Compiles an expression after its parts, which it then finds compiled: nothing is long at one go. Calls of
+ * aggregates look at their operands in their own way, and group keys do not look at their parts at all.
+ */
+function* prepareSteps(expression: Expression, binder: Binder): Steps<void> {
+  if (expression.kind === 'subquery') binder.prepare(expression, yield* binder.subquerySteps(expression));
+  else if (!isCompiledAsOne(expression, binder)) {
+    const parts = compiledPartsOf(expression, binder);
+    for (let place = 0; place < parts.length; place++) {
+      const part = parts[place] as Expression;
+      if (part.kind === 'constant') binder.steps.add(place % CONSTANTS_LIKE_PART === 0 ? 1 : 0);
+      else if (binder.sizeOf(part) > AT_ONCE_MAX) yield* prepareSteps(part, binder);
+      else binder.prepare(part, compileExpression(part, binder));
+      if (binder.steps.isDue()) yield;
+    }
+    // A long list is gone through a few more times when it is compiled.
+    binder.steps.add(Math.floor(parts.length / CONSTANTS_LIKE_PART));
+    if (binder.steps.isDue()) yield;
+    binder.prepare(expression, compileExpression(expression, binder));
+    // Whoever has it as a part looks at all of it again.
+    if (parts.length > LONG_LIST) yield;
+  }
+}
+
+/** What is compiled before an expression is. */
+function compiledPartsOf(expression: Expression, binder: Binder): readonly Expression[] {
+  if (expression.kind !== 'binary' || !isArithmetic(expression.operator)) return partsOf(expression);
+  const { first, rest } = chainOf(expression, binder);
+  return [first, ...rest.map(({ right }) => right)];
+}
+
+function isCompiledAsOne(expression: Expression, binder: Binder): boolean {
+  if (expression.kind === 'call' && !expression.isUserDefined && isAggregateName(expression.name))
+    return true;
+  return binder.groupKeySlot(expression) !== undefined;
+}
+
+/**
+ * As `compileExpression`, for conditions; false and undefined need not be told apart, so terms may be
+ * skipped.
+ */
+export function compilePredicate(expression: Expression, binder: Binder): Predicate {
+  return finish(predicateSteps(expression, binder));
+}
+
+export function* predicateSteps(expression: Expression, binder: Binder): Steps<Predicate> {
+  if (expression.kind !== 'logical') {
+    const evaluator = yield* expressionSteps(expression, binder);
+    return (frame) => evaluator(frame) === true;
+  }
+  const terms: Predicate[] = [];
+  for (const term of expression.terms) {
+    terms.push(yield* predicateSteps(term, binder));
+    if (binder.steps.isDue()) yield;
+  }
+  if (expression.operator === 'AND') {
+    return (frame) => {
+      for (const term of terms) if (!term(frame)) return false;
+      return true;
+    };
+  }
+  return (frame) => {
+    for (const term of terms) if (term(frame)) return true;
+    return false;
+  };
+}
+
+function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Binder): Evaluator {
+  const key = binder.groupKeySlot(expression);
+  // A key that is a literal may be part of a larger one, which is evaluated before there are groups.
+  if (key !== undefined && !isLiteral(expression)) return (frame) => frame.slots[key];
+  switch (expression.kind) {
+    case 'parameter': {
+      const slot = binder.parameterSlot(expression.name);
+      return (frame) => frame.parameters[slot];
+    }
+    case 'name': {
+      if (isInfinite(expression, binder)) return () => undefined;
+      const slot = binder.slotOf(expression.name, expression.location);
+      if (slot === ITEM_SLOT) binder.touched = undefined;
+      return (frame) => frame.slots[slot];
+    }
+    case 'member': {
+      const { touched } = binder;
+      const object = compileExpression(expression.object, binder);
+      const path = pathOf(expression, { has: (name) => binder.isItem(name) });
+      // Of what the object is only this member is looked at.
+      if (path !== undefined) binder.touched = withPath(touched, path);
+      return compileMember(object, expression.name);
+    }
+    case 'element':
+      if (!isPlainIndex(expression.index)) {
+        const message = "The specified query includes 'member indexer' which is currently not supported.";
+        binder.report({ code: 'SC2990', message, location: expression.span });
+      }
+      return compileElement(
+        compileExpression(expression.object, binder),
+        compileExpression(expression.index, binder),
+      );
+    case 'unary':
+      return compileUnary(expression, binder);
+    case 'binary':
+      return isArithmetic(expression.operator)
+        ? compileChain(expression, binder)
+        : compileBinary(
+            expression.operator,
+            compileExpression(expression.left, binder),
+            compileExpression(expression.right, binder),
+            binder,
+          );
+    case 'logical':
+      return compileLogical(expression, binder);
+    case 'conditional': {
+      const condition = compileExpression(expression.condition, binder);
+      const whenTrue = compileExpression(expression.whenTrue, binder);
+      const otherwise = compileExpression(expression.otherwise, binder);
+      return (frame) => (condition(frame) === true ? whenTrue(frame) : otherwise(frame));
+    }
+    case 'in':
+      return negate(compileIn(expression, binder), expression.negated);
+    case 'between': {
+      const operand = compileExpression(expression.operand, binder);
+      const low = compileExpression(expression.low, binder);
+      const high = compileExpression(expression.high, binder);
+      return negate(compileBetween(operand, low, high), expression.negated);
+    }
+    case 'like':
+      return negate(compileLikeNode(expression, binder), expression.negated);
+    case 'call':
+      return compileCall(expression, binder);
+    case 'array':
+      return compileArray(expression.elements, binder);
+    case 'object':
+      return compileObject(expression.members, binder);
+    case 'subquery':
+      return finish(binder.subquerySteps(expression));
+    default:
+      return unreachable(expression);
+  }
+}
+
+/** A calculation from left to right: `first`, and what follows it with the operator before it. */
+interface Chain {
+  readonly first: Expression;
+  readonly rest: readonly BinaryNode[];
+}
+
+/** `a + b - c`, as far to the left as nobody knows a part of it as something else. */
+function chainOf(last: BinaryNode, binder: Binder): Chain {
+  const rest = [last];
+  let first = last.left;
+  while (first.kind === 'binary' && isArithmetic(first.operator)) {
+    if (binder.preparedOf(first) !== undefined || binder.groupKeySlot(first) !== undefined) break;
+    rest.push(first);
+    first = first.left;
+  }
+  return { first, rest: rest.reverse() };
+}
+
+function compileChain(last: BinaryNode, binder: Binder): Evaluator {
+  const { first, rest } = chainOf(last, binder);
+  const start = compileExpression(first, binder);
+  const steps = rest.map(({ operator, right }) => ({ operator, operand: compileExpression(right, binder) }));
+  const [only] = steps;
+  if (only !== undefined && steps.length === 1)
+    return compileBinary(only.operator, start, only.operand, binder);
+  binder.steps.add(steps.length - 1);
+  return compileCalculation(start, steps);
+}
+
+function compileMember(object: Evaluator, name: string): Evaluator {
+  if (isInheritedName(name)) return (frame) => memberOf(object(frame), name);
+  return (frame) => {
+    const value = object(frame);
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
+    return value[name];
+  };
+}
+
+/** A number or a text, or a parameter with one: the service takes nothing else. */
+function isPlainIndex(index: Expression): boolean {
+  if (index.kind === 'parameter') return true;
+  if (index.kind === 'unary' && index.operator === '-') return index.operand.kind === 'constant';
+  return index.kind === 'constant' && (typeof index.value === 'number' || typeof index.value === 'string');
+}
+
+function compileElement(object: Evaluator, index: Evaluator): Evaluator {
+  return (frame) => {
+    const value = object(frame);
+    const key = index(frame);
+    if (typeof key === 'string') return memberOf(value, key);
+    return typeof key === 'number' ? elementOf(value, key) : undefined;
+  };
+}
+
+function compileUnary(node: UnaryNode, binder: Binder): Evaluator {
+  if (node.operator === '-' && node.operand.kind === 'constant' && node.operand.digits !== undefined)
+    return literalOf({ kind: 'constant', value: -Number(node.operand.digits), digits: -node.operand.digits });
+  const operand = compileExpression(node.operand, binder);
+  const ofNumber = (evaluate: (x: number) => number): Evaluator => {
+    return (frame) => {
+      const x = operand(frame);
+      return typeof x === 'number' ? evaluate(x) : undefined;
+    };
+  };
+  switch (node.operator) {
+    case 'NOT':
+      return negate(operand, true);
+    case '-':
+      return ofNumber((x) => -x);
+    case '+':
+      return ofNumber((x) => x);
+    case '~':
+      return ofNumber((x) => ~x);
+    default:
+      return unreachable(node.operator);
+  }
+}
+
+function compileLogical(node: LogicalNode, binder: Binder): Evaluator {
+  const terms = node.terms.map((term) => compileExpression(term, binder));
+  // One term with this value decides: false for AND, true for OR.
+  const decisive = node.operator === 'OR';
+  return (frame) => {
+    let isKnown = true;
+    for (const term of terms) {
+      const value = term(frame);
+      if (value === decisive) return decisive;
+      if (value !== !decisive) isKnown = false;
+    }
+    return isKnown ? !decisive : undefined;
+  };
+}
+
+function compileIn(node: InNode, binder: Binder): Evaluator {
+  const operand = compileExpression(node.operand, binder);
+  const values = node.items.length > 4 ? constantsOf(node.items) : undefined;
+  if (values !== undefined) {
+    const constants = new Set(values);
+    return (frame) => {
+      const value = operand(frame);
+      return value === undefined ? undefined : isPrimitive(value) && constants.has(value);
+    };
+  }
+  const items = node.items.map((item) => compileExpression(item, binder));
+  const site = binder.newSite();
+  return (frame) => {
+    const value = operand(frame);
+    if (value === undefined) return undefined;
+    for (const item of items) {
+      const candidate = item(frame);
+      if (candidate !== undefined && isEqual(value, candidate, site, frame) === true) return true;
+    }
+    return false;
+  };
+}
+
+function compileLikeNode(node: LikeNode, binder: Binder): Evaluator {
+  const operand = compileExpression(node.operand, binder);
+  const pattern = compileExpression(node.pattern, binder);
+  const prepare = lastPrepared((text: string) => compileLike(text, node.escape));
+  const site = binder.newSite();
+  return (frame) => {
+    const text = operand(frame);
+    const patternText = pattern(frame);
+    if (typeof text !== 'string' || typeof patternText !== 'string') return undefined;
+    const prepared = prepare(patternText);
+    if (prepared === undefined) return undefined;
+    return frame.work.valueOf(
+      site,
+      likeEffort(prepared, text),
+      () => matchesLike(prepared, text),
+      () => likeSteps(prepared, text),
+    );
+  };
+}
+
+function compileCall(node: CallNode, binder: Binder): Evaluator {
+  const [first] = node.operands;
+  const aggregate = binder.aggregateSlot(node, () => {
+    assert(first !== undefined, 'the binder checks the argument count first');
+    return compileExpression(first, binder);
+  });
+  if (aggregate !== undefined) return (frame) => frame.slots[aggregate];
+  if (node.isUserDefined) {
+    binder.calls.userDefined++;
+    const { name } = node;
+    const operands = node.operands.map((operand) => compileExpression(operand, binder));
+    return userCallOf(name, operands, binder.newSite());
+  }
+  const found = findFunction(node.name);
+  const operands = node.operands.map((operand) => compileExpression(operand, binder));
+  const fault = faultOfCall(node, found, (place) => {
+    const frame = frameOfText();
+    const options = frame.work.attempt(() => operands[place]?.(frame));
+    // Options that take long are checked when they are used, as those in parameters are.
+    return options === LATER ? undefined : options;
+  });
+  if (fault !== undefined) binder.report(fault);
+  if (found === undefined || fault !== undefined) return () => undefined;
+  if (found.name === 'TOSTRING' && first?.kind === 'name' && isInfinite(first, binder))
+    return () => first.name;
+  binder.calls[found.volatility]++;
+  const paths = node.operands.map((operand) => pathOf(operand, { has: (name) => binder.isItem(name) }));
+  const evaluator = callOf(found, operands, { paths }, binder.newSite());
+  // What is constant in the text was evaluated when it was compiled.
+  return isLiteral(node, 'execution') && !isLiteral(node) ? onceInExecution(evaluator, binder) : evaluator;
+}
+
+/**
+ * `NaN` and `Infinity`, unless something else is named so. They are no values, so nothing but their text is
+ * known of them; clients write them for such constants.
+ */
+function isInfinite({ name }: NameNode, binder: Binder): boolean {
+  return (name === 'NaN' || name === 'Infinity') && !binder.isKnown(name);
+}
+
+/** An array whose elements are all in the text. */
+function arrayInText({ elements }: ArrayNode): Evaluator | undefined {
+  const constants = constantsOf(elements);
+  if (constants === undefined) return undefined;
+  const array = constants.includes(undefined) ? constants.filter((value) => value !== undefined) : constants;
+  return literalArrayOf(array as Json[], elements);
+}
+
+function compileArray(list: readonly Expression[], binder: Binder): Evaluator {
+  const elements = list.map((element) => compileExpression(element, binder));
+  const evaluate = (frame: Frame) => {
+    const array: Json[] = [];
+    for (const element of elements) {
+      const value = element(frame);
+      if (value !== undefined) array.push(value);
+    }
+    return array;
+  };
+  return arrayOf(evaluate, elements, binder);
+}
+
+/** The values, when all are in the text. */
+function constantsOf(list: readonly Expression[]): ConstantNode['value'][] | undefined {
+  const values: ConstantNode['value'][] = [];
+  for (const item of list) {
+    const isNegative = item.kind === 'unary' && item.operator === '-';
+    const literal = isNegative ? item.operand : item;
+    if (literal.kind !== 'constant') return undefined;
+    if (!isNegative) values.push(literal.value);
+    else if (typeof literal.value === 'number') values.push(-literal.value);
+    else return undefined;
+  }
+  return values;
+}
+
+function compileObject(
+  members: readonly { readonly name: string; readonly value: Expression }[],
+  binder: Binder,
+): Evaluator {
+  const compiled = members.map(({ name, value }) => ({ name, evaluate: compileExpression(value, binder) }));
+  const evaluate = (frame: Frame) => {
+    const object = emptyObject();
+    for (const { name, evaluate } of compiled) {
+      const value = evaluate(frame);
+      if (value !== undefined) object[name] = value;
+    }
+    return object;
+  };
+  return objectOf(evaluate, compiled, binder);
+}

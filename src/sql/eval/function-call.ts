@@ -1,0 +1,172 @@
+/** Calls of functions as closures. */
+import { assert, finish, type Json } from '../../base/index.ts';
+import type { Value } from '../../scan/index.ts';
+import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
+import type {
+  BuiltInFunction,
+  CallSite,
+  EnvironmentFunction,
+  Evaluate,
+  LongForm,
+} from '../functions/built-in-function.ts';
+import { effortOf, jsonSteps } from './long-values.ts';
+import { EFFORT_AT_ONCE } from './long-work.ts';
+import { exactWriterOf, integerCallOf, withDigitsOf } from './whole-numbers.ts';
+
+/** For what depends on no row; frames are made for one execution. */
+export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator {
+  const slot = binder.newSlot();
+  return withDigitsOf(evaluator, (frame) => {
+    const known = frame.slots[slot];
+    if (Array.isArray(known)) return known[0];
+    const value = evaluator(frame);
+    frame.work.keepConstant(value);
+    frame.slots[slot] = value === undefined ? [] : [value];
+    return value;
+  });
+}
+
+/** Calls with few operands are spelt out: gathering operands would cost more than most functions do. */
+export function callOf(
+  found: BuiltInFunction,
+  operands: readonly Evaluator[],
+  call: CallSite,
+  site: number,
+): Evaluator {
+  if (found.volatility !== 'immutable') return callIn(found, operands, call, site);
+  const [first] = operands;
+  const write = found.isText === true && first !== undefined ? exactWriterOf(first) : undefined;
+  if (write !== undefined) return write;
+  const evaluate = found.bind();
+  if (found.long !== undefined) return longCallOf(evaluate, found.long(), operands, site);
+  const plain = plainCallOf(evaluate, operands);
+  return found.integers === undefined ? plain : integerCallOf(plain, found.integers, operands);
+}
+
+function plainCallOf(evaluate: Evaluate, operands: readonly Evaluator[]): Evaluator {
+  const [first, second, third] = operands;
+  if (first !== undefined && operands.length === 1) return (frame) => evaluate(first(frame));
+  if (first !== undefined && second !== undefined && operands.length === 2) {
+    return (frame) => evaluate(first(frame), second(frame));
+  }
+  if (first !== undefined && second !== undefined && third !== undefined && operands.length === 3) {
+    return (frame) => evaluate(first(frame), second(frame), third(frame));
+  }
+  return (frame) => evaluate(...operands.map((operand) => operand(frame)));
+}
+
+/** A call of a function that may take long for large operands, and of which others cost one look. */
+function longCallOf(
+  evaluate: Evaluate,
+  { effort, steps, isAlwaysCounted = false }: LongForm,
+  operands: readonly Evaluator[],
+  site: number,
+): Evaluator {
+  const evaluateLong = (frame: Frame, values: readonly Value[]): Value =>
+    frame.work.valueOf(
+      site,
+      effort(...values),
+      // `evaluate` would compile a second time the pattern that `effort` has just compiled.
+      () => (isAlwaysCounted ? finish(steps(...values)) : evaluate(...values)),
+      () => steps(...values),
+    );
+  if (isAlwaysCounted) {
+    return (frame) =>
+      evaluateLong(
+        frame,
+        operands.map((operand) => operand(frame)),
+      );
+  }
+  const [first, second, third] = operands;
+  if (first !== undefined && operands.length === 1) {
+    return (frame) => {
+      const a = first(frame);
+      return isSmall(a) ? evaluate(a) : evaluateLong(frame, [a]);
+    };
+  }
+  if (first !== undefined && second !== undefined && operands.length === 2) {
+    return (frame) => {
+      const a = first(frame);
+      const b = second(frame);
+      return isSmall(a) && isSmall(b) ? evaluate(a, b) : evaluateLong(frame, [a, b]);
+    };
+  }
+  if (first !== undefined && second !== undefined && third !== undefined && operands.length === 3) {
+    return (frame) => {
+      const a = first(frame);
+      const b = second(frame);
+      const c = third(frame);
+      return isSmall(a) && isSmall(b) && isSmall(c) ? evaluate(a, b, c) : evaluateLong(frame, [a, b, c]);
+    };
+  }
+  return (frame) => {
+    const values = operands.map((operand) => operand(frame));
+    return values.every(isSmall) ? evaluate(...values) : evaluateLong(frame, values);
+  };
+}
+
+/** Texts up to this length are not counted. */
+const SMALL_TEXT_MAX = 128;
+
+function isSmall(value: Value): boolean {
+  if (typeof value === 'string') return value.length <= SMALL_TEXT_MAX;
+  return typeof value !== 'object' || value === null;
+}
+
+function callIn(
+  found: EnvironmentFunction,
+  operands: readonly Evaluator[],
+  call: CallSite,
+  site: number,
+): Evaluator {
+  const evaluate = found.bind(call);
+  const [first, second] = operands;
+  if (found.volatility === 'volatile') {
+    return (frame) => {
+      const values = operands.map((operand) => operand(frame));
+      return frame.work.drawnAt(site, () => evaluate(frame.environment, ...values));
+    };
+  }
+  const { long } = evaluate;
+  if (long !== undefined) {
+    return (frame) => {
+      const { environment } = frame;
+      const values = operands.map((operand) => operand(frame));
+      if (values.every(isSmall)) return evaluate(environment, ...values);
+      return frame.work.valueOf(
+        site,
+        long.effort(environment, ...values),
+        () => evaluate(environment, ...values),
+        () => long.steps(environment, ...values),
+      );
+    };
+  }
+  if (operands.length === 0) return (frame) => evaluate(frame.environment);
+  if (first !== undefined && second !== undefined && operands.length === 2) {
+    return (frame) => evaluate(frame.environment, first(frame), second(frame));
+  }
+  return (frame) => evaluate(frame.environment, ...operands.map((operand) => operand(frame)));
+}
+
+/** A call of a user-defined function. */
+export function userCallOf(name: string, operands: readonly Evaluator[], site: number): Evaluator {
+  return (frame) => {
+    const values = operands.map((operand) => operand(frame));
+    return frame.functions.valueOf(name, values, textOfOperands(values, site, frame));
+  };
+}
+
+/** `FunctionCall.text`; of large values it is written in pieces. */
+function textOfOperands(operands: readonly Value[], site: number, { work }: Frame): string {
+  const given: Json = operands.map((operand) => (operand === undefined ? [] : [operand]));
+  const write = () => JSON.stringify(given);
+  if (operands.every(isSmall)) return write();
+  const effort = effortOf(given);
+  if (effort <= EFFORT_AT_ONCE) {
+    work.effort += effort;
+    return write();
+  }
+  const text = work.valueOf(site, effort, write, () => jsonSteps(given));
+  assert(typeof text === 'string', 'JSON is a text');
+  return text;
+}

@@ -1,0 +1,199 @@
+import { assert, finish, type Json, SpreadMap } from '../../base/index.ts';
+import { canonicalText, type Value } from '../../scan/index.ts';
+import type { AggregateCall, Frame, GroupKey } from '../binder/binder.ts';
+import { ENTRY_BYTES, type MemoryCount, sizeOf } from '../execution/query-memory.ts';
+import type { Accumulator } from './aggregates.ts';
+import { compactSteps, effortOf, IDENTITY_LENGTH_MAX, identitySteps, sizeSteps } from './long-values.ts';
+import { EFFORT_AT_ONCE } from './long-work.ts';
+
+/** How the rows of a query become fewer. Without keys all of them become one, even if there are none. */
+export interface Grouping {
+  readonly keys: readonly GroupKey[];
+  readonly aggregates: readonly AggregateCall[];
+  /** Where values are told apart: see `Binder.newSite`. */
+  readonly site: number;
+}
+
+export interface Group {
+  readonly keys: readonly Value[];
+  readonly accumulators: readonly Accumulator[];
+  /** Where its first row stood, in whatever counts rows. */
+  readonly origin: number;
+}
+
+export interface SortedGroup {
+  readonly group: Group;
+  /** What the terms of the order are for it. */
+  readonly values: readonly Value[];
+}
+
+const ACCUMULATOR_BYTES = 64;
+
+/** The groups of one execution, in the order of their first rows until they are put in another. */
+export class Groups {
+  readonly #grouping: Grouping;
+  readonly #memory: MemoryCount;
+  #all: Group[] = [];
+  readonly #byIdentity = new SpreadMap<Group>();
+  /** All of them with their sort values, once they have been sorted. */
+  sorted: readonly SortedGroup[] = [];
+  /** Of the row that is being added. */
+  readonly #values: Value[] = [];
+  readonly #identities: string[] = [];
+  /** The only one there is, when there are no keys. */
+  readonly #whole: Group | undefined;
+
+  constructor(grouping: Grouping, memory: MemoryCount) {
+    this.#grouping = grouping;
+    this.#memory = memory;
+    if (grouping.keys.length > 0) return;
+    this.#whole = this.#newGroup([], 0);
+    this.#all.push(this.#whole);
+  }
+
+  /** Adds the row in the frame to its group. */
+  add(frame: Frame, origin = 0): void {
+    const { aggregates, site } = this.#grouping;
+    const values = this.#values;
+    const identities = this.#identities;
+    // All values before the first is added: an evaluation that is put off is made again.
+    for (let i = 0; i < aggregates.length; i++) {
+      const { aggregate, operand } = aggregates[i] as AggregateCall;
+      const value = operand(frame);
+      values[i] = value;
+      if (aggregate.isSet && value !== undefined) identities[i] = identityOf(value, site, frame);
+    }
+    // Last: a new group is measured, a known one is not, and a replay must make the same calls at the site.
+    const { accumulators } = this.#whole ?? this.#groupOf(frame, origin);
+    for (let i = 0; i < aggregates.length; i++) accumulators[i]?.add(values[i], identities[i]);
+  }
+
+  #groupOf(frame: Frame, origin: number): Group {
+    const { keys, site } = this.#grouping;
+    let text = '';
+    const values: Value[] = [];
+    for (const { evaluate } of keys) {
+      const value = evaluate(frame);
+      values.push(value);
+      // JSON never begins with a comma: no two lists of keys have one text.
+      text += `,${value === undefined ? '' : compact(identityOf(value, site, frame))}`;
+    }
+    const identity = compact(text);
+    const known = this.#byIdentity.get(identity);
+    if (known !== undefined) return known;
+    let bytes = ENTRY_BYTES + 2 * identity.length;
+    for (const value of values) if (value !== undefined) bytes += sizeWithin(value, site, frame);
+    this.#memory.take(bytes);
+    const group = this.#newGroup(values, origin);
+    this.#byIdentity.set(identity, group);
+    this.#all.push(group);
+    return group;
+  }
+
+  get size(): number {
+    return this.#all.length;
+  }
+
+  #newGroup(keys: readonly Value[], origin: number): Group {
+    const { aggregates } = this.#grouping;
+    this.#memory.take(ACCUMULATOR_BYTES * aggregates.length);
+    return { keys, origin, accumulators: aggregates.map((call) => call.aggregate.create(this.#memory)) };
+  }
+
+  all(): readonly Group[] {
+    return this.#all;
+  }
+
+  /** Gives them another order. */
+  reorder(sorted: readonly SortedGroup[]): void {
+    assert(sorted.length === this.#all.length, 'the same groups in another order');
+    this.#all = sorted.map(({ group }) => group);
+    this.sorted = sorted;
+  }
+
+  /** Makes the group the one whose keys expressions see; its aggregates may take long. */
+  showKeys(group: Group, frame: Frame): void {
+    this.#grouping.keys.forEach(({ slot }, index) => {
+      frame.slots[slot] = group.keys[index];
+    });
+  }
+
+  /** Makes the group the one that expressions see. */
+  show(group: Group, frame: Frame): void {
+    this.showKeys(group, frame);
+    const { aggregates } = this.#grouping;
+    aggregates.forEach(({ slot }, index) => {
+      frame.slots[slot] = group.accumulators[index]?.result();
+    });
+  }
+}
+
+/** The rows of a query that exist only when all items were read, in order. */
+export interface GatheredRows {
+  /** Undefined when the rows are `texts`. */
+  readonly groups: Groups | undefined;
+  /** JSON texts of rows that are no groups. */
+  readonly texts: readonly string[];
+}
+
+/** Rows that have come before, whatever the order of their members. */
+export class DistinctRows {
+  readonly #memory: MemoryCount;
+  readonly #site: number;
+  readonly #seen = new SpreadMap<true>();
+
+  /** `site`: as in `Grouping`. */
+  constructor(memory: MemoryCount, site: number) {
+    this.#memory = memory;
+    this.#site = site;
+  }
+
+  get size(): number {
+    return this.#seen.size;
+  }
+
+  /** Whether no equal row was added before. */
+  add(value: Exclude<Value, undefined>, frame: Frame): boolean {
+    const identity = this.unseen(value, frame);
+    if (identity === undefined) return false;
+    this.note(identity);
+    return true;
+  }
+
+  /** What is to be noted of a row; undefined when an equal one was added before. */
+  unseen(value: Exclude<Value, undefined>, frame: Frame): string | undefined {
+    const identity = compact(identityOf(value, this.#site, frame));
+    return this.#seen.has(identity) ? undefined : identity;
+  }
+
+  note(identity: string): void {
+    this.#memory.take(ENTRY_BYTES + 2 * identity.length);
+    this.#seen.set(identity, true);
+  }
+}
+
+/** The same text for equal values; of what takes long to write, a digest of it. */
+function identityOf(value: Exclude<Value, undefined>, site: number, frame: Frame): string {
+  const effort = effortOf(value);
+  if (effort <= EFFORT_AT_ONCE) {
+    frame.work.effort += effort;
+    return canonicalText(value);
+  }
+  const steps = () => identitySteps(value);
+  const identity = frame.work.valueOf(site, effort, () => finish(steps()), steps);
+  assert(typeof identity === 'string', 'steps and what is done at once give the same');
+  return identity;
+}
+
+/** As `sizeOf`, of a large value in pieces. */
+function sizeWithin(value: Json, site: number, frame: Frame): number {
+  const effort = effortOf(value);
+  if (effort <= EFFORT_AT_ONCE) return sizeOf(value);
+  const steps = () => sizeSteps(value);
+  return Number(frame.work.valueOf(site, effort, () => finish(steps()), steps));
+}
+
+/** The text, or a digest that stands for one that is long: nobody has ever found two texts with one. */
+function compact(text: string): string {
+  return text.length <= IDENTITY_LENGTH_MAX ? text : finish(compactSteps(text));
+}

@@ -1,0 +1,276 @@
+/** Values of a megabyte and more: what is done with all of one, in pieces. */
+import {
+  digestSteps,
+  endOfPiece,
+  finish,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  StepCounter,
+  type Steps,
+} from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { canonicalText, deepEqual, VALUE_DEPTH_MAX, type Value } from '../../scan/index.ts';
+import { MEMBER_BYTES, PLACE_BYTES, SHELL_BYTES, sizeOf } from '../execution/query-memory.ts';
+import { namesAtHand, namesOf } from './long-objects.ts';
+import { PIECE, sortedTexts } from './long-sort.ts';
+import { EFFORT_AT_ONCE } from './long-work.ts';
+
+/** Texts are looked at natively: so many characters are like one element. */
+const CHARACTERS_LIKE_ELEMENT = 16;
+/** What comparing, writing or hashing an element takes, in the unit of effort. */
+const EFFORT_OF_ELEMENT = 4;
+
+/** How many parts a value has, texts by their length; more than `most` are not counted on. */
+function weightUpTo(most: number, value: Value): number {
+  if (typeof value === 'string') return 1 + value.length / CHARACTERS_LIKE_ELEMENT;
+  if (typeof value !== 'object' || value === null) return 1;
+  let weight = 1;
+  if (Array.isArray(value)) {
+    for (const element of value) {
+      if (weight > most) break;
+      weight += weightUpTo(most - weight, element);
+    }
+    return weight;
+  }
+  const names = namesAtHand(value);
+  if (names !== undefined && names.length > most) return names.length;
+  for (const name in value) {
+    if (weight > most) break;
+    weight += name.length / CHARACTERS_LIKE_ELEMENT + weightUpTo(most - weight, value[name]);
+  }
+  return weight;
+}
+
+/**
+ * What it takes to look at all of a value, in the unit of effort; not told exactly above what is too
+ * much.
+ */
+export function effortOf(value: Value): number {
+  if (typeof value !== 'object' || value === null)
+    return typeof value === 'string' ? value.length / CHARACTERS_LIKE_ELEMENT : 0;
+  return EFFORT_OF_ELEMENT * weightUpTo(EFFORT_AT_ONCE / EFFORT_OF_ELEMENT, value);
+}
+
+/** Tells of the parts of a long value which are long themselves, and when it is time for others. */
+class Parts {
+  #weight = 0;
+
+  /** Whether the part is itself to be looked at in pieces. */
+  isLong(part: Json): boolean {
+    const weight = weightUpTo(PIECE, part);
+    this.#weight += weight;
+    return weight > PIECE;
+  }
+
+  /** True once for each piece. */
+  isDue(): boolean {
+    if (this.#weight < PIECE) return false;
+    this.#weight = 0;
+    return true;
+  }
+}
+
+/** As `deepEqual`. */
+export function* equalSteps(a: Json, b: Json): Steps<boolean> {
+  if (a === b) return true;
+  const parts = new Parts();
+  if (Array.isArray(a) && Array.isArray(b)) {
+    if (a.length !== b.length) return false;
+    for (let i = 0; i < a.length; i++) {
+      const [x, y] = [a[i] as Json, b[i] as Json];
+      if (!(parts.isLong(x) ? yield* equalSteps(x, y) : deepEqual(x, y))) return false;
+      if (parts.isDue()) yield;
+    }
+    return true;
+  }
+  if (!isJsonObject(a) || !isJsonObject(b)) return deepEqual(a, b);
+  const names = namesOf(a);
+  yield;
+  if (names.length !== namesOf(b).length) return false;
+  for (const name of names) {
+    if (!Object.hasOwn(b, name)) return false;
+    const [x, y] = [a[name] as Json, b[name] as Json];
+    if (!(parts.isLong(x) ? yield* equalSteps(x, y) : deepEqual(x, y))) return false;
+    if (parts.isDue()) yield;
+  }
+  return true;
+}
+
+/** As `sizeOf`. */
+export function* sizeSteps(value: Json): Steps<number> {
+  if (typeof value !== 'object' || value === null) return sizeOf(value);
+  const parts = new Parts();
+  let size = SHELL_BYTES;
+  if (Array.isArray(value)) {
+    for (const element of value) {
+      size += PLACE_BYTES + (parts.isLong(element) ? yield* sizeSteps(element) : sizeOf(element));
+      if (parts.isDue()) yield;
+    }
+    return size;
+  }
+  for (const name of namesOf(value)) {
+    const member = value[name] as Json;
+    size += MEMBER_BYTES + (parts.isLong(member) ? yield* sizeSteps(member) : sizeOf(member));
+    if (parts.isDue()) yield;
+  }
+  return size;
+}
+
+/**
+ * Characters that a row, or a value in it, may have as JSON. Two items of 2 MB, the longest ones, fit in, as
+ * the row of an item and of a text that it is ordered by. The measuring of a row is not left in the middle.
+ */
+const JSON_LENGTH_MAX = 4_456_448;
+
+/**
+ * Values are small that have one large text a thousand times; what is written of them is not.
+ * @throws DatabaseError `BadRequest` for a row of more characters than rows may have.
+ */
+export function checkRowLength(length: number): void {
+  if (length <= JSON_LENGTH_MAX) return;
+  const message = `A row, or a value in it, is too large: it has more than ${JSON_LENGTH_MAX} characters.`;
+  throw new DatabaseError('BadRequest', message);
+}
+
+/** Counts all parts of one text together, however deep they are, before they are put together. */
+class TextMeter {
+  #length = 0;
+
+  /** Gives the part back. @throws DatabaseError as `checkRowLength`. */
+  add(part: string): string {
+    this.#length += part.length;
+    checkRowLength(this.#length);
+    return part;
+  }
+}
+
+/** As `canonicalText`. @throws DatabaseError as `checkRowLength`. */
+export function* canonicalSteps(value: Json): Steps<string> {
+  return yield* textOf(value, true, new TextMeter());
+}
+
+/** A short text that only equal values have. @throws DatabaseError as `checkRowLength`. */
+export function* identitySteps(value: Json): Steps<string> {
+  return yield* compactSteps(yield* canonicalSteps(value));
+}
+
+export const IDENTITY_LENGTH_MAX = 64;
+
+/** The text, or a digest that stands for one that is longer. */
+export function* compactSteps(text: string): Steps<string> {
+  if (text.length <= IDENTITY_LENGTH_MAX) return text;
+  return `#${(yield* digestSteps(text)).digest('base64')}`;
+}
+
+/** As `JSON.stringify`. @throws DatabaseError as `checkRowLength`. */
+export function* jsonSteps(value: Json): Steps<string> {
+  return yield* textOf(value, false, new TextMeter());
+}
+
+/** Characters of a text that are written between two moments at which others may have their turn. */
+const CHARACTERS_PER_TURN = CHARACTERS_LIKE_ELEMENT * EFFORT_AT_ONCE;
+
+/** As `JSON.stringify` of a text. */
+function* quotedSteps(text: string, meter: TextMeter): Steps<string> {
+  const pieces: string[] = [];
+  for (let from = 0; from < text.length; ) {
+    const end = endOfPiece(text, from, CHARACTERS_PER_TURN);
+    pieces.push(meter.add(JSON.stringify(text.slice(from, end)).slice(1, -1)));
+    from = end;
+    yield;
+  }
+  return `"${pieces.join('')}"`;
+}
+
+function* textOf(value: Json, isCanonical: boolean, meter: TextMeter): Steps<string> {
+  const whole = (part: Json) => meter.add(isCanonical ? canonicalText(part) : JSON.stringify(part));
+  if (typeof value === 'string' && value.length > CHARACTERS_PER_TURN)
+    return yield* quotedSteps(value, meter);
+  if (typeof value !== 'object' || value === null) return whole(value);
+  const text = new TextInPieces();
+  const parts = new Parts();
+  if (Array.isArray(value)) {
+    for (const element of value) {
+      text.add(parts.isLong(element) ? yield* textOf(element, isCanonical, meter) : whole(element));
+      if (!parts.isDue()) continue;
+      text.join();
+      yield;
+    }
+    const elements = text.whole();
+    yield;
+    return `[${elements}]`;
+  }
+  const names = isCanonical ? yield* sortedTexts(namesOf(value)) : namesOf(value);
+  yield;
+  for (const name of names) {
+    const member = value[name] as Json;
+    const written = parts.isLong(member) ? yield* textOf(member, isCanonical, meter) : whole(member);
+    text.add(`${meter.add(JSON.stringify(name))}:${written}`);
+    if (!parts.isDue()) continue;
+    text.join();
+    yield;
+  }
+  const members = text.whole();
+  yield;
+  return `{${members}}`;
+}
+
+/**
+ * A list with commas in between. Its many small texts are put together soon: the more of them somebody still
+ * has, the longer a collection of garbage takes.
+ */
+class TextInPieces {
+  readonly #pieces: string[] = [];
+  #texts: string[] = [];
+
+  add(text: string): void {
+    this.#texts.push(text);
+  }
+
+  join(): void {
+    if (this.#texts.length === 0) return;
+    this.#pieces.push(this.#texts.join(','));
+    this.#texts = [];
+  }
+
+  whole(): string {
+    this.join();
+    return this.#pieces.join(',');
+  }
+}
+
+function* membersOf(nested: JsonObject): Iterable<Json> {
+  for (const name of namesOf(nested)) yield nested[name] as Json;
+}
+
+/** Whether a value is nested deeper than values may be. */
+export function isTooDeep(value: Json): boolean {
+  return !finish(plainParts(value, () => undefined));
+}
+
+/** Parts looked at before others have their turn. */
+const PARTS_PER_TURN = 8_192;
+
+/**
+ * Shows `look` all that a value consists of but lists and objects. False, and that is not all, when it is
+ * nested deeper than values may be.
+ */
+export function* plainParts(value: Json, look: (part: Json) => void): Steps<boolean> {
+  const steps = new StepCounter(PARTS_PER_TURN);
+  let level = [[value]] as readonly (Json[] | JsonObject)[];
+  for (let depth = 0; level.length > 0; depth++) {
+    if (depth > VALUE_DEPTH_MAX) return false;
+    const deeper: (Json[] | JsonObject)[] = [];
+    for (const nested of level) {
+      for (const part of Array.isArray(nested) ? nested : membersOf(nested)) {
+        if (typeof part === 'object' && part !== null) deeper.push(part);
+        else look(part);
+        steps.add();
+        if (steps.isDue()) yield;
+      }
+    }
+    level = deeper;
+  }
+  return true;
+}

@@ -1,0 +1,123 @@
+import type { Steps } from '../../base/index.ts';
+import { emptyObject } from '../../scan/index.ts';
+import { type Binder, type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import { pathOf } from '../binder/document-path.ts';
+import type { Expression, SelectItem, Selection } from '../syntax/syntax.ts';
+import { queryError } from '../syntax/syntax-error.ts';
+import { expressionSteps } from './evaluate.ts';
+import { checkRowLength } from './long-values.ts';
+import { rowText } from './row-text.ts';
+import { writerOf } from './whole-numbers.ts';
+
+/** Makes the output row of what a frame holds; undefined when the row has no value and is left out. */
+export interface Projection {
+  /** Whether rows are the items' stored texts: nothing has to be parsed for them. */
+  readonly isWholeItem: boolean;
+  /** As JSON text. `itemText` is the stored text of the item; undefined where there is no item. */
+  readonly project: (frame: Frame, itemText: Buffer | undefined) => Buffer | string | undefined;
+  readonly value: Evaluator;
+}
+
+/**
+ * `starSlot` holds what `*` gives.
+ * @throws DatabaseError `BadRequest` as `compileExpression`, and for two outputs of one name.
+ */
+export function* projectionSteps(
+  selection: Selection,
+  itemNames: ReadonlySet<string>,
+  starSlot: number,
+  binder: Binder,
+): Steps<Projection> {
+  if (selection.kind === 'list') return yield* listSteps(selection.items, itemNames, binder);
+  const { touched } = binder;
+  const value: Evaluator =
+    selection.kind === 'star'
+      ? (frame) => frame.slots[starSlot]
+      : yield* expressionSteps(selection.expression, binder);
+  const isWholeItem =
+    selection.kind === 'star' ? starSlot === ITEM_SLOT : isItem(selection.expression, itemNames);
+  if (isWholeItem) binder.selectItem(touched);
+  const site = binder.newSite();
+  if (!isWholeItem) return { isWholeItem, value, project: writerOf(value, site) };
+  return {
+    isWholeItem,
+    value,
+    project: (frame, itemText) => itemText ?? rowText(value(frame), site, frame),
+  };
+}
+
+function isItem(expression: Expression, aliases: ReadonlySet<string>): boolean {
+  return pathOf(expression, aliases)?.length === 0;
+}
+
+interface OutputMember {
+  readonly name: string;
+  /** Quoted, with its colon. */
+  readonly key: string;
+  readonly evaluate: Evaluator;
+  readonly write: (frame: Frame) => string | undefined;
+  readonly isItem: boolean;
+}
+
+function* listSteps(
+  items: readonly SelectItem[],
+  itemNames: ReadonlySet<string>,
+  binder: Binder,
+): Steps<Projection> {
+  binder.checkGrouped(items);
+  const names = outputNames(items);
+  const members: OutputMember[] = [];
+  const site = binder.newSite();
+  for (const [index, { expression }] of items.entries()) {
+    const { touched } = binder;
+    const evaluate = yield* expressionSteps(expression, binder);
+    members.push({
+      name: names[index] ?? '',
+      key: `${JSON.stringify(names[index])}:`,
+      evaluate,
+      write: writerOf(evaluate, site),
+      isItem: isItem(expression, itemNames),
+    });
+    if (members.at(-1)?.isItem === true) binder.selectItem(touched);
+    if (binder.steps.isDue()) yield;
+  }
+  const project: Projection['project'] = (frame, itemText) => {
+    let text = '{';
+    for (const { key, write, isItem } of members) {
+      // The stored text of an item says the same as its parsed form, without the work.
+      const value = isItem && itemText !== undefined ? itemText.toString('utf8') : write(frame);
+      if (value === undefined) continue;
+      text += (text === '{' ? key : `,${key}`) + value;
+      checkRowLength(text.length);
+    }
+    return `${text}}`;
+  };
+  const value: Evaluator = (frame) => {
+    const object = emptyObject();
+    for (const { name, evaluate } of members) {
+      const member = evaluate(frame);
+      if (member !== undefined) object[name] = member;
+    }
+    return object;
+  };
+  return { isWholeItem: false, project, value };
+}
+
+/** Alias, else the last member of the path, else `$1`, `$2` … by position among those without a name. */
+export function outputNames(items: readonly SelectItem[]): string[] {
+  const taken = new Set<string>();
+  let unnamed = 0;
+  return items.map(({ expression, alias, nameLocation }) => {
+    const name = alias ?? impliedName(expression) ?? `$${++unnamed}`;
+    if (taken.has(name)) {
+      const message = `Object creation error, property name '${name}' specified more than once.`;
+      throw queryError('SC2022', message, nameLocation);
+    }
+    taken.add(name);
+    return name;
+  });
+}
+
+function impliedName(expression: Expression): string | undefined {
+  return expression.kind === 'member' || expression.kind === 'name' ? expression.name : undefined;
+}

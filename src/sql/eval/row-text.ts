@@ -1,0 +1,31 @@
+import { assert, finish, type Json } from '../../base/index.ts';
+import type { Value } from '../../scan/index.ts';
+import type { Frame } from '../binder/binder.ts';
+import { effortOf, jsonSteps } from './long-values.ts';
+import { EFFORT_AT_ONCE } from './long-work.ts';
+
+/**
+ * Undefined for undefined: a row that has no value is no row, a member that has none is left out.
+ * @throws DatabaseError `BadRequest` for a value that is too large for a row.
+ */
+export function valueText(value: Value): string | undefined {
+  if (value === undefined || effortOf(value) <= EFFORT_AT_ONCE) return JSON.stringify(value);
+  return finish(jsonSteps(value));
+}
+
+/** The same, of a large value in pieces: see `Binder.newSite`. */
+export function rowText(value: undefined, site: number, frame: Frame): undefined;
+export function rowText(value: Json, site: number, frame: Frame): string;
+export function rowText(value: Value, site: number, frame: Frame): string | undefined;
+export function rowText(value: Value, site: number, frame: Frame): string | undefined {
+  if (value === undefined) return undefined;
+  const effort = effortOf(value);
+  if (effort <= EFFORT_AT_ONCE) {
+    frame.work.effort += effort;
+    return JSON.stringify(value);
+  }
+  const steps = () => jsonSteps(value);
+  const text = frame.work.valueOf(site, effort, () => finish(steps()), steps);
+  assert(typeof text === 'string', 'only what is undefined has no text');
+  return text;
+}

@@ -1,0 +1,259 @@
+import { finishInTurns } from '../../base/index.ts';
+import {
+  type Access,
+  type Candidates,
+  chooseCandidates,
+  type ItemNumber,
+  mayGather,
+  NOTHING,
+} from '../../scan/index.ts';
+import { type CompiledQuery, frameFor, windowOf } from '../binder/compiled-query.ts';
+import { FunctionCalls, NO_FUNCTIONS } from '../eval/user-functions.ts';
+import { MeasuredExecution } from '../explain/measured-execution.ts';
+import { withComposites } from '../planner/composite-access.ts';
+import { hasOneRowEach } from '../planner/one-row-each.ts';
+import { accessSteps, planOrder } from '../planner/plan.ts';
+import { type ColumnScan, scanColumns } from './column-scan.ts';
+import { type Continuation, decodeContinuation } from './continuation.ts';
+import type { ExecuteOptions, QueryPage } from './execute-options.ts';
+import { Execution } from './execution.ts';
+import { scanFirstValues } from './first-values.ts';
+import { executeFused } from './fused-execution.ts';
+import { executeGathering } from './gather-execution.ts';
+import { executeOrdered } from './ordered-execution.ts';
+import { executeRanked } from './ranked-execution.ts';
+import { executeSorted } from './sorted-execution.ts';
+
+/** Numbers counted or left out at once. */
+const COUNT_CHUNK = 1_024;
+/** From so many rows to leave out on it pays to list numbers without the texts of their items. */
+const SKIPPED_BARE_MIN = 256;
+/**
+ * Items of a DISTINCT that are read before asking whether indexes would do instead, and the share of them
+ * that must be new rows if not.
+ */
+const DISTINCT_SAMPLE = 256;
+const DISTINCT_SHARE = 16;
+/**
+ * Values of which a DISTINCT looks up the first entries at once, and after such a sample. Each costs as much
+ * as ten items, and a page may be full after a few hundred of these.
+ */
+const FEW_VALUES = 16;
+const MANY_VALUES = 256;
+
+/** From so much work of finding candidates on, in postings, the next page is given them. */
+const SPENT_TO_KEEP = 1_024;
+
+/**
+ * One page of rows. Rows without ORDER BY come in the order of insertion; with it, in the exact order of the
+ * index, equal ones by number (falling when the order is). Rejects with DatabaseError `BadRequest` for a
+ * continuation of another version, a count that is none, and an order that no index can serve.
+ */
+export async function executePage(given: CompiledQuery, options: ExecuteOptions): Promise<QueryPage> {
+  const frame = frameFor(given, options.parameters, options.environment, functionsOf(given, options));
+  const window = windowOf(given, frame);
+  const start: Continuation =
+    options.continuation === undefined ? { after: -1, ...window } : decodeContinuation(options.continuation);
+  if (given.tree.isRanked) return executeFused(given, options, start, executePage);
+  const times = options.trace?.operators;
+  const execution =
+    times === undefined
+      ? new Execution(given, frame, start, options)
+      : new MeasuredExecution(times, { compiled: given, frame, start }, options);
+  try {
+    return await fillFrom(execution, start, options);
+  } finally {
+    execution.memory.end();
+  }
+}
+
+async function fillFrom(
+  execution: Execution,
+  start: Continuation,
+  { indexer }: ExecuteOptions,
+): Promise<QueryPage> {
+  const { compiled, frame } = execution;
+  if (!compiled.readsItems) {
+    await execution.neededCalls?.makeForNothing();
+    return executeWithoutItems(execution, start);
+  }
+  // Binding a long condition or a large geometry takes its time; nobody waits for a short one.
+  const binding = accessSteps(compiled, indexer, frame);
+  const first = binding.next();
+  const planned = first.done === true ? first.value : await finishInTurns(binding, execution.meter.turn);
+  const access = withComposites(planned, indexer);
+  if (compiled.isGathering) return executeGathering(execution, access, start);
+  if (compiled.order.length === 0) return executePlain(execution, access, start);
+  if (compiled.ranking !== undefined) return executeRanked(execution, access, compiled.ranking, start);
+  const order = planOrder(compiled, planned, indexer);
+  if (access.kind === 'nothing') return execution.finish(undefined);
+  return 'kind' in order
+    ? executeSorted(execution, { access, composite: order.composite }, start)
+    : executeOrdered(execution, order, start);
+}
+
+function functionsOf({ callsFunctions }: CompiledQuery, { callFunctions }: ExecuteOptions): FunctionCalls {
+  return callsFunctions ? new FunctionCalls(callFunctions) : NO_FUNCTIONS;
+}
+
+/** The rows of a query without FROM, or whose FROM names nothing but queries without one. */
+async function executeWithoutItems(execution: Execution, start: Continuation): Promise<QueryPage> {
+  const { compiled, frame, page } = execution;
+  const { predicate } = compiled;
+  const isKept = predicate === undefined || (await execution.evaluate(() => predicate(frame)));
+  if (compiled.isGathering) return executeGathering(execution, isKept ? undefined : NOTHING, start);
+  if (!isKept || start.after >= 0) return execution.finish(undefined);
+  let outcome = execution.offerNothing();
+  while (outcome === 'busy') {
+    await execution.pause();
+    outcome = execution.goOn();
+  }
+  const after = outcome === 'refused' ? start.after : 0;
+  return execution.finish(page.isFull ? execution.continuationAt({ after }) : undefined);
+}
+
+async function executePlain(execution: Execution, access: Access, start: Continuation): Promise<QueryPage> {
+  const { source, epkRange, meter, page, hasToReplay } = execution;
+  // What earlier pages gave must be known again before anything else is new.
+  const after = hasToReplay ? -1 : start.after;
+  const position = { after, replayTo: start.after };
+  execution.isReplaying = hasToReplay && start.after >= 0;
+  const firsts = execution.isDistinct
+    ? await scanFirstValues(execution, access, { after, valuesMax: FEW_VALUES })
+    : undefined;
+  if (firsts !== undefined) {
+    const isMore = await fillFromColumns(execution, firsts, position);
+    return execution.finish(isMore || page.isFull ? execution.continuationAt(position) : undefined);
+  }
+  const isBare = page.skip > SKIPPED_BARE_MIN;
+  const scope = { source, access, epkRange, after, meter, isBare, isOptional: true };
+  const kept = start.after >= 0 && mayGather(scope) ? execution.takeCandidates() : undefined;
+  const candidates = await chooseCandidates(scope, kept);
+  try {
+    const isMore =
+      (await skipUnread(execution, candidates, position)) &&
+      (await fillPage(execution, candidates, access, position));
+    if (!isMore && !page.isFull) return execution.finish(undefined);
+    // What was taken over was worth it before; what is left can only have become less.
+    const { gathered } = candidates;
+    const isWorthIt = gathered !== undefined && (kept !== undefined || meter.spent >= SPENT_TO_KEEP);
+    const rest = isWorthIt ? { candidates: gathered } : {};
+    return execution.finish(execution.continuationAt(position, undefined, rest));
+  } finally {
+    await candidates.numbers.close();
+  }
+}
+
+interface Position {
+  after: ItemNumber;
+  /** Items up to it belong to earlier pages. */
+  readonly replayTo: ItemNumber;
+}
+
+/**
+ * Leaves out rows of OFFSET without loading them, where each number is sure to be a row. False at the end.
+ */
+async function skipUnread(
+  execution: Execution,
+  { numbers, isExact, isConfined }: Candidates,
+  position: Position,
+): Promise<boolean> {
+  const { page, compiled } = execution;
+  if (!isExact || !isConfined || !hasOneRowEach(compiled)) return true;
+  while (page.skip > 0) {
+    const want = Math.min(page.skip, COUNT_CHUNK);
+    const skipped = await numbers.next(want);
+    page.skip -= skipped.length;
+    position.after = skipped[skipped.length - 1] ?? position.after;
+    if (skipped.length < want) return false;
+    await execution.worked(skipped.length);
+  }
+  return true;
+}
+
+/** Returns whether items are left that were not consumed, or may be. */
+async function fillPage(
+  execution: Execution,
+  candidates: Candidates,
+  access: Access,
+  position: Position,
+): Promise<boolean> {
+  const { page } = execution;
+  let mayTurn = execution.isDistinct;
+  let distinctBefore = execution.distinctCount;
+  let read = 0;
+  while (!page.isClosed) {
+    if (mayTurn && read >= DISTINCT_SAMPLE) {
+      // Rows that are seldom new: far more items than the page has rows will have to be looked at.
+      if ((execution.distinctCount - distinctBefore) * DISTINCT_SHARE < read) {
+        mayTurn = false;
+        const { after } = position;
+        const columns =
+          (await scanFirstValues(execution, access, { after, valuesMax: MANY_VALUES })) ??
+          (await scanColumns(execution, access, after));
+        if (columns !== undefined) return fillFromColumns(execution, columns, position);
+      }
+      distinctBefore = execution.distinctCount;
+      read = 0;
+    }
+    const want = execution.nextChunk(candidates.isExact && candidates.isConfined);
+    const numbers = await candidates.numbers.next(want);
+    if (!(await consumeChunk(execution, candidates, numbers, position))) return page.isFull;
+    read += numbers.length;
+    if (numbers.length < want) return false;
+    if (execution.isOverdue) return true;
+  }
+  return page.isFull;
+}
+
+/** As `fillPage`, with the properties of the items in place of the items. */
+async function fillFromColumns(
+  execution: Execution,
+  columns: ColumnScan,
+  position: Position,
+): Promise<boolean> {
+  for (let chunk = await columns.next(); chunk !== undefined; chunk = await columns.next()) {
+    for (const { number, item } of chunk) {
+      if (execution.isReplaying) execution.isReplaying = number <= position.replayTo;
+      let outcome = execution.offerColumns(item, columns);
+      while (outcome === 'busy') {
+        await execution.pause();
+        outcome = execution.goOn();
+      }
+      if (outcome === 'refused') return execution.page.isFull;
+      position.after = number;
+      execution.noteRows();
+      if (execution.isPauseDue) await execution.pause();
+    }
+    if (execution.isOverdue) return true;
+  }
+  return false;
+}
+
+/** False when the page closed before the last of `numbers` was consumed. */
+async function consumeChunk(
+  execution: Execution,
+  candidates: Candidates,
+  numbers: readonly ItemNumber[],
+  position: Position,
+): Promise<boolean> {
+  if (numbers.length === 0) return true;
+  const { isExact, isConfined } = candidates;
+  execution.frame.functions.forget();
+  const items = await execution.load(numbers);
+  let kept = 0;
+  for (let i = 0; i < items.length; i++) {
+    if (execution.isReplaying) execution.isReplaying = (numbers[i] as ItemNumber) <= position.replayTo;
+    let outcome = execution.offer(items[i], { isExact, isConfined });
+    while (outcome === 'busy') {
+      await execution.pause();
+      outcome = execution.goOn();
+    }
+    if (outcome === 'refused') return false;
+    if (outcome === 'kept') kept++;
+    position.after = numbers[i] as ItemNumber;
+    if (execution.isPauseDue) await execution.pause();
+  }
+  candidates.observe?.(items.length, kept);
+  return true;
+}

@@ -1,0 +1,170 @@
+/**
+ * DISTINCT over one property: of the items with one value only the first can give a new row, and the index
+ * has it first. So a few entries of each value stand in for all items, however many there are.
+ */
+import { type JsonObject, prefixEnd } from '../../base/index.ts';
+import { allRange, decodeIndexValue, definedRange, isExact } from '../../index/index.ts';
+import {
+  type Access,
+  gatherCandidates,
+  type IndexScope,
+  type ItemNumber,
+  indexedPath,
+  type Posting,
+} from '../../scan/index.ts';
+import type { CompiledQuery } from '../binder/compiled-query.ts';
+import { type DocumentPath, itemWith } from '../binder/document-path.ts';
+import type { ColumnScan } from './column-scan.ts';
+import type { Execution } from './execution.ts';
+import type { ColumnItem } from './item-columns.ts';
+import { parseItem } from './item-reader.ts';
+
+/** Items to be read because the index does not tell their values: arrays, objects and long strings. */
+const UNTOLD_MAX = 256;
+/** Values of which most have but one item do not promise a few rows; so many are looked at to see that. */
+const VALUES_SAMPLE = 32;
+/** Entries read before the next value is looked up, which costs about as much as a few times as many. */
+const CHUNK = 64;
+/** Items without the property, of which the first is wanted. */
+const MISSING_MAX = 1_000_000;
+/** Items given at once. */
+const ROWS = 64;
+
+/** An item, and what is known of it; undefined when it has to be read. */
+interface First {
+  readonly number: ItemNumber;
+  readonly item: JsonObject | undefined;
+}
+
+interface Search {
+  readonly after: ItemNumber;
+  /** Values whose first entries are looked up. */
+  readonly valuesMax: number;
+}
+
+/**
+ * The items above `after` that can give new rows, in their order; undefined when the query looks at more than
+ * one property, when that has no index, or when there are too many.
+ */
+export function scanFirstValues(
+  execution: Execution,
+  access: Access,
+  search: Search,
+): Promise<ColumnScan | undefined> {
+  return execution.meter.attempt(() => openFirstValues(execution, access, search));
+}
+
+async function openFirstValues(
+  execution: Execution,
+  access: Access,
+  { after, valuesMax }: Search,
+): Promise<ColumnScan | undefined> {
+  const { compiled, source, epkRange } = execution;
+  const [path, another] = compiled.columns()?.all ?? [];
+  if (path === undefined || another !== undefined || access.kind === 'nothing') return undefined;
+  // The index of a property does not know which of its items have a partition key.
+  if (epkRange !== undefined || execution.distinctCount > valuesMax) return undefined;
+  const { id, segments } = indexedPath(path);
+  const { indexed, explicit } = source.indexer.coverage(segments);
+  if (!indexed) return undefined;
+  const isNarrowed = isWithin(access, id);
+  const range = isNarrowed ? access.range : allRange();
+  const firsts = await firstsOf(execution, { pathId: id, range, valuesMax }, path);
+  if (firsts === undefined) return undefined;
+  if (!isNarrowed && !explicit && !isPathAlone(compiled)) {
+    const missing = await firstMissing(execution, id);
+    if (missing === 'unknown') return undefined;
+    if (missing !== undefined) firsts.push({ number: missing, item: {} });
+  }
+  const rest = firsts.filter(({ number }) => number > after).sort((a, b) => a.number - b.number);
+  return {
+    // What the condition looks at is known of each of them.
+    isExact: false,
+    async next() {
+      const chunk = rest.splice(0, Math.min(ROWS, execution.chunkMax));
+      await execution.evaluated(chunk.length);
+      return chunk.length === 0 ? undefined : itemsOf(execution, chunk);
+    },
+  };
+}
+
+/** Whether it finds only items with a value at the path, between two bounds. */
+function isWithin(
+  access: Access,
+  id: Buffer,
+): access is Extract<Access, { kind: 'scan' | 'filter' | 'points' }> {
+  return (
+    (access.kind === 'scan' || access.kind === 'filter' || access.kind === 'points') &&
+    access.pathId.equals(id)
+  );
+}
+
+/** Whether rows are the property itself: without it there is none. */
+function isPathAlone({ tree: { selection } }: Pick<CompiledQuery, 'tree'>): boolean {
+  return selection.kind === 'value' && selection.expression.kind === 'member';
+}
+
+/** The first item of each value, in no order; undefined when there are too many. */
+async function firstsOf(
+  { source, meter }: Execution,
+  { pathId, range, valuesMax }: IndexScope & Pick<Search, 'valuesMax'>,
+  path: DocumentPath,
+): Promise<First[] | undefined> {
+  const firsts: First[] = [];
+  let last: Buffer | undefined;
+  let untold = 0;
+  let read = 0;
+  const note = ({ value, number }: Posting) => {
+    const isTold = isExact(value);
+    if (isTold && last?.equals(value)) return;
+    last = value;
+    if (!isTold) untold++;
+    firsts.push({ number, item: isTold ? itemWith(path, decodeIndexValue(value)) : undefined });
+  };
+  for (let from: Uint8Array | undefined = range.from; from !== undefined; ) {
+    await meter.began();
+    const cursor = source.scanIndex({ pathId, range: { from, to: range.to } });
+    from = undefined;
+    try {
+      while (from === undefined) {
+        const chunk = await cursor.next(CHUNK);
+        for (const posting of chunk) note(posting);
+        await meter.read(chunk.length);
+        read += chunk.length;
+        const values = firsts.length - untold;
+        if (untold > UNTOLD_MAX || values > valuesMax) return undefined;
+        if (values > VALUES_SAMPLE && 2 * values > read - untold) return undefined;
+        if (chunk.length < CHUNK) break;
+        const value = chunk[0]?.value;
+        if (value !== undefined && isExact(value) && last?.equals(value)) from = prefixEnd(value);
+      }
+    } finally {
+      await cursor.close();
+    }
+  }
+  return firsts;
+}
+
+/** The first item without a value at a path; undefined when there is none. */
+async function firstMissing(
+  { source, meter }: Execution,
+  pathId: Buffer,
+): Promise<ItemNumber | undefined | 'unknown'> {
+  const range = definedRange();
+  if ((await source.count()) === (await source.count({ pathId, range }))) return undefined;
+  const access: Access = { kind: 'except', pathId, range, isExact: true };
+  const scope = { source, access, epkRange: undefined, after: -1, meter, isOptional: true };
+  const gathered = await gatherCandidates(scope, MISSING_MAX);
+  return gathered === undefined ? 'unknown' : gathered.numbers[0];
+}
+
+async function itemsOf(execution: Execution, firsts: readonly First[]): Promise<ColumnItem[]> {
+  const untold = firsts.filter(({ item }) => item === undefined).map(({ number }) => number);
+  const loaded = new Map<ItemNumber, JsonObject>();
+  for (const item of untold.length === 0 ? [] : await execution.load(untold)) {
+    if (item !== undefined) loaded.set(item.number, parseItem(item));
+  }
+  return firsts.flatMap(({ number, item = loaded.get(number) }) =>
+    item === undefined ? [] : [{ number, item }],
+  );
+}

@@ -1,0 +1,124 @@
+import { assert, finishInTurns, type Json, StepCounter, type Steps, sortInTurns } from '../../base/index.ts';
+import { type CompiledQuery, compileQuery, frameFor } from '../binder/compiled-query.ts';
+import { type HybridPlan, hybridPlan, withStatistics } from '../client-plan/hybrid-plan.ts';
+import { NO_FUNCTIONS } from '../eval/user-functions.ts';
+import { type Continuation, encodeContinuation } from './continuation.ts';
+import type { ExecuteOptions, QueryPage } from './execute-options.ts';
+import { PageRows } from './page-rows.ts';
+import { ENTRY_BYTES, QueryMemory } from './query-memory.ts';
+
+/**
+ * ORDER BY RANK in one request, for what lies in one place: a partition key. The plan that clients follow for
+ * many ranges is followed here for one. Clients that were asked for one key follow plans over all keys, so
+ * nobody else could give these rows.
+ */
+
+/** Rows of a score that are fetched at once. */
+const CHUNK_ROWS = 1_000;
+/** Rows that are ranked before others have their turn. */
+const ROWS_PER_TURN = 1_024;
+/** Of Cormack, Clarke and Büttcher, and of clients. */
+const RANK_OFFSET = 60;
+
+/** Runs one query to a page. */
+type Execute = (compiled: CompiledQuery, options: ExecuteOptions) => Promise<QueryPage>;
+
+interface ScoredRow {
+  readonly _rid: string;
+  readonly payload: { readonly payload?: Json; readonly componentScores: readonly number[] };
+}
+
+/** A page that goes on behind `start.after` rows: each page ranks anew, and nothing is kept between them. */
+export async function executeFused(
+  compiled: CompiledQuery,
+  options: ExecuteOptions,
+  start: Continuation,
+  execute: Execute,
+): Promise<QueryPage> {
+  const { parameters, environment } = options;
+  const frame = frameFor(compiled, parameters, environment, NO_FUNCTIONS);
+  const plan = hybridPlan({ compiled, parameters, frame });
+  const costs = { retrievedCount: 0, retrievedBytes: 0, indexHits: 0, charge: 0 };
+  const memory = new QueryMemory({ isShared: true });
+  const run = async (text: string) => {
+    const rows: Json[] = [];
+    const { continuation: _, isOverdue: __, looksAhead: ___, ...common } = options;
+    let continuation: string | undefined;
+    do {
+      const more = continuation === undefined ? {} : { continuation };
+      const page = await execute(compileQuery(text), { ...common, ...more, itemCountMax: CHUNK_ROWS });
+      for (const row of page.rows) {
+        memory.take(ENTRY_BYTES + 2 * row.length);
+        rows.push(JSON.parse(row.toString()) as Json);
+      }
+      costs.retrievedCount += page.retrievedCount;
+      costs.retrievedBytes += page.retrievedBytes;
+      costs.indexHits += page.indexHits;
+      costs.charge += page.charge;
+      continuation = page.continuation;
+    } while (continuation !== undefined);
+    return rows;
+  };
+  const turn = options.pause ?? (() => Promise.resolve());
+  const ranked = await rank(plan, run, turn).finally(() => memory.end());
+  const consumed = Math.max(0, start.after);
+  const page = new PageRows({ skip: 0, take: Number.POSITIVE_INFINITY }, { ...options, looksAhead: true });
+  const end = plan.take === null ? ranked.length : Math.min(ranked.length, plan.skip + plan.take);
+  let next = plan.skip + consumed;
+  while (next < end && page.offer(JSON.stringify(ranked[next]?.payload.payload))) next++;
+  const { skip, take } = start;
+  const continuation = next < end ? encodeContinuation({ after: next - plan.skip, skip, take }) : undefined;
+  return { rows: page.rows, bytes: page.bytes, continuation, ...costs };
+}
+
+/** All rows that any score contributes, best first. */
+async function rank(
+  plan: HybridPlan,
+  run: (text: string) => Promise<Json[]>,
+  turn: () => Promise<void>,
+): Promise<ScoredRow[]> {
+  const [statistics] = plan.requiresGlobalStatistics ? await run(plan.globalStatisticsQuery) : [];
+  const found = new Map<string, ScoredRow>();
+  const counter = new StepCounter(ROWS_PER_TURN);
+  for (const component of plan.componentQueryInfos) {
+    for (const row of await run(withStatistics(component.rewrittenQuery, statistics))) {
+      const scored = row as unknown as ScoredRow;
+      // With RAND() a row may have a value when the condition asks, and none when it is written.
+      if (scored.payload.payload !== undefined && !found.has(scored._rid)) found.set(scored._rid, scored);
+      counter.add();
+      if (counter.isDue()) await turn();
+    }
+  }
+  const rows = [...found.values()];
+  // One score alone: its rows came in order.
+  if (plan.componentQueryInfos.length === 1) return rows;
+  const fused = new Map<ScoredRow, number>(rows.map((row) => [row, 0]));
+  for (const [place, { orderBy }] of plan.componentQueryInfos.entries()) {
+    const sign = orderBy[0] === 'Ascending' ? 1 : -1;
+    const scoreOf = (row: ScoredRow) => row.payload.componentScores[place] ?? Number.NEGATIVE_INFINITY;
+    const sorted = await sortInTurns([...rows], (a, b) => sign * (scoreOf(a) - scoreOf(b)), turn);
+    await finishInTurns(addRanks(fused, sorted, scoreOf, plan.componentWeights[place] ?? 1), turn);
+  }
+  return sortInTurns(rows, (a, b) => (fused.get(b) ?? 0) - (fused.get(a) ?? 0), turn);
+}
+
+/** Equal scores have one rank. */
+function* addRanks(
+  fused: Map<ScoredRow, number>,
+  sorted: readonly ScoredRow[],
+  scoreOf: (row: ScoredRow) => number,
+  weight: number,
+): Steps<void> {
+  const counter = new StepCounter(ROWS_PER_TURN);
+  let place = 0;
+  let last: number | undefined;
+  for (const row of sorted) {
+    const score = scoreOf(row);
+    assert(Number.isFinite(score), 'every row has every score');
+    if (score !== last) place++;
+    last = score;
+    fused.set(row, (fused.get(row) ?? 0) + weight / (RANK_OFFSET + place));
+    counter.add();
+    if (counter.isDue()) yield;
+  }
+}

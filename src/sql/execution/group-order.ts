@@ -1,0 +1,88 @@
+/**
+ * ORDER BY beside GROUP BY. The groups are sorted once all of them are known. A page that ends among them
+ * leaves the values by which its last one was sorted, so that groups which appear or vanish before that place
+ * move none behind it.
+ */
+import { compareBytes } from '../../base/index.ts';
+import { placesOf } from '../../index/index.ts';
+import { isCutString } from '../../scan/index.ts';
+import { compareKeys, type KeyPlaces, type OrderKey, packPlaces, unpackPlaces } from '../binder/order-key.ts';
+import type { Groups, SortedGroup } from '../eval/grouping.ts';
+import type { OrderPosition } from './continuation.ts';
+import type { Execution } from './execution.ts';
+
+/** Terms of the order that a place remembers; groups that only others tell apart are counted. */
+const TERMS_MAX = 8;
+/** What is kept of a group for its place in the order. */
+const SORTED_BYTES = 64;
+
+/** Puts the groups in the order that the query asks for; equal ones stay in that of their first rows. */
+export async function sortGroups(execution: Execution, groups: Groups): Promise<void> {
+  const { compiled, frame, memory, meter } = execution;
+  const { order } = compiled;
+  memory.take(SORTED_BYTES * groups.size);
+  const valued: SortedGroup[] = [];
+  for (const group of groups.all()) {
+    groups.showKeys(group, frame);
+    valued.push({ group, values: order.map((key) => key.evaluate(frame)) });
+    execution.noteRows();
+    if (execution.isPauseDue) await execution.pause();
+  }
+  groups.reorder(await meter.sort(valued, (a, b) => compareKeys(a.values, b.values, order)));
+}
+
+/** How many of the sorted groups the pages up to a place have dealt with. */
+export function countUpTo(
+  sorted: readonly SortedGroup[],
+  order: readonly OrderKey[],
+  position: OrderPosition | undefined,
+): number {
+  const places = position && unpackPlaces(position.value, Math.min(TERMS_MAX, order.length));
+  if (position === undefined || places === undefined) return 0;
+  const start = countBefore(sorted, order, places, (difference) => difference < 0);
+  const end = countBefore(sorted, order, places, (difference) => difference <= 0);
+  return Math.min(start + position.rank, end);
+}
+
+/** The place behind so many of the sorted groups; undefined before the first. */
+export function positionBehind(
+  sorted: readonly SortedGroup[],
+  order: readonly OrderKey[],
+  count: number,
+): OrderPosition | undefined {
+  const last = sorted[count - 1];
+  if (last === undefined) return undefined;
+  const places = placesIn(last);
+  const start = countBefore(sorted, order, places, (difference) => difference < 0);
+  return { value: packPlaces(places), rank: count - start };
+}
+
+/** Of the first groups, those whose difference from a place is as told. */
+function countBefore(
+  sorted: readonly SortedGroup[],
+  order: readonly OrderKey[],
+  places: KeyPlaces,
+  isBefore: (difference: number) => boolean,
+): number {
+  let [from, to] = [0, sorted.length];
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (isBefore(comparePlaces(placesIn(sorted[middle] as SortedGroup), places, order))) from = middle + 1;
+    else to = middle;
+  }
+  return from;
+}
+
+function comparePlaces(a: KeyPlaces, b: KeyPlaces, order: readonly OrderKey[]): number {
+  for (const [term, place] of a.entries()) {
+    const difference = compareBytes(place, b[term] as Buffer);
+    if (difference !== 0) return order[term]?.isDescending === true ? -difference : difference;
+    // Long strings are cut, and what follows decides only among equal ones.
+    if (isCutString(place)) return 0;
+  }
+  return 0;
+}
+
+function placesIn({ values }: SortedGroup): KeyPlaces {
+  return placesOf(values.slice(0, TERMS_MAX));
+}

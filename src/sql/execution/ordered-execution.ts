@@ -1,0 +1,331 @@
+import {
+  chooseCandidates,
+  consumedIn,
+  gatherCandidates,
+  gatherMax,
+  IndexEntries,
+  type IsConsumed,
+  type ItemNumber,
+  isCutString,
+  type KeyedItem,
+  type OrderedEntries,
+  type OrderedEntry,
+  SortedEntries,
+  type SortedPlace,
+  sortKeyed,
+} from '../../scan/index.ts';
+import { hasOneRowEach } from '../planner/one-row-each.ts';
+import type { OrderPlan } from '../planner/plan.ts';
+import type { Continuation } from './continuation.ts';
+import type { QueryPage } from './execute-options.ts';
+import type { Execution } from './execution.ts';
+import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
+import { QueryMemory } from './query-memory.ts';
+import { KEYS_BYTES_MAX, textBytes } from './sorted-place.ts';
+
+/** Items that are worth reading all, each page anew, and sorting, before the index of the order is tried. */
+const SORT_MAX = 1_024;
+/** Bytes of texts that are kept from reading keys to giving rows. */
+const KEPT_BYTES_MAX = 8 * 1024 * 1024;
+/**
+ * Items loaded before asking whether other indexes could tell which of them are worth loading, and the
+ * share to be kept if not.
+ */
+const SAMPLE_SIZE = 256;
+/** What they could not tell within bounds is asked again when so many times as many were loaded. */
+const NEXT_SAMPLE = 4;
+/** Numbers listed at once. */
+const LIST_CHUNK = 1_024;
+const SAMPLE_KEPT_SHARE = 16;
+
+/** What is known about the entries that come next. */
+interface Filter {
+  /** Only these are worth loading; undefined when all are. */
+  members: ReadonlySet<ItemNumber> | undefined;
+  isExact: boolean;
+  isConfined: boolean;
+}
+
+/** A page of an ordered query. Either way of reading gives the same rows in the same order. */
+export async function executeOrdered(
+  execution: Execution,
+  plan: OrderPlan,
+  start: Continuation,
+): Promise<QueryPage> {
+  const { epkRange, page, hasToReplay } = execution;
+  const isRestricted = plan.rest.kind !== 'everything' || epkRange !== undefined;
+  const few = plan.isComing
+    ? await listRest(execution, plan)
+    : isRestricted
+      ? await gatherRest(execution, plan, SORT_MAX)
+      : undefined;
+  // What earlier pages gave must be known again before anything else is new.
+  const from: Continuation = hasToReplay ? { after: -1, skip: start.skip, take: start.take } : start;
+  const isCut = start.order !== undefined && isCutString(start.order.value);
+  const known = isCut ? await knownItems(execution, start) : [];
+  const isConsumed = consumedIn(start, known.at(-1), plan.key.isDescending);
+  const isBehind = hasToReplay ? undefined : isConsumed;
+  const sorted = few && (await sortedEntries(execution, plan, few.numbers, isBehind));
+  const entries = sorted ?? indexEntries(execution, plan, from, isBehind);
+  const filter: Filter =
+    sorted === undefined
+      ? {
+          members: few && new Set(few.numbers),
+          isExact: plan.rest.kind === 'everything' && plan.rest.isExact,
+          isConfined: epkRange === undefined,
+        }
+      : { members: undefined, isExact: true, isConfined: true };
+  const position: Position = {
+    after: from.after,
+    value: undefined,
+    known: hasToReplay ? [] : known,
+    isReplayed: hasToReplay ? isConsumed : undefined,
+  };
+  try {
+    const isMore = await fillPage(
+      execution,
+      plan,
+      { entries, filter, isSorted: few !== undefined },
+      position,
+    );
+    if (!isMore && !page.isFull) return execution.finish(undefined);
+    const { after, value } = position;
+    const order =
+      value === undefined
+        ? from.order
+        : { value, ...(isCutString(value) ? marksOf(position.known) : { rank: 0 }) };
+    return execution.finish(execution.continuationAt({ after, order }));
+  } finally {
+    await entries.close();
+  }
+}
+
+interface Position {
+  after: ItemNumber;
+  /** Of the entry consumed last; undefined when none was. */
+  value: Buffer | undefined;
+  /** The last items whose entries do not tell all, in order. */
+  known: SortedPlace[];
+  readonly isReplayed: IsConsumed | undefined;
+}
+
+function moveTo(position: Position, { number, value, key }: OrderedEntry): void {
+  position.after = number;
+  position.value = value;
+  if (key === undefined) return;
+  position.known.push({ number, keys: [key] });
+  if (position.known.length > 2 * KNOWN_MAX) position.known = position.known.slice(-KNOWN_MAX);
+}
+
+/** Numbers that satisfy what the ordering index does not tell. */
+function gatherRest(execution: Execution, plan: OrderPlan, limit: number) {
+  const { source, epkRange, meter } = execution;
+  const scope = { source, access: plan.rest, epkRange, after: -1, meter, isOptional: true };
+  return gatherCandidates(scope, limit);
+}
+
+/** Numbers of all items that may belong to the result: without an index of the order all must be read. */
+async function listRest(execution: Execution, plan: OrderPlan): Promise<{ readonly numbers: Float64Array }> {
+  const { source, epkRange, meter } = execution;
+  const candidates = await chooseCandidates({ source, access: plan.rest, epkRange, after: -1, meter });
+  const all: ItemNumber[] = [];
+  try {
+    for (;;) {
+      const numbers = await candidates.numbers.next(LIST_CHUNK);
+      for (const number of numbers) all.push(number);
+      await execution.worked(numbers.length);
+      if (numbers.length < LIST_CHUNK) return { numbers: Float64Array.from(all) };
+    }
+  } finally {
+    await candidates.numbers.close();
+  }
+}
+
+function indexEntries(
+  execution: Execution,
+  plan: OrderPlan,
+  start: Continuation,
+  isConsumed: IsConsumed | undefined,
+): OrderedEntries {
+  const { source, meter } = execution;
+  const { pathId, range, key } = plan;
+  const wanted = { isKept: true, bytesMax: Number.POSITIVE_INFINITY };
+  const readKeys = async (numbers: readonly ItemNumber[]) =>
+    (await readItems(execution, plan, numbers, wanted)) ?? [];
+  const { isDescending } = key;
+  return new IndexEntries({ source, pathId, range, isDescending, start, isConsumed, readKeys, meter });
+}
+
+/** Undefined when the items have too long texts to keep them all, and an index has them in order. */
+async function sortedEntries(
+  execution: Execution,
+  plan: OrderPlan,
+  numbers: Float64Array,
+  isConsumed: IsConsumed | undefined,
+): Promise<OrderedEntries | undefined> {
+  const bytesMax = plan.isComing ? Number.POSITIVE_INFINITY : KEYS_BYTES_MAX;
+  const items = await readItems(execution, plan, Array.from(numbers), { isKept: false, bytesMax });
+  if (items === undefined) return undefined;
+  const sorted = await sortKeyed(items, plan.key.isDescending, execution.meter);
+  return new SortedEntries(sorted, isConsumed);
+}
+
+interface KeysWanted {
+  /** All items are, and not those alone that belong to the result, with some of their texts. */
+  readonly isKept: boolean;
+  /** What the texts among the sort values may take. */
+  readonly bytesMax: number;
+}
+
+/**
+ * The items with their sort values; undefined when these take more than `bytesMax`. Rejects when they take
+ * more than a query may keep.
+ */
+async function readItems(
+  execution: Execution,
+  { key, includesMissing }: OrderPlan,
+  numbers: readonly ItemNumber[],
+  { isKept, bytesMax }: KeysWanted,
+): Promise<KeyedItem[] | undefined> {
+  const { frame } = execution;
+  const keyed: KeyedItem[] = [];
+  // By itself: the values of an index's group go before those of the next one come.
+  const memory = new QueryMemory();
+  let keptBytes = 0;
+  for (let place = 0; place < numbers.length; place += execution.chunkMax) {
+    const items = await execution.load(numbers.slice(place, place + execution.chunkMax));
+    for (const item of items) {
+      if (item === undefined) continue;
+      const known = { isExact: isKept, isConfined: isKept, isParsed: true };
+      const evaluated = execution.evaluate(() =>
+        execution.admit(item, known) ? { value: key.evaluate(frame) } : undefined,
+      );
+      const found = evaluated instanceof Promise ? await evaluated : evaluated;
+      if (found === undefined) continue;
+      const { value } = found;
+      memory.take(textBytes([value]));
+      if (memory.used > bytesMax) return undefined;
+      if (isKept) keyed.push({ number: item.number, key: value });
+      else if (value !== undefined || includesMissing) {
+        keptBytes += item.text.length;
+        keyed.push({ number: item.number, key: value, ...(keptBytes <= KEPT_BYTES_MAX ? { item } : {}) });
+      }
+      if (execution.isPauseDue) await execution.pause();
+    }
+  }
+  return keyed;
+}
+
+interface Reading {
+  readonly entries: OrderedEntries;
+  readonly filter: Filter;
+  readonly isSorted: boolean;
+}
+
+/** Returns whether entries are left that were not consumed, or may be. */
+async function fillPage(
+  execution: Execution,
+  plan: OrderPlan,
+  { entries, filter, isSorted }: Reading,
+  position: Position,
+): Promise<boolean> {
+  const { page } = execution;
+  if (!(await skipUnread(execution, entries, filter, position))) return false;
+  const sample = { loaded: 0, kept: 0, size: SAMPLE_SIZE };
+  let isDecided = isSorted || (filter.isExact && filter.isConfined);
+  while (!page.isClosed) {
+    if (!isDecided && sample.loaded >= sample.size) {
+      const areFew = sample.kept * SAMPLE_KEPT_SHARE < sample.loaded;
+      isDecided = !areFew || (await restrict(execution, plan, filter, sample.loaded));
+      sample.size = sample.loaded * NEXT_SAMPLE;
+    }
+    const want = execution.nextChunk(filter.isExact && filter.isConfined && filter.members === undefined);
+    const chunk = await entries.next(want);
+    const { isWhole, loaded, kept } = await consumeChunk(execution, chunk, filter, position);
+    sample.loaded += loaded;
+    sample.kept += kept;
+    if (!isWhole) return page.isFull;
+    if (chunk.length < want) return false;
+    await execution.worked(chunk.length);
+    if (execution.isOverdue) return true;
+  }
+  return page.isFull;
+}
+
+/**
+ * Leaves out rows of OFFSET without loading them, where each entry is sure to be a row. False at the end.
+ */
+async function skipUnread(
+  execution: Execution,
+  entries: OrderedEntries,
+  { members, isExact, isConfined }: Filter,
+  position: Position,
+): Promise<boolean> {
+  const { page, compiled } = execution;
+  if (!isExact || !isConfined || !hasOneRowEach(compiled)) return true;
+  while (page.skip > 0) {
+    const want = Math.min(page.skip, LIST_CHUNK);
+    const skipped = await entries.next(want);
+    for (const entry of skipped) {
+      if (members === undefined || members.has(entry.number)) page.skip--;
+      moveTo(position, entry);
+    }
+    if (skipped.length < want) return false;
+    await execution.worked(skipped.length);
+    if (execution.isOverdue) return true;
+  }
+  return true;
+}
+
+/**
+ * Few of the `loaded` entries turned out to be rows: lets other indexes say which, when they can. False when
+ * that is too much so far.
+ */
+async function restrict(
+  execution: Execution,
+  plan: OrderPlan,
+  filter: Filter,
+  loaded: number,
+): Promise<boolean> {
+  const gathered = await gatherRest(execution, plan, gatherMax(loaded));
+  if (gathered === undefined) return false;
+  filter.members = new Set(gathered.numbers);
+  filter.isExact = gathered.isExact;
+  filter.isConfined = gathered.isConfined;
+  return true;
+}
+
+/** `isWhole` is false when the page closed before the last entry was consumed. */
+async function consumeChunk(
+  execution: Execution,
+  chunk: readonly OrderedEntry[],
+  filter: Filter,
+  position: Position,
+): Promise<{ isWhole: boolean; loaded: number; kept: number }> {
+  const { members, isExact, isConfined } = filter;
+  const wanted = members === undefined ? chunk : chunk.filter((entry) => members.has(entry.number));
+  const missing = wanted.filter((entry) => entry.item === undefined).map((entry) => entry.number);
+  const loaded = missing.length === 0 ? [] : await execution.load(missing);
+  let place = 0;
+  let kept = 0;
+  for (const entry of wanted) {
+    execution.isReplaying = position.isReplayed?.(entry) === true;
+    let outcome = execution.offer(entry.item ?? loaded[place++], { isExact, isConfined });
+    while (outcome === 'busy') {
+      await execution.pause();
+      outcome = execution.goOn();
+    }
+    if (outcome === 'refused') return { isWhole: false, loaded: missing.length, kept };
+    if (outcome === 'kept') kept++;
+    if (execution.isPauseDue) await execution.pause();
+    moveTo(position, entry);
+  }
+  // Entries that other indexes ruled out were consumed all the same.
+  const last = chunk[chunk.length - 1];
+  if (last !== undefined && last.number !== position.after) {
+    // A page must not end at one that earlier pages have passed: the next would give their rows again.
+    execution.isReplaying = position.isReplayed?.(last) === true;
+    moveTo(position, last);
+  }
+  return { isWhole: true, loaded: missing.length, kept };
+}

@@ -1,0 +1,208 @@
+/**
+ * ORDER BY over several properties: each pass finds the first rows behind the place where the page before
+ * ended. A composite index gives them in their order; without one, and where few items match, a pass reads
+ * all that can be rows and keeps the first ones, so memory is bounded whatever matches.
+ */
+import { placesOf } from '../../index/index.ts';
+import {
+  type Access,
+  chooseCandidates,
+  gatherCandidates,
+  isCutString,
+  type SortedPlace,
+  type SourceItem,
+} from '../../scan/index.ts';
+import { packPlaces, type SortedRest, unpackPlaces } from '../binder/order-key.ts';
+import type { CompositeScan } from '../planner/plan.ts';
+import { readCompositePass } from './composite-pass.ts';
+import type { Continuation, OrderPosition } from './continuation.ts';
+import type { QueryPage } from './execute-options.ts';
+import type { Execution } from './execution.ts';
+import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
+import { ENTRY_BYTES, sizeOf } from './query-memory.ts';
+import {
+  comparator,
+  ITEMS_BYTES_MAX,
+  isConsumed,
+  KEYS_BYTES_MAX,
+  type Place,
+  type SortedItem,
+  textBytes,
+} from './sorted-place.ts';
+
+/** Items kept in a pass, at least and at most. */
+const KEPT_MIN = 1_024;
+const KEPT_MAX = 4_096;
+/** Items that are worth reading all, and sorting, before an index of the order is tried. */
+const SORT_MAX = 1_024;
+
+/** A page in the order of all terms; ties by number, falling when the first term is descending. */
+export async function executeSorted(
+  execution: Execution,
+  { access, composite }: { readonly access: Access; readonly composite: CompositeScan | undefined },
+  start: Continuation,
+): Promise<QueryPage> {
+  const { page, isDistinct, hasToReplay } = execution;
+  /** The last items before the place, in order. */
+  let known = await knownItems(execution, start);
+  let last = placeOf(execution, start, known.at(-1));
+  // What earlier pages gave must be known again before anything else is new.
+  const replayTo = hasToReplay ? last : undefined;
+  if (hasToReplay) [last, known] = [undefined, []];
+  const keptMax = isDistinct ? KEPT_MAX : Math.max(KEPT_MIN, Math.min(KEPT_MAX, page.missing));
+  let rest: SortedRest | undefined = execution.sorted;
+  let scan = composite !== undefined && (await isOrderWorthwhile(execution, access)) ? composite : undefined;
+  for (;;) {
+    if (rest === undefined && scan !== undefined) {
+      const isExact = access.kind === 'everything' && access.isExact;
+      const want = Math.max(1, Math.min(keptMax, page.missing));
+      const pass = { scan, isExact, last, want };
+      rest = await execution.meter.attempt(() => readCompositePass(execution, pass));
+      if (rest === undefined) scan = undefined;
+    }
+    rest ??= await readPass(execution, access, last, keptMax);
+    const consumed = await offerAll(execution, rest.items, replayTo);
+    known = [...known, ...rest.items.slice(Math.max(0, consumed - KNOWN_MAX), consumed)].slice(-KNOWN_MAX);
+    if (consumed > 0) last = placeOf(execution, start, known.at(-1));
+    rest = { items: rest.items.slice(consumed), isAll: rest.isAll };
+    if (page.isClosed || rest.items.length > 0 || rest.isAll) break;
+    rest = undefined;
+  }
+  if (!page.isFull) return execution.finish(undefined);
+  const after = last?.number ?? -1;
+  const order =
+    last === undefined ? {} : { order: last.keys === undefined ? start.order : positionOf(known) };
+  const left =
+    rest === undefined || (rest.items.length === 0 && !rest.isAll) ? {} : { sorted: withoutTexts(rest) };
+  return execution.finish(execution.continuationAt({ after, ...order }, undefined, left));
+}
+
+/** Whether more items may match than are worth reading all. */
+async function isOrderWorthwhile({ source, epkRange, meter }: Execution, access: Access): Promise<boolean> {
+  if (access.kind === 'everything' && epkRange === undefined) return true;
+  const scope = { source, access, epkRange, after: -1, meter, isOptional: true };
+  return (await gatherCandidates(scope, SORT_MAX)) === undefined;
+}
+
+/** For the next page: places are small, the texts of items are not. */
+function withoutTexts({ items, isAll }: SortedRest): SortedRest {
+  let bytes = 0;
+  const places = items.map(({ number, keys }) => {
+    bytes += ENTRY_BYTES;
+    for (const key of keys) if (key !== undefined) bytes += sizeOf(key);
+    return { number, keys };
+  });
+  return { items: places, isAll, bytes };
+}
+
+/** The place of the last item known; without one, as far as the continuation tells it. */
+function placeOf(
+  { compiled }: Execution,
+  { after, order }: Continuation,
+  known: SortedPlace | undefined,
+): Place | undefined {
+  if (known !== undefined) return { number: known.number, keys: known.keys, places: placesOf(known.keys) };
+  const places = order && unpackPlaces(order.value, compiled.order.length);
+  return places && { number: after, places, keys: undefined };
+}
+
+/** What a continuation says of the last one of these. A place cuts long strings: then it names others too. */
+function positionOf(known: readonly SortedPlace[]): OrderPosition {
+  const places = placesOf(known.at(-1)?.keys ?? []);
+  const { rank, before } = marksOf(known);
+  const position = { value: packPlaces(places), rank };
+  return places.some(isCutString) ? { ...position, before } : position;
+}
+
+/** The first items behind `last`, in order. */
+async function readPass(
+  execution: Execution,
+  access: Access,
+  last: Place | undefined,
+  keptMax: number,
+): Promise<SortedRest> {
+  const { source, epkRange, meter, compiled, frame } = execution;
+  const { order } = compiled;
+  const scope = { source, access, epkRange, after: -1, meter, isWhole: true };
+  const candidates = await chooseCandidates(scope);
+  const compare = comparator(execution);
+  let kept: SortedItem[] = [];
+  let bytes = 0;
+  let keysBytes = 0;
+  let isAll = true;
+  // Twice as many as wanted are gathered and the worse half dropped: cheaper than a heap, and sorted.
+  const shrink = async () => {
+    const sorted = await meter.sort(kept, compare);
+    kept = [];
+    bytes = 0;
+    keysBytes = 0;
+    for (const one of sorted) {
+      const ofKeys = textBytes(one.keys);
+      if (kept.length === keptMax || (kept.length > 0 && keysBytes + ofKeys > KEYS_BYTES_MAX)) break;
+      kept.push(one);
+      keysBytes += ofKeys;
+      bytes += one.item?.text.length ?? 0;
+    }
+    isAll &&= kept.length === sorted.length;
+  };
+  try {
+    for (;;) {
+      const want = execution.nextChunk(false);
+      const numbers = await candidates.numbers.next(want);
+      let hits = 0;
+      for (const item of await execution.load(numbers)) {
+        if (item === undefined) continue;
+        const known = { isExact: candidates.isExact, isConfined: candidates.isConfined, isParsed: true };
+        const evaluated = execution.evaluate(() =>
+          execution.admit(item, known) ? order.map((key) => key.evaluate(frame)) : undefined,
+        );
+        const keys = evaluated instanceof Promise ? await evaluated : evaluated;
+        if (execution.isPauseDue) await execution.pause();
+        if (keys === undefined) continue;
+        hits++;
+        const { number } = item;
+        if (last !== undefined && isConsumed(execution, { number, keys }, last)) continue;
+        bytes += item.text.length;
+        kept.push({ number, keys, item: bytes <= ITEMS_BYTES_MAX ? item : undefined });
+        keysBytes += textBytes(keys);
+        if (kept.length >= 2 * keptMax || keysBytes > 2 * KEYS_BYTES_MAX) await shrink();
+      }
+      candidates.observe?.(numbers.length, hits);
+      if (numbers.length < want) break;
+    }
+  } finally {
+    await candidates.numbers.close();
+  }
+  await shrink();
+  return { items: kept, isAll };
+}
+
+/** Returns how many were consumed. */
+async function offerAll(
+  execution: Execution,
+  sorted: readonly SortedItem[],
+  replayTo: Place | undefined,
+): Promise<number> {
+  const known = { isExact: true, isConfined: true };
+  /** Items that were not kept; the next one stands at `place`. */
+  let loaded: readonly (SourceItem | undefined)[] = [];
+  let place = 0;
+  for (let i = 0; i < sorted.length; i++) {
+    const { number, keys, item } = sorted[i] as SortedItem;
+    if (execution.page.isClosed) return i;
+    execution.isReplaying = replayTo !== undefined && isConsumed(execution, { number, keys }, replayTo);
+    if (item === undefined && place >= loaded.length) {
+      const coming = sorted.slice(i, i + execution.nextChunk(true)).filter((one) => one.item === undefined);
+      loaded = await execution.load(coming.map((one) => one.number));
+      place = 0;
+    }
+    let outcome = execution.offer(item ?? loaded[place++], known);
+    while (outcome === 'busy') {
+      await execution.pause();
+      outcome = execution.goOn();
+    }
+    if (outcome === 'refused') return i;
+    if (execution.isPauseDue) await execution.pause();
+  }
+  return sorted.length;
+}

@@ -1,0 +1,60 @@
+import { type CompositeIndex, compositeIndex } from '../../index/index.ts';
+import { type Access, type IndexCoverage, indexedPath, type ScanAccess } from '../../scan/index.ts';
+import type { DocumentPath } from '../binder/document-path.ts';
+import { compositePart } from '../planner/composite-access.ts';
+import { type Condition } from '../planner/condition.ts';
+
+/** The policy takes no more. */
+const PATHS_MAX = 8;
+const ADVICE_MAX = 4;
+
+/**
+ * Composite indexes that would answer more of the condition in one look than those there are: its equalities,
+ * and behind them one of its ranges. `access` is how the condition is answered without composite indexes.
+ */
+export function missingComposites(
+  condition: Condition | undefined,
+  access: Access,
+  { composites }: Pick<IndexCoverage, 'composites'>,
+): readonly CompositeIndex[] {
+  if (condition === undefined || access.kind !== 'and') return [];
+  const paths = new Map([...propertiesOf(condition)].map((path) => [idText(indexedPath(path).id), path]));
+  const scans = access.terms.filter(
+    (term): term is ScanAccess => term.kind === 'scan' && term.isExact && paths.has(idText(term.pathId)),
+  );
+  const points = scans.filter(({ isPoint }) => isPoint).slice(0, PATHS_MAX - 1);
+  const ranges = scans.filter(({ isPoint }) => !isPoint);
+  const told = (index: CompositeIndex) =>
+    index.isComing === true ? 0 : (compositePart(index, access)?.terms.length ?? 0);
+  const best = Math.max(1, ...composites.map(told));
+  const candidates = ranges.length === 0 ? [points] : ranges.map((range) => [...points, range]);
+  return candidates
+    .map((terms) => {
+      const path = ({ pathId }: ScanAccess) => paths.get(idText(pathId)) ?? [];
+      return compositeIndex(terms.map((term) => ({ path: path(term), isDescending: false })));
+    })
+    .filter((index) => told(index) > best)
+    .slice(0, ADVICE_MAX);
+}
+
+/** Single properties that all rows must satisfy something of, outside of arrays. */
+function* propertiesOf(condition: Condition): Generator<DocumentPath> {
+  switch (condition.kind) {
+    case 'and':
+      for (const term of condition.terms) yield* propertiesOf(term);
+      return;
+    case 'opaque':
+      if (condition.narrowed !== undefined) yield* propertiesOf(condition.narrowed);
+      return;
+    case 'compare':
+    case 'prefix':
+    case 'type': {
+      const { segments } = condition.path;
+      if (segments.every((segment) => typeof segment === 'string')) yield segments;
+    }
+  }
+}
+
+function idText(id: Buffer): string {
+  return id.toString('latin1');
+}

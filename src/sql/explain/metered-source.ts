@@ -1,0 +1,108 @@
+import {
+  type IndexScope,
+  type ItemNumber,
+  indexedPath,
+  type NearestRequest,
+  type NumberCursor,
+  type Posting,
+  type PostingCursor,
+  type QuerySource,
+  type SourceItem,
+  type ValueCursor,
+} from '../../scan/index.ts';
+import type { QueryTrace, Read } from './query-trace.ts';
+
+/** A source that has a trace take note of what is read from it and how long that takes. */
+export class MeteredSource implements QuerySource {
+  readonly indexer: QuerySource['indexer'];
+  readonly state: string;
+  readonly nearest?: NonNullable<QuerySource['nearest']>;
+  readonly apart?: readonly QuerySource[];
+  readonly #source: QuerySource;
+  readonly #trace: QueryTrace;
+
+  constructor(source: QuerySource, trace: QueryTrace) {
+    this.indexer = source.indexer;
+    this.state = source.state;
+    this.#source = source;
+    this.#trace = trace;
+    if (source.apart !== undefined) this.apart = source.apart.map((part) => new MeteredSource(part, trace));
+    if (source.nearest !== undefined) this.nearest = (request) => this.#nearest(request);
+  }
+
+  #beginIndex(kind: 'index scan' | 'index count', { pathId, range }: IndexScope): Read {
+    return this.#trace.begin(kind, { pathId: textOf(pathId), range });
+  }
+
+  #cursor<T>(read: Read, cursor: { next(count: number): Promise<T[]>; close(): Promise<void> }) {
+    return {
+      next: async (count: number) => {
+        const found = await this.#trace.waiting(read, () => cursor.next(count));
+        read.entries += found.length;
+        return found;
+      },
+      close: () => cursor.close(),
+    };
+  }
+
+  scanIndex(scan: IndexScope & { reverse?: boolean; after?: Posting }): PostingCursor {
+    return this.#cursor(this.#beginIndex('index scan', scan), this.#source.scanIndex(scan));
+  }
+
+  scanIndexNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
+    return this.#cursor(this.#beginIndex('index scan', scan), this.#source.scanIndexNumbers(scan));
+  }
+
+  scanValues(scan: IndexScope): ValueCursor {
+    const read = this.#beginIndex('index scan', scan);
+    const cursor = this.#source.scanValues(scan);
+    return {
+      next: async (count) => {
+        const found = await this.#trace.waiting(read, () => cursor.next(count));
+        for (const { numbers } of found) read.entries += numbers.length;
+        return found;
+      },
+      close: () => cursor.close(),
+    };
+  }
+
+  scanNumbers(scan: Parameters<QuerySource['scanNumbers']>[0]): NumberCursor {
+    const read = this.#trace.begin(scan.epkRange === undefined ? 'item list' : 'key range');
+    return this.#cursor(read, this.#source.scanNumbers(scan));
+  }
+
+  async count(scope?: IndexScope): Promise<number> {
+    const read =
+      scope === undefined ? this.#trace.begin('index count') : this.#beginIndex('index count', scope);
+    const count = await this.#trace.waiting(read, () => this.#source.count(scope));
+    read.entries += count;
+    return count;
+  }
+
+  estimate(scope: Parameters<QuerySource['estimate']>[0]): ReturnType<QuerySource['estimate']> {
+    return this.#source.estimate(scope);
+  }
+
+  async #nearest(request: NearestRequest): ReturnType<NonNullable<QuerySource['nearest']>> {
+    const read = this.#trace.begin('vector search', { pathId: textOf(indexedPath(request.path).id) });
+    const found = await this.#trace.waiting(read, async () => this.#source.nearest?.(request));
+    read.entries += found?.numbers.length ?? 0;
+    return found;
+  }
+
+  async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
+    const read = this.#trace.begin('item load');
+    const items = await this.#trace.waiting(read, () => this.#source.load(numbers));
+    read.entries += items.length;
+    for (const item of items) read.bytes += item?.text.length ?? 0;
+    return items;
+  }
+
+  close(): Promise<void> {
+    return this.#source.close();
+  }
+}
+
+function textOf(pathId: Uint8Array): string {
+  return Buffer.from(pathId).toString('latin1');
+}

@@ -1,0 +1,47 @@
+import { compileQuery } from '../binder/compiled-query.ts';
+import { isFalse } from '../binder/literal.ts';
+import { type CallNode, forEachNode, forEachPart } from '../syntax/syntax.ts';
+
+/** Functions that there is advice about wherever they stand; clients have the words for each number. */
+const RULES = new Map([
+  ['CONTAINS', 'QA1002'],
+  ['ENDSWITH', 'QA1004'],
+  ['GETCURRENTDATETIME', 'QA1007'],
+  ['GETCURRENTTICKS', 'QA1008'],
+  ['GETCURRENTTIMESTAMP', 'QA1009'],
+]);
+/** The same of those whose third argument asks for more than the exact value. */
+const RULES_OF_THIRD = new Map([
+  ['ARRAY_CONTAINS', 'QA1000'],
+  ['STARTSWITH', 'QA1003'],
+  ['STRINGEQUALS', 'QA1003'],
+]);
+/** Of those that matter in WHERE only, where no index knows their values. */
+const RULES_OF_CONDITIONS = new Map([
+  ['LOWER', 'QA1006'],
+  ['UPPER', 'QA1006'],
+]);
+
+/**
+ * The published rules that a query could do better by, each once: those of its WHERE first.
+ * @throws DatabaseError `BadRequest` for a text that is no query.
+ */
+export function queryAdvice(text: string): string[] {
+  const { tree } = compileQuery(text);
+  const found = new Set<string | undefined>();
+  const note = ({ name, operands }: CallNode, isCondition: boolean) => {
+    const named = name.toUpperCase();
+    found.add(RULES.get(named));
+    if (!isFalse(operands[2])) found.add(RULES_OF_THIRD.get(named));
+    if (isCondition) found.add(RULES_OF_CONDITIONS.get(named));
+  };
+  if (tree.where !== undefined) {
+    forEachPart(tree.where, (node) => {
+      if (node.kind === 'call' && !node.isUserDefined) note(node, true);
+    });
+  }
+  forEachNode(tree, (node) => {
+    if (node.kind === 'call' && !node.isUserDefined) note(node, false);
+  });
+  return [...found].filter((rule) => rule !== undefined);
+}

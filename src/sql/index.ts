@@ -1,0 +1,33 @@
+/** Queries: from text to a syntax tree, to a plan over the indexes, to pages of rows. */
+
+export { type CompiledQuery, compileQuery, prepareQuery } from './binder/compiled-query.ts';
+export {
+  type ComputedProperties,
+  type ComputedProperty,
+  compileComputedProperties,
+} from './binder/computed-properties.ts';
+export { prepareParameters } from './binder/parameters.ts';
+export { parseFeatures } from './client-plan/client-features.ts';
+export {
+  isPlannedAsOne,
+  isServableAcrossPartitions,
+  isServableAsOne,
+  planTextInTurns,
+  soleKeyRange,
+} from './client-plan/client-plan.ts';
+export { AGGREGATE_NAMES } from './eval/aggregates.ts';
+export { beginEnvironment, type QueryEnvironment } from './eval/environment.ts';
+export { parseSteps, textSteps } from './eval/long-json.ts';
+export { isTooDeep } from './eval/long-values.ts';
+export type { FunctionCall, FunctionCaller } from './eval/user-functions.ts';
+export { CarryOvers } from './execution/carry-over.ts';
+export { executePage } from './execution/execute.ts';
+export type { ExecuteOptions, QueryPage } from './execution/execute-options.ts';
+export { evaluateOverResources, matchesCondition, resourceSteps } from './execution/resource-query.ts';
+export type { Explanation, PlanNode } from './explain/explanation.ts';
+export { sumExplanations } from './explain/explanation-sum.ts';
+export { queryAdvice } from './explain/query-advice.ts';
+export { type TraceDetail, type TracedPage, tracedPage } from './explain/traced-page.ts';
+export { FUNCTION_FAMILIES } from './functions/function-table.ts';
+export { RANK_FUNCTIONS } from './functions/rank-functions.ts';
+export type { QuerySpec } from './query-spec.ts';

@@ -1,0 +1,16 @@
+import type { CompiledQuery } from '../binder/compiled-query.ts';
+
+/**
+ * Whether each item that satisfies the condition is exactly one row: then those that OFFSET leaves out need
+ * not be read.
+ */
+export function hasOneRowEach({ reader, block, tree }: CompiledQuery): boolean {
+  if (reader.levels.length > 0 || block.inner !== undefined || tree.isDistinct) return false;
+  const { selection } = tree;
+  if (selection.kind !== 'value') return true;
+  // A VALUE expression may have no value, and then there is no row, unless it is the item or its id.
+  const { expression } = selection;
+  if (expression.kind === 'constant') return expression.value !== undefined;
+  if (expression.kind === 'member') return expression.name === 'id' && expression.object.kind === 'name';
+  return expression.kind === 'name';
+}

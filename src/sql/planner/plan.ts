@@ -1,0 +1,410 @@
+import {
+  assert,
+  compareBytes,
+  finish,
+  type Json,
+  StepCounter,
+  type Steps,
+  unreachable,
+} from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  allRange,
+  type CompositeIndex,
+  decodeIndexValue,
+  definedRange,
+  type IndexRange,
+  isExact,
+  orderIn,
+  prefixRange,
+  rangeAbove,
+  rangeBelow,
+  typeRange,
+} from '../../index/index.ts';
+import {
+  type Access,
+  EVERYTHING,
+  equalTo,
+  equalToAny,
+  equalToManySteps,
+  type FilterAccess,
+  type IndexCoverage,
+  indexedPath,
+  intersection,
+  NOTHING,
+  narrowed,
+  POINTS_MIN,
+  type ScanAccess,
+  scanPath,
+  UNKNOWN,
+  union,
+  unionSteps,
+  type Value,
+  type ValueRange,
+} from '../../scan/index.ts';
+import { type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
+import type { CompiledQuery } from '../binder/compiled-query.ts';
+import { type DocumentPath, itemWith } from '../binder/document-path.ts';
+import { type OrderKey, orderPaths } from '../binder/order-key.ts';
+import { LATER, LongWork } from '../eval/long-work.ts';
+import { compositePart } from './composite-access.ts';
+import {
+  type Comparison,
+  type Condition,
+  isConstant,
+  type TypeCondition,
+  type ValuesCondition,
+} from './condition.ts';
+import type { Constants } from './last-access.ts';
+import { cellsSteps, wordsSteps } from './search-access.ts';
+
+/** The condition as numbers to be found, for these parameters and indexes. */
+export function planAccess(compiled: CompiledQuery, indexes: IndexCoverage, frame: Frame): Access {
+  return finish(accessSteps(compiled, indexes, frame));
+}
+
+export function* accessSteps(
+  { condition, lastAccess }: CompiledQuery,
+  indexes: IndexCoverage,
+  frame: Frame,
+): Steps<Access> {
+  if (condition === undefined) return EVERYTHING;
+  if (lastAccess === undefined) return yield* bindSteps(condition, bindingTo(indexes, frame));
+  const last = lastAccess.find(indexes, frame.parameters);
+  if (last !== undefined) return last;
+  const binding = bindingTo(indexes, frame);
+  const constants = lastAccess.constantsFor(indexes) ?? (yield* constantSteps(condition, binding));
+  const again = frame.work.attempt(() => bindAgain(condition, constants, binding));
+  const access = again === undefined || again === LATER ? yield* bindSteps(condition, binding) : again;
+  lastAccess.keep(access, constants, indexes, frame.parameters);
+  return access;
+}
+
+/** Undefined when it would not help: there are no terms, or many, or others whose binding takes steps. */
+function* constantSteps(condition: Condition, binding: Binding): Steps<Constants | undefined> {
+  const { terms } = conjunctionOf(condition);
+  if (terms === undefined || terms.length > CONDITIONS_PER_STEP) return undefined;
+  if (!terms.every((term) => isSimple(term) || isConstant(term))) return undefined;
+  const constants: (Access | undefined)[] = [];
+  for (const term of terms) constants.push(isConstant(term) ? yield* bindSteps(term, binding) : undefined);
+  return constants;
+}
+
+/** What must hold together, if that is what a condition is, and whether it is all that must. */
+function conjunctionOf(condition: Condition): { terms: readonly Condition[] | undefined; isWhole: boolean } {
+  const isWhole = condition.kind !== 'opaque';
+  const known = isWhole ? condition : condition.narrowed;
+  return { terms: known?.kind === 'and' ? known.terms : undefined, isWhole };
+}
+
+/**
+ * With what is known of terms that are the same for all parameters, where the others are bound in no time;
+ * undefined where they are not. Most queries are bound here, by a plain function: steps take twice as long.
+ */
+function bindAgain(
+  condition: Condition,
+  constants: Constants | undefined,
+  binding: Binding,
+): Access | undefined {
+  if (isSimple(condition)) return bindOne(condition, binding);
+  const { terms, isWhole } = conjunctionOf(condition);
+  if (constants === undefined || terms === undefined) return undefined;
+  const bound: Access[] = [];
+  for (let i = 0; i < terms.length; i++) {
+    const term = terms[i] as Condition;
+    const known = constants[i];
+    if (known !== undefined) bound.push(known);
+    else if (isSimple(term)) bound.push(bindOne(term, binding));
+    else return undefined;
+  }
+  const found = intersection(narrowed(bound));
+  return isWhole ? found : intersection([found, UNKNOWN]);
+}
+
+/** One condition in the same way. */
+export function bindCondition(condition: Condition, indexes: IndexCoverage, frame: Frame): Access {
+  return finish(bindSteps(condition, bindingTo(indexes, frame)));
+}
+
+/** Conditions bound before others are asked whether they have waited: a fraction of a millisecond. */
+const CONDITIONS_PER_STEP = 64;
+
+/** What conditions are bound to. */
+interface Binding {
+  readonly indexes: IndexCoverage;
+  readonly frame: Frame;
+  readonly steps: StepCounter;
+}
+
+function bindingTo(indexes: IndexCoverage, frame: Frame): Binding {
+  return { indexes, frame, steps: new StepCounter(CONDITIONS_PER_STEP) };
+}
+
+function* bindSteps(condition: Condition, binding: Binding): Steps<Access> {
+  const { steps, frame } = binding;
+  steps.add();
+  switch (condition.kind) {
+    case 'and':
+    case 'or': {
+      const terms: Access[] = [];
+      for (const term of condition.terms) {
+        if (isSimple(term)) {
+          steps.add();
+          const bound = frame.work.attempt(() => bindOne(term, binding));
+          terms.push(bound === LATER ? yield* bindOneSteps(term, binding) : bound);
+        } else terms.push(yield* bindSteps(term, binding));
+        if (steps.isDue()) yield;
+      }
+      // They are gone through once more when they are put together.
+      steps.add(terms.length);
+      if (steps.isDue()) yield;
+      return condition.kind === 'and' ? intersection(narrowed(terms)) : yield* unionSteps(terms);
+    }
+    case 'opaque': {
+      if (condition.narrowed === undefined) return UNKNOWN;
+      return intersection([yield* bindSteps(condition.narrowed, binding), UNKNOWN]);
+    }
+    case 'cells':
+      return yield* cellsSteps(condition, binding.indexes, binding.frame);
+    case 'words':
+      return yield* wordsSteps(condition, binding.indexes, binding.frame);
+    case 'in':
+      if (condition.values.length <= POINTS_MIN) return yield* bindOneSteps(condition, binding);
+      return yield* equalToManySteps(condition.path, yield* valueSteps(condition.values, binding), binding);
+    case 'among': {
+      const { path, array } = condition;
+      const elements = yield* frame.work.settled(() => array(frame));
+      // Nothing is in what is no array.
+      if (!Array.isArray(elements)) return NOTHING;
+      if (elements.length <= POINTS_MIN) return equalToAny(path, elements, binding.indexes);
+      return yield* equalToManySteps(path, elements, binding);
+    }
+    default:
+      return yield* bindOneSteps(condition, binding);
+  }
+}
+
+/** What a property is compared with needs no row, and may take long all the same. */
+function bindOneSteps(condition: SimpleCondition, binding: Binding): Steps<Access> {
+  return binding.frame.work.settled(() => bindOne(condition, binding));
+}
+
+function* valueSteps(evaluators: readonly Evaluator[], { frame, steps }: Binding): Steps<Value[]> {
+  const values: Value[] = [];
+  for (const evaluator of evaluators) {
+    const evaluate = () => evaluator(frame);
+    const value = frame.work.attempt(evaluate);
+    values.push(value === LATER ? yield* frame.work.settled(evaluate) : value);
+    steps.add();
+    if (steps.isDue()) yield;
+  }
+  return values;
+}
+
+type SimpleCondition = Exclude<Condition, { kind: 'and' | 'or' | 'opaque' | 'cells' | 'words' | 'among' }>;
+
+/** Whether it is bound in no time: steps for each would take longer than that. */
+function isSimple(condition: Condition): condition is SimpleCondition {
+  switch (condition.kind) {
+    case 'and':
+    case 'or':
+    case 'opaque':
+    case 'cells':
+    case 'words':
+    case 'among':
+      return false;
+    case 'in':
+      return condition.values.length <= POINTS_MIN;
+    default:
+      return true;
+  }
+}
+
+function bindOne(condition: SimpleCondition, binding: Binding): Access {
+  const { indexes, frame } = binding;
+  switch (condition.kind) {
+    case 'fixed':
+      return condition.value(frame) === true ? EVERYTHING : NOTHING;
+    case 'compare': {
+      const { path, operator } = condition;
+      const value = condition.value(frame);
+      if (operator === '=') return equalTo(path, value, indexes);
+      return scanPath(path, comparisonRange(operator, value), indexes, { isPoint: false });
+    }
+    case 'in': {
+      const values = condition.values.map((value) => value(frame));
+      return equalToAny(condition.path, values, indexes);
+    }
+    case 'prefix': {
+      const prefix = condition.value(frame);
+      if (typeof prefix !== 'string') return NOTHING;
+      return scanPath(condition.path, prefixRange(prefix), indexes, { isPoint: false });
+    }
+    case 'type':
+      return typeAccess(condition, indexes);
+    case 'values':
+      return valuesAccess(condition, binding);
+    default:
+      return unreachable(condition);
+  }
+}
+
+function typeAccess({ path, type, isNegated }: TypeCondition, indexes: IndexCoverage): Access {
+  const range = type === 'defined' ? definedRange() : typeRange(type);
+  if (!isNegated) return scanPath(path, range, indexes, { isPoint: type === 'null' });
+  const { indexed, explicit } = indexes.coverage(path.segments);
+  if (!indexed) return UNKNOWN;
+  if (explicit && type === 'defined')
+    return scanPath(path, typeRange('undefined'), indexes, { isPoint: true });
+  return { kind: 'except', pathId: path.id, range, isExact: true };
+}
+
+/** Values are looked at one by one, each once for all items that have it. */
+function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
+  const { indexes, frame } = binding;
+  const { path, property, holds, within } = condition;
+  const known = within === undefined ? UNKNOWN : bindOne(within, binding);
+  if (known.kind === 'nothing' || !indexes.coverage(path.segments).indexed) return known;
+  // Others are in the middle of a row.
+  const own: Frame = { ...frame, slots: [...frame.slots], work: new LongWork() };
+  const holdsFor = (value: Json | undefined): boolean | undefined => {
+    own.slots[ITEM_SLOT] = itemWith(property, value);
+    own.work.beginRow();
+    own.work.effort = 0;
+    try {
+      // What takes long is left to the rows, which can wait for it.
+      const isHeld = own.work.attempt(() => holds(own));
+      return isHeld === LATER ? undefined : isHeld;
+    } catch (error) {
+      // A row says so, if there is one.
+      if (error instanceof DatabaseError) return undefined;
+      throw error;
+    }
+  };
+  const isForMissing = holdsFor(undefined);
+  if (isForMissing === undefined || (isForMissing && within !== undefined)) return UNKNOWN;
+  const { from, to } = known.kind === 'scan' ? known.range : definedRange();
+  const filter: FilterAccess = {
+    kind: 'filter',
+    pathId: path.id,
+    range: { from, to },
+    holds: (value) => (isExact(value) ? holdsFor(decodeIndexValue(value)) : undefined),
+    isExact: true,
+  };
+  if (!isForMissing) return filter;
+  // Items without the property have no entry to be looked at.
+  const missing = typeAccess({ kind: 'type', path, type: 'defined', isNegated: true }, indexes);
+  return union([missing, filter]);
+}
+
+/** Undefined when nothing compares with `value` like that. */
+function comparisonRange(operator: Exclude<Comparison, '='>, value: Value): IndexRange | undefined {
+  if (value === undefined) return undefined;
+  switch (operator) {
+    case '<':
+      return rangeBelow(value, false);
+    case '<=':
+      return rangeBelow(value, true);
+    case '>':
+      return rangeAbove(value, false);
+    case '>=':
+      return rangeAbove(value, true);
+    default:
+      return unreachable(operator);
+  }
+}
+
+/** How ORDER BY is served. */
+export interface OrderPlan {
+  readonly key: OrderKey;
+  readonly pathId: Buffer;
+  /** Entries of the ordering property that can satisfy the condition. */
+  readonly range: ValueRange;
+  /** Whether items without the property belong to the result. */
+  readonly includesMissing: boolean;
+  /** What remains of the condition when only entries in `range` are read. */
+  readonly rest: Access;
+  /** The index is still being built: what it will say has to be read from the items. */
+  readonly isComing: boolean;
+}
+
+/** The rows are sorted, read from a composite index if there is one with their order. */
+interface SortedPlan {
+  readonly kind: 'sorted';
+  readonly composite?: CompositeScan;
+}
+
+export interface CompositeScan {
+  readonly index: CompositeIndex;
+  readonly isReverse: boolean;
+  /** Entries that can satisfy the condition. */
+  readonly range: ValueRange;
+}
+
+const SORTED: SortedPlan = { kind: 'sorted' };
+
+/**
+ * How the order is served: from one index, or for several properties, which a composite index must allow, by
+ * sorting. @throws DatabaseError `BadRequest` when no index can serve the order; see `orderPaths`.
+ */
+export function planOrder(
+  compiled: CompiledQuery,
+  access: Access,
+  indexes: IndexCoverage,
+): OrderPlan | SortedPlan {
+  const terms = orderPaths(compiled.order);
+  const [first, second] = terms;
+  assert(first !== undefined, 'only ordered queries have an order to plan');
+  if (second === undefined && first.key.isComputed) return planComputedOrder(first.path, indexes);
+  if (second === undefined) return planIndexOrder(first, access, indexes);
+  const order = terms.map(({ path, key }) => ({ path, isDescending: key.isDescending }));
+  for (const index of indexes.composites) {
+    const direction = orderIn(index, order);
+    if (direction === undefined) continue;
+    // Items do not have what is computed, and their entries say so.
+    if (index.isComing === true || terms.some(({ key }) => key.isComputed)) return SORTED;
+    const isReverse = direction === 'reverse';
+    return {
+      kind: 'sorted',
+      composite: { index, isReverse, range: compositePart(index, access)?.range ?? allRange() },
+    };
+  }
+  const message =
+    'The order by query does not have a corresponding composite index that it can be served from.';
+  throw new DatabaseError('BadRequest', message);
+}
+
+/** An order by a computed property has to be provided for by its own path: wildcards do not mean it. */
+function planComputedOrder(path: DocumentPath, indexes: IndexCoverage): SortedPlan {
+  const { indexed, explicit, isComing } = indexes.coverage(path);
+  if (explicit && (indexed || isComing === true)) return SORTED;
+  throw excludedOrder();
+}
+
+function excludedOrder(): DatabaseError {
+  const message = 'The index path corresponding to the specified order-by item is excluded.';
+  return new DatabaseError('BadRequest', message);
+}
+
+function planIndexOrder(
+  { key, path }: { readonly key: OrderKey; readonly path: DocumentPath },
+  access: Access,
+  indexes: IndexCoverage,
+): OrderPlan {
+  const { id, segments } = indexedPath(path);
+  const coverage = indexes.coverage(segments);
+  const isComing = coverage.isComing === true;
+  if (!coverage.indexed && !isComing) {
+    throw excludedOrder();
+  }
+  const conditions = access.kind === 'and' ? access.terms : [access];
+  const own = conditions.find(
+    (term): term is ScanAccess => term.kind === 'scan' && compareBytes(term.pathId, id) === 0,
+  );
+  if (own === undefined) {
+    return { key, pathId: id, range: allRange(), includesMissing: coverage.explicit, rest: access, isComing };
+  }
+  const others = conditions.filter((term) => term !== own);
+  const rest = intersection(access.isExact ? others : [...others, UNKNOWN]);
+  return { key, pathId: id, range: own.range, includesMissing: coverage.explicit, rest, isComing };
+}

@@ -1,0 +1,340 @@
+import { finish, type Json, StepCounter, type Steps, unreachable } from '../../base/index.ts';
+import type { Location } from './syntax-error.ts';
+
+/**
+ * The syntax tree: immutable nodes told apart by `kind`. Only nodes that a later stage may have to complain
+ * about carry their place in the text.
+ */
+export type Expression =
+  | ConstantNode
+  | ParameterNode
+  | NameNode
+  | MemberNode
+  | ElementNode
+  | UnaryNode
+  | BinaryNode
+  | LogicalNode
+  | ConditionalNode
+  | InNode
+  | BetweenNode
+  | LikeNode
+  | CallNode
+  | ArrayNode
+  | ObjectNode
+  | SubqueryNode;
+
+/** A literal; `undefined` is one of them. */
+export interface ConstantNode {
+  readonly kind: 'constant';
+  readonly value: Exclude<Json, Json[] | { [name: string]: Json }> | undefined;
+  /** Of an integer of more than 53 bits, whose value is rounded. */
+  readonly digits?: bigint;
+}
+
+/** `text`: decimal or hexadecimal, without a sign. */
+export function numberLiteral(text: string): ConstantNode {
+  const value = Number(text);
+  // Most numbers are short: the rest is for the others.
+  const isRounded = value > Number.MAX_SAFE_INTEGER && /^(?:\d+|0x[\da-f]+)$/i.test(text);
+  return isRounded ? { kind: 'constant', value, digits: BigInt(text) } : { kind: 'constant', value };
+}
+
+/** `name` includes the `@`. */
+export interface ParameterNode {
+  readonly kind: 'parameter';
+  readonly name: string;
+  readonly location: Location;
+}
+
+/** An identifier: an alias of FROM. */
+export interface NameNode {
+  readonly kind: 'name';
+  readonly name: string;
+  readonly location: Location;
+}
+
+/** `object.name` or `object["name"]`. */
+export interface MemberNode {
+  readonly kind: 'member';
+  readonly object: Expression;
+  readonly name: string;
+}
+
+/** `object[index]` with anything but a string literal inside: that is a member. */
+export interface ElementNode {
+  readonly kind: 'element';
+  readonly object: Expression;
+  readonly index: Expression;
+  /** From the beginning of the object. */
+  readonly span: Location;
+}
+
+export type UnaryOperator = '-' | '+' | '~' | 'NOT';
+
+export interface UnaryNode {
+  readonly kind: 'unary';
+  readonly operator: UnaryOperator;
+  readonly operand: Expression;
+}
+
+export type BinaryOperator =
+  | '*'
+  | '/'
+  | '%'
+  | '+'
+  | '-'
+  | '<'
+  | '>'
+  | '<='
+  | '>='
+  | '='
+  | '!='
+  | '<<'
+  | '>>'
+  | '>>>'
+  | '&'
+  | '^'
+  | '|'
+  | '||'
+  | '??';
+
+export interface BinaryNode {
+  readonly kind: 'binary';
+  readonly operator: BinaryOperator;
+  readonly left: Expression;
+  readonly right: Expression;
+}
+
+/** Two or more terms: chains are kept flat, since generated queries have thousands of terms. */
+export interface LogicalNode {
+  readonly kind: 'logical';
+  readonly operator: 'AND' | 'OR';
+  readonly terms: readonly Expression[];
+}
+
+export interface ConditionalNode {
+  readonly kind: 'conditional';
+  readonly condition: Expression;
+  readonly whenTrue: Expression;
+  readonly otherwise: Expression;
+}
+
+export interface InNode {
+  readonly kind: 'in';
+  readonly operand: Expression;
+  readonly items: readonly Expression[];
+  readonly negated: boolean;
+}
+
+export interface BetweenNode {
+  readonly kind: 'between';
+  readonly operand: Expression;
+  readonly low: Expression;
+  readonly high: Expression;
+  readonly negated: boolean;
+}
+
+export interface LikeNode {
+  readonly kind: 'like';
+  readonly operand: Expression;
+  readonly pattern: Expression;
+  /** One character; undefined without ESCAPE. */
+  readonly escape: string | undefined;
+  readonly negated: boolean;
+}
+
+export interface CallNode {
+  readonly kind: 'call';
+  /** As written. */
+  readonly name: string;
+  /** Whether it stood behind `udf.`. */
+  readonly isUserDefined: boolean;
+  readonly operands: readonly Expression[];
+  /** Of the name. */
+  readonly location: Location;
+  /** Of the whole call. */
+  readonly span: Location;
+}
+
+export interface ArrayNode {
+  readonly kind: 'array';
+  readonly elements: readonly Expression[];
+}
+
+export interface ObjectNode {
+  readonly kind: 'object';
+  readonly members: readonly { readonly name: string; readonly value: Expression }[];
+  readonly span: Location;
+}
+
+export interface SubqueryNode {
+  readonly kind: 'subquery';
+  readonly form: 'scalar' | 'EXISTS' | 'ARRAY' | 'ALL' | 'FIRST' | 'LAST';
+  readonly query: Query;
+  readonly location: Location;
+}
+
+export type Selection =
+  | { readonly kind: 'star'; readonly location: Location }
+  | { readonly kind: 'value'; readonly expression: Expression }
+  | { readonly kind: 'list'; readonly items: readonly SelectItem[] };
+
+export interface SelectItem {
+  readonly expression: Expression;
+  readonly alias: string | undefined;
+  readonly location: Location;
+  /** Of the alias, else of what ends the expression: the name, if it has one. */
+  readonly nameLocation: Location;
+}
+
+/** `collection AS alias`, or `alias IN collection` when `iterates`. */
+export interface Source {
+  readonly collection: Collection;
+  readonly alias: string | undefined;
+  readonly iterates: boolean;
+  /** With its alias. */
+  readonly location: Location;
+  /** Of the alias, else of what ends the path. */
+  readonly nameLocation: Location;
+}
+
+export type Collection =
+  | {
+      readonly kind: 'path';
+      readonly root: string;
+      readonly path: readonly (string | number)[];
+      readonly location: Location;
+    }
+  | { readonly kind: 'subquery'; readonly query: Query; readonly location: Location };
+
+export interface OrderItem {
+  readonly expression: Expression;
+  readonly location: Location;
+  readonly isDescending: boolean;
+  /** Whether ASC or DESC was written. */
+  readonly isExplicit: boolean;
+  /** The computed property that `expression` took the place of. */
+  readonly computed?: string;
+}
+
+/** A count of TOP, OFFSET or LIMIT: a number literal or a parameter. */
+export type CountNode = (ConstantNode & { readonly location: Location }) | ParameterNode;
+
+/** Clients take no count above 2,147,483,647, but plans ask ranges for `LIMIT` and `OFFSET` together. */
+export const COUNT_MAX = 4_294_967_295;
+
+export interface Query {
+  readonly kind: 'query';
+  readonly isDistinct: boolean;
+  readonly top: CountNode | undefined;
+  readonly selection: Selection;
+  /** Several sources are joined. */
+  readonly from: readonly Source[] | undefined;
+  readonly where: Expression | undefined;
+  readonly groupBy: readonly Expression[] | undefined;
+  readonly orderBy: readonly OrderItem[] | undefined;
+  /** `ORDER BY RANK`. */
+  readonly isRanked: boolean;
+  /** Of the clause ORDER BY. */
+  readonly orderLocation: Location | undefined;
+  readonly offset: CountNode | undefined;
+  readonly limit: CountNode | undefined;
+}
+
+/** The direct parts of an expression, from left to right; queries inside it are not parts. */
+export function partsOf(expression: Expression): readonly Expression[] {
+  switch (expression.kind) {
+    case 'constant':
+    case 'parameter':
+    case 'name':
+    case 'subquery':
+      return [];
+    case 'member':
+      return [expression.object];
+    case 'element':
+      return [expression.object, expression.index];
+    case 'unary':
+      return [expression.operand];
+    case 'binary':
+      return [expression.left, expression.right];
+    case 'logical':
+      return expression.terms;
+    case 'conditional':
+      return [expression.condition, expression.whenTrue, expression.otherwise];
+    case 'in':
+      return [expression.operand, ...expression.items];
+    case 'between':
+      return [expression.operand, expression.low, expression.high];
+    case 'like':
+      return [expression.operand, expression.pattern];
+    case 'call':
+      return expression.operands;
+    case 'array':
+      return expression.elements;
+    case 'object':
+      return expression.members.map((member) => member.value);
+    default:
+      return unreachable(expression);
+  }
+}
+
+/** The expressions that stand directly in a query's clauses; subqueries of FROM are no expressions. */
+export function expressionsOf(query: Query): readonly Expression[] {
+  const { selection, where, groupBy, orderBy } = query;
+  const selected =
+    selection.kind === 'star'
+      ? []
+      : selection.kind === 'value'
+        ? [selection.expression]
+        : selection.items.map((item) => item.expression);
+  const ordered = (orderBy ?? []).map((item) => item.expression);
+  return [...selected, ...(where === undefined ? [] : [where]), ...(groupBy ?? []), ...ordered];
+}
+
+type Node = Expression | Collection;
+
+/** What stands directly in a query: in FROM, then in its other clauses. */
+function nodesOf(query: Query): readonly Node[] {
+  return [...(query.from ?? []).map(({ collection }) => collection), ...expressionsOf(query)];
+}
+
+function partsOfNode(node: Node): readonly Node[] {
+  if (node.kind === 'subquery') return nodesOf(node.query);
+  return node.kind === 'path' ? [] : partsOf(node);
+}
+
+/** Subqueries of FROM, and the expressions of the query's clauses, with the queries inside them. */
+export function forEachNode(query: Query, visit: (node: Node) => void): void {
+  finish(nodeSteps(query, visit));
+}
+
+/** An expression and all of its parts, with the queries inside them. */
+export function forEachPart(expression: Expression, visit: (node: Node) => void): void {
+  finish(partSteps(expression, visit));
+}
+
+/** As `forEachNode`, of a long text piece by piece. */
+export function nodeSteps(query: Query, visit: (node: Node) => void): Steps<void> {
+  return visitSteps(nodesOf(query), visit);
+}
+
+/** As `forEachPart`, of a long text piece by piece. */
+export function partSteps(expression: Expression, visit: (node: Node) => void): Steps<void> {
+  return visitSteps([expression], visit);
+}
+
+/** Nodes visited before others are asked whether they have waited: a fraction of a millisecond. */
+const NODES_PER_STEP = 1_024;
+
+function* visitSteps(nodes: readonly Node[], visit: (node: Node) => void): Steps<void> {
+  const steps = new StepCounter(NODES_PER_STEP);
+  // The next one last.
+  const waiting = nodes.toReversed();
+  for (let node = waiting.pop(); node !== undefined; node = waiting.pop()) {
+    visit(node);
+    const inner = partsOfNode(node);
+    for (let place = inner.length - 1; place >= 0; place--) waiting.push(inner[place] as Node);
+    steps.add();
+    if (steps.isDue()) yield;
+  }
+}
