@@ -28,8 +28,8 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
-// Every file has its own server process, so files may run beside each other. They wait for processes, disks and
-// clocks more than they work: four at a time keep two cores busy.
+// Every file has its own server process, so files may run beside each other. They wait for processes, disks
+// and clocks more than they work: four at a time keep two cores busy.
 export default defineConfig(({ mode }) => ({
   test: {
     maxWorkers: 4,

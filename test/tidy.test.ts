@@ -15,7 +15,9 @@ const ORDER = [
   ...['scan', 'index', 'script', 'resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
 ];
 
-/** Every allowed arrow between modules; all may use `errors` and `base`. The server wires, so it may use all. */
+/**
+ * Every allowed arrow between modules; all may use `errors` and `base`. The server wires, so it may use all.
+ */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['server', 'config'],
   server: ORDER.slice(ORDER.indexOf('server') + 1),
@@ -148,8 +150,8 @@ function moduleOf(path: string): string | undefined {
   return /^src\/([^/]+)\//.exec(path)?.[1];
 }
 
-/** What only its `index.ts` may be imported of from outside: a module, or one front door of `api`. */
-function roomOf(path: string): string {
+/** What only its `index.ts` may be imported of from outside: a module, or one API of `api`. */
+function boundaryOf(path: string): string {
   // The integration tests of a module count as part of it.
   return /^(?:src|test\/integration)\/(api\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? 'test';
 }
@@ -192,12 +194,12 @@ describe('arrows', () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       file.imports.flatMap(({ target }) => {
         if (target === undefined || !target.startsWith('src/')) return [];
-        const isForeign = roomOf(file.path) !== roomOf(target);
-        const isFace = target === `src/${roomOf(target)}/index.ts`;
-        const isInsideFace = !isForeign && isFace && !file.path.endsWith('.test.ts');
+        const isForeign = boundaryOf(file.path) !== boundaryOf(target);
+        const isEntry = target === `src/${boundaryOf(target)}/index.ts`;
+        const isOwnEntry = !isForeign && isEntry && !file.path.endsWith('.test.ts');
         // The command line has no face: it is where everything starts.
         const isMain = target === 'src/cli/main.ts' && file.path.startsWith('test/');
-        return (isForeign && !isFace && !isMain) || isInsideFace ? [`${file.path} -> ${target}`] : [];
+        return (isForeign && !isEntry && !isMain) || isOwnEntry ? [`${file.path} -> ${target}`] : [];
       }),
     );
     expect(wrong).toEqual([]);
@@ -206,7 +208,7 @@ describe('arrows', () => {
   test('front doors know nothing of each other', () => {
     const wrong = product.flatMap((file) =>
       file.imports.flatMap(({ target }) => {
-        const [from, to] = [roomOf(file.path), roomOf(target ?? '')];
+        const [from, to] = [boundaryOf(file.path), boundaryOf(target ?? '')];
         return from.startsWith('api/') && to.startsWith('api/') && from !== to
           ? [`${file.path} -> ${target}`]
           : [];
@@ -217,7 +219,7 @@ describe('arrows', () => {
 
   test('a face only re-exports, by name', () => {
     const wrong = product
-      .filter((file) => file.path === `src/${roomOf(file.path)}/index.ts`)
+      .filter((file) => file.path === `src/${boundaryOf(file.path)}/index.ts`)
       .filter((file) => file.code.replaceAll(/export (type )?\{[^}]*\} from '\.[^']*';/g, '').trim() !== '')
       .map((file) => file.path);
     expect(wrong).toEqual([]);

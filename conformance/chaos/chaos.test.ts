@@ -94,7 +94,7 @@ test.each(WORLDS)(
     const data = await makeDataFolder();
     const flags = [...FLAGS, ...own];
     const links = await openLinks();
-    console.log(`${level}: between regions are ${links.means}`);
+    console.log(`${level}: between regions are ${links.dependencies}`);
     const start = () => ServerProcess.start({ data, flags, env: links.env });
     let server = await start();
     const proxies = await Promise.all(server.regions.map(({ endpoint }) => WeatherProxy.open(endpoint)));

@@ -73,7 +73,9 @@ export class History {
     }
   }
 
-  /** What the session is to send along: an answer that it was given after another has seen all that one had. */
+  /**
+   * What the session is to send along: an answer that it was given after another has seen all that one had.
+   */
   tokenOf(session: string): string | undefined {
     const tokens = this.#tokens.get(session);
     return tokens === undefined ? undefined : [...tokens.values()].join(',');

@@ -7,7 +7,7 @@ export type LinkTrouble = () => Promise<() => Promise<void>>;
  */
 export interface Links {
   /** What they are made of, for people. */
-  readonly means: string;
+  readonly dependencies: string;
   /** What a server has to be started with. */
   readonly env: Readonly<Record<string, string>>;
   readonly troubles: Readonly<Record<string, LinkTrouble>>;

@@ -52,13 +52,13 @@ const SLOWNESSES: readonly Slowness[] = [
 
 /** Each region in a network namespace of its own: what becomes of packets is the kernel's work. */
 export class NamespaceLinks implements Links {
-  readonly means: string;
+  readonly dependencies: string;
   readonly env: Links['env'];
   readonly troubles: Links['troubles'];
   readonly harm = { what: 'packets lost', count: 0 };
 
   private constructor(regions: readonly string[], slowness: Slowness) {
-    this.means = `network namespaces and veth; delay, loss and reordering by ${slowness.name}`;
+    this.dependencies = `network namespaces and veth; delay, loss and reordering by ${slowness.name}`;
     const byRegion = Object.fromEntries(regions.map((name, place) => [name, pathOf(FIRST_NUMBER + place)]));
     this.env = {
       NODE_OPTIONS: `--import=${ENTRY.href}`,

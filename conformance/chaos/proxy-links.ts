@@ -20,7 +20,7 @@ interface Link extends Hello {
 
 /** All connections between the processes of regions, real ones, through one proxy: that takes no rights. */
 export class ProxyLinks implements Links {
-  readonly means: string;
+  readonly dependencies: string;
   readonly troubles = {
     'slow link': () => this.#strike({ delayMs: 150, lossProbability: 0.1 }),
     'stalled link': () => this.#strike({ isStalled: true }),
@@ -36,7 +36,7 @@ export class ProxyLinks implements Links {
   readonly #weather = new Map<string, Weather>();
 
   private constructor(server: Server, why: string) {
-    this.means = `loopback proxies (${why})`;
+    this.dependencies = `loopback proxies (${why})`;
     this.#server = server;
   }
 

@@ -14,8 +14,8 @@ const NEWEST: SdkVersion = { version: '4.10.1', module: '@azure/cosmos', sdk: cu
 const OLDEST: SdkVersion = { version: '4.9.3', module: 'cosmos-4-9', sdk: previous as unknown as Sdk };
 
 /**
- * The unmodified client in both versions that we promise to serve. Suites that run in both isolation modes, of
- * which clients see nothing, have one version in each: see vitest.config.ts.
+ * The unmodified client in both versions that we promise to serve. Suites that run in both isolation modes,
+ * of which clients see nothing, have one version in each: see vitest.config.ts.
  */
 export const SDKS: readonly [SdkVersion, ...SdkVersion[]] = versionsFor(process.env.ORRERY_ISOLATION);
 

@@ -19,7 +19,7 @@ export interface WireRequest {
   readonly isChunked?: boolean;
 }
 
-export interface WireAnswer {
+export interface WireResult {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
@@ -39,7 +39,7 @@ export interface WireBody {
 const agent = new Agent({ keepAlive: true });
 
 /** One plain HTTP request. */
-export function send(endpoint: string, request: WireRequest): Promise<WireAnswer> {
+export function send(endpoint: string, request: WireRequest): Promise<WireResult> {
   const { hostname, port } = new URL(endpoint);
   const date = (request.date ?? new Date()).toUTCString();
   const authorization = request.authorization === undefined ? sign(request, date) : request.authorization;

@@ -7,7 +7,7 @@ import { TestedServer } from '../harness/tested-server.ts';
 // Clients that know nothing of it while regions come and go, and the write region moves: with regions in one
 // process and in a process each, see vitest.config.ts.
 
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 interface Listed {
   readonly region: string;
@@ -27,7 +27,9 @@ async function orrery(server: TestedServer, ...words: string[]): Promise<string>
   return stdout;
 }
 
-/** Between an application's requests: without it the clients take the time that the regions need to change. */
+/**
+ * Between an application's requests: without it the clients take the time that the regions need to change.
+ */
 const PAUSE_MS = 10;
 
 /** Writes and reads all the time, until told to stop. */
@@ -103,7 +105,7 @@ describe('several write regions', () => {
 
   test.each(SDKS)(
     'come and go under clients of version $version',
-    { timeout: PATIENCE_MS },
+    { timeout: TIMEOUT_MS },
     async ({ sdk }) => {
       const { container, workers } = await makeWorkers(sdk, server);
       const everybody = () => Promise.all(workers.map((worker) => worker.goesOn()));
@@ -150,7 +152,7 @@ describe('the foremost region is taken offline and goes on running', () => {
 describe.each(['Session', 'Strong'])('one write region at level %s', (level) => {
   const server = TestedServer.during({ flags: ['--write', 'single', '--consistency', level] });
 
-  test.each(SDKS)('moves under clients of version $version', { timeout: PATIENCE_MS }, async ({ sdk }) => {
+  test.each(SDKS)('moves under clients of version $version', { timeout: TIMEOUT_MS }, async ({ sdk }) => {
     const { container, workers } = await makeWorkers(sdk, server);
     const everybody = () => Promise.all(workers.map((worker) => worker.goesOn()));
     await everybody();
@@ -173,7 +175,7 @@ describe.each(['Session', 'Strong'])('one write region at level %s', (level) => 
 describe('a write region that is lost', () => {
   const server = TestedServer.during({ flags: ['--write', 'single', '--automatic-failover'] });
 
-  test('is replaced by itself, and comes back to read', { timeout: PATIENCE_MS }, async () => {
+  test('is replaced by itself, and comes back to read', { timeout: TIMEOUT_MS }, async () => {
     const [{ sdk }] = SDKS;
     const { container, workers } = await makeWorkers(sdk, server);
     await Promise.all(workers.map((worker) => worker.goesOn()));
@@ -199,7 +201,7 @@ describe('a write region that is lost', () => {
 describe('a write region that was given up while it still took writes', () => {
   const server = TestedServer.during({ flags: ['--write', 'single'] });
 
-  test('loses nothing to those of the next one, nor they to it', { timeout: PATIENCE_MS }, async () => {
+  test('loses nothing to those of the next one, nor they to it', { timeout: TIMEOUT_MS }, async () => {
     const [{ sdk }] = SDKS;
     const made = await makeContainer(await makeDatabase(connect(sdk, { endpoint: server.endpoint })));
     const [old, next] = (await server.viewsOf(sdk, made)) as [Container, Container];

@@ -5,7 +5,8 @@ import { TestedServer } from '../harness/tested-server.ts';
 
 type Entry = ConflictDefinition & { _etag: string };
 
-// The conflicts feed of a container in mode 'Custom' without a procedure, in three regions that lose each other.
+// The conflicts feed of a container in mode 'Custom' without a procedure, in three regions that lose each
+// other.
 
 const server = TestedServer.during();
 

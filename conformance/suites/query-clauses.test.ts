@@ -21,7 +21,9 @@ interface Row {
 
 const COLORS = ['red', 'green', 'blue', 'yellow'];
 
-/** 150 rows under 25 keys, so that each of five ranges holds some; `n` is distinct, colors and sizes repeat. */
+/**
+ * 150 rows under 25 keys, so that each of five ranges holds some; `n` is distinct, colors and sizes repeat.
+ */
 const ROWS: readonly Row[] = Array.from({ length: 150 }, (_, index) => ({
   id: `row-${index}`,
   pk: `key-${index % 25}`,
@@ -278,8 +280,8 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk, module }) => {
     test('equal sort values come by range, and within a range in the order of insertion', async () => {
       const rows = (await run('SELECT c.id, c.color FROM c ORDER BY c.color')) as Row[];
       expect(sorted(rows.map(({ id }) => id))).toEqual(sorted(ROWS.map(({ id }) => id)));
-      // Without an order the server gives them like this, while clients that read ranges side by side mix them;
-      // sorting leaves equal ones as they were.
+      // Without an order the server gives them like this, while clients that read ranges side by side mix
+      // them; sorting leaves equal ones as they were.
       const { resources: inserted } = await container.items
         .query<Row>('SELECT c.id, c.color FROM c')
         .fetchAll();

@@ -5,7 +5,8 @@ import { TestedServer } from '../harness/tested-server.ts';
 
 type Stored = { id: string; _etag: string; [name: string]: unknown };
 
-// What several write regions promise, whether they share a process or not: vitest.config.ts runs this file both ways.
+// What several write regions promise, whether they share a process or not: vitest.config.ts runs this file
+// both ways.
 
 const server = TestedServer.during();
 

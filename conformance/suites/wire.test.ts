@@ -3,7 +3,7 @@ import { connect as connectSocket } from 'node:net';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ServerProcess } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
-import { QUERY_HEADERS, send, sign, type WireAnswer, type WireRequest } from '../harness/wire.ts';
+import { QUERY_HEADERS, send, sign, type WireRequest, type WireResult } from '../harness/wire.ts';
 
 // What clients other than the official one send, by mistake or on purpose, as plain HTTP.
 
@@ -23,13 +23,13 @@ beforeAll(async () => {
   expect((await createItem({ id: 'known', pk: 'p', n: 1 })).status).toBe(201);
 });
 
-const ask = (request: WireRequest): Promise<WireAnswer> => send(server.endpoint, request);
+const ask = (request: WireRequest): Promise<WireResult> => send(server.endpoint, request);
 
-function post(path: string, resourceLink: string, body: unknown, resourceType: string): Promise<WireAnswer> {
+function post(path: string, resourceLink: string, body: unknown, resourceType: string): Promise<WireResult> {
   return ask({ method: 'POST', target: `/${path}`, resourceLink, resourceType, body: JSON.stringify(body) });
 }
 
-function createRaw(body: string | Buffer, headers: Record<string, string> = {}): Promise<WireAnswer> {
+function createRaw(body: string | Buffer, headers: Record<string, string> = {}): Promise<WireResult> {
   return ask({
     method: 'POST',
     target: `/${LINK}/docs`,
@@ -43,7 +43,7 @@ function createRaw(body: string | Buffer, headers: Record<string, string> = {}):
 function createItem(
   body: Record<string, unknown>,
   headers: Record<string, string> = {},
-): Promise<WireAnswer> {
+): Promise<WireResult> {
   return createRaw(JSON.stringify(body), {
     'x-ms-documentdb-partitionkey': JSON.stringify([body.pk]),
     ...headers,
@@ -51,7 +51,7 @@ function createItem(
 }
 
 /** `encodedId` as it stands in the target; the signature is over the decoded path. */
-function readItem(encodedId: string, headers: Record<string, string> = {}): Promise<WireAnswer> {
+function readItem(encodedId: string, headers: Record<string, string> = {}): Promise<WireResult> {
   return ask({
     method: 'GET',
     target: `/${LINK}/docs/${encodedId}`,
@@ -61,13 +61,13 @@ function readItem(encodedId: string, headers: Record<string, string> = {}): Prom
   });
 }
 
-function query(text: string, headers: Record<string, string> = {}): Promise<WireAnswer> {
+function query(text: string, headers: Record<string, string> = {}): Promise<WireResult> {
   const body = JSON.stringify({ query: text, parameters: [] });
   return createRaw(body, { ...QUERY_HEADERS, ...headers });
 }
 
 /** Clients throw away every answer that is not this. */
-function expectError(answer: WireAnswer, status: number, substatus?: number): void {
+function expectError(answer: WireResult, status: number, substatus?: number): void {
   expect(answer.status, answer.text).toBe(status);
   expect(answer.headers['content-type']).toMatch(/^application\/json/);
   expect(answer.json.code).toEqual(expect.any(String));
@@ -234,8 +234,10 @@ describe('bodies', () => {
     expect(answer.json.patched).toBe(true);
   });
 
-  /** A server may close on a sender that goes on for too long; the sender then sees a reset, or the answer. */
-  function closedEarly(error: NodeJS.ErrnoException): WireAnswer {
+  /**
+   * A server may close on a sender that goes on for too long; the sender then sees a reset, or the answer.
+   */
+  function closedEarly(error: NodeJS.ErrnoException): WireResult {
     expect(['ECONNRESET', 'EPIPE']).toContain(error.code);
     const headers = {
       'content-type': 'application/json',

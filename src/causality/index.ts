@@ -1,7 +1,7 @@
 /** Who had seen what: version vectors, hybrid time, session tokens. */
 export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
-export { type ClockReading, type ClockStanding, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';
+export { type ClockReading, type ClockStatus, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';
 export {
   formatSessionToken,
   joinSessionTokens,

@@ -144,7 +144,7 @@ test('two regions that disagree leave each other alone, and both say so', () => 
 
 describe('the clock that ends things everywhere at one time', () => {
   /** Regions whose clocks have these errors, once all have heard all. */
-  function planet(skews: readonly number[], lateMs = 0) {
+  function deployment(skews: readonly number[], lateMs = 0) {
     const at = { trueMs: 0 };
     const machines = skews.map(
       (skewMs) =>
@@ -159,15 +159,15 @@ describe('the clock that ends things everywhere at one time', () => {
   }
 
   test('is the earliest in every region', () => {
-    const { at, errorsMs } = planet([20_000, 0, -7_000]);
+    const { at, errorsMs } = deployment([20_000, 0, -7_000]);
     expect(errorsMs()).toEqual([-7_000, -7_000, -7_000]);
     at.trueMs = HOUR;
     expect(errorsMs()).toEqual([-7_000, -7_000, -7_000]);
-    expect(planet([0, 600_000]).errorsMs()).toEqual([0, 0]);
+    expect(deployment([0, 600_000]).errorsMs()).toEqual([0, 0]);
   });
 
   test('does not follow one that is known to be wrong', () => {
-    for (const error of planet([0, 0, -HOUR]).errorsMs()) expect(error).toBe(-31_000);
+    for (const error of deployment([0, 0, -HOUR]).errorsMs()) expect(error).toBe(-31_000);
   });
 
   test('is not held back by a reading that was long on its way', () => {

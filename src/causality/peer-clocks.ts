@@ -50,7 +50,7 @@ class ClockOffset {
 }
 
 /** Of two that disagree nobody can tell which is wrong: both are doubted, and go on as they are. */
-export type ClockStanding = 'right' | 'wrong' | 'doubted';
+export type ClockStatus = 'right' | 'wrong' | 'doubted';
 
 /**
  * This region's wall clock, held near those of the other regions: one machine whose clock is an hour wrong
@@ -76,7 +76,7 @@ export class PeerClocks {
   #ceiling = Number.POSITIVE_INFINITY;
   #floor = Number.NEGATIVE_INFINITY;
   #lowestOther = Number.POSITIVE_INFINITY;
-  #standing: ClockStanding = 'right';
+  #standing: ClockStatus = 'right';
 
   /** `onRead`: called after each reading that bears our clock out, or is enough to correct it. */
   constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>, onRead?: () => void) {
@@ -197,7 +197,7 @@ export class PeerClocks {
   }
 
   /** What has become of the wall clock since this was asked last; undefined while it stays what it was. */
-  change(): ClockStanding | undefined {
+  change(): ClockStatus | undefined {
     const wallMs = this.#runtime.nowMs();
     const offset = wallMs - this.#runtime.monotonicMs();
     const slack = this.#standing === 'right' ? 0 : DEVIATION_MS_MAX - RETURN_MS_MAX;

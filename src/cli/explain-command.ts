@@ -129,7 +129,7 @@ async function explainRanked(
   plan: RankedPlan,
   ranges: readonly KeyRange[],
   concerned: readonly KeyRange[],
-  askOne: (query: string, range: KeyRange) => Promise<Answer>,
+  askOne: (query: string, range: KeyRange) => Promise<Reply>,
 ): Promise<readonly Explained[]> {
   const explained: Explained[] = [];
   const statistics: TextStatistics[] = [];
@@ -148,13 +148,13 @@ async function explainRanked(
 }
 
 /** Asks one range what clients ask it, from the beginning. */
-async function askRange(server: Server, query: string, scope: Scope): Promise<Answer> {
+async function askRange(server: Server, query: string, scope: Scope): Promise<Reply> {
   const own = await ask(server, query.replaceAll(FILTER_PLACEHOLDER, 'true'), scope);
   if ('explanation' in own) return own;
   throw new ExplainError(`range ${scope.range} does not answer this query by itself`);
 }
 
-interface Answer {
+interface Reply {
   readonly explanation: Explanation;
   readonly rows: readonly unknown[];
 }
@@ -164,7 +164,7 @@ async function ask(
   server: Server,
   query: string,
   { partitionKey, range }: Scope,
-): Promise<Answer | { readonly plan: ClientPlan }> {
+): Promise<Reply | { readonly plan: ClientPlan }> {
   const response = await send(server, 'docs', {
     method: 'POST',
     body: JSON.stringify({ query, parameters: [] }),

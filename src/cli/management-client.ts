@@ -10,7 +10,7 @@ export class ManagementError extends Error {
   }
 }
 
-export interface ManagementAnswer {
+export interface ManagementResult {
   readonly status: number;
   /** The JSON body; undefined when there is none. */
   readonly body: unknown;
@@ -25,7 +25,7 @@ export async function askManagement(
   method: string,
   path: string,
   body?: unknown,
-): Promise<ManagementAnswer> {
+): Promise<ManagementResult> {
   let response: Response;
   let text: string;
   try {

@@ -2,13 +2,13 @@ import { environment, RANGE_OPTIONS, readFlags } from '../config/index.ts';
 import { carryOut } from './order.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
-interface SplitAnswer {
+interface SplitResult {
   readonly range: string;
   readonly into: readonly string[];
   readonly isDone: boolean;
 }
 
-interface MergeAnswer {
+interface MergeResult {
   readonly ranges: readonly string[];
   readonly into: string;
   readonly isDone: boolean;
@@ -19,12 +19,12 @@ interface MergeAnswer {
  * longer; 1 when it was refused or nobody answers; 2 for a wrong command line.
  */
 export function split(argv: readonly string[], terminal: Terminal): Promise<number> {
-  return changeRanges('split', argv, terminal, (answer) => describeSplit(answer as SplitAnswer));
+  return changeRanges('split', argv, terminal, (answer) => describeSplit(answer as SplitResult));
 }
 
 /** Runs `orrery merge DATABASE/CONTAINER`; exit codes as of `split`. */
 export function merge(argv: readonly string[], terminal: Terminal): Promise<number> {
-  return changeRanges('merge', argv, terminal, (answer) => describeMerge(answer as MergeAnswer));
+  return changeRanges('merge', argv, terminal, (answer) => describeMerge(answer as MergeResult));
 }
 
 async function changeRanges(
@@ -47,13 +47,13 @@ async function changeRanges(
   return carryOut({ method: 'POST', path: `/${command}`, body, tell }, values, terminal);
 }
 
-function describeSplit({ range, into, isDone }: SplitAnswer): string {
+function describeSplit({ range, into, isDone }: SplitResult): string {
   const children = into.join(' and ');
   if (isDone) return `range ${range} was split into ${children}`;
   return `range ${range} is being split into ${children}; it serves until they are ready`;
 }
 
-function describeMerge({ ranges, into, isDone }: MergeAnswer): string {
+function describeMerge({ ranges, into, isDone }: MergeResult): string {
   const parents = ranges.join(' and ');
   if (isDone) return `ranges ${parents} were merged into ${into}`;
   return `ranges ${parents} are being merged into ${into}; they serve until every region is ready`;

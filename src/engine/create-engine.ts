@@ -4,14 +4,14 @@ import type { Partition, PartitionHost } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import { Containers } from './catalog/containers.ts';
-import { RangeNews } from './catalog/range-news.ts';
+import { RangeBarrier } from './catalog/range-barrier.ts';
 import { RegionPartitions } from './catalog/region-partitions.ts';
 import { createResources } from './catalog/resources.ts';
 import { createScriptResources } from './catalog/script-resources.ts';
 import { ChangeFeed } from './change-feed/change-feed.ts';
+import type { Peer } from './conflicts/conflict-barrier.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
-import type { Peer } from './conflicts/hearing.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import { LevelItems } from './consistency/level-items.ts';
@@ -46,9 +46,9 @@ export interface EngineOptions {
   /** The region can go on no longer. */
   readonly onFailed: (reason: unknown) => void;
   /** How long a request waits for its session token before another region is asked, in milliseconds. */
-  readonly sessionPatienceMs: number;
+  readonly sessionTimeoutMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
-  readonly roomPatienceMs: number;
+  readonly backpressureTimeoutMs: number;
   /** Resolves when the clock may date writes; undefined when it may. */
   readonly clockCheck?: () => Promise<void> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */
@@ -92,7 +92,7 @@ export function createEngine(given: EngineOptions): EngineParts {
   const meter = new Meter();
   const deadlines = new Deadlines(options.runtime, options.operationTimeoutMs);
   const scripts = createScriptOperations(options, containers, options.forwarder);
-  const news = new RangeNews({ ...options, patienceMs: options.sessionPatienceMs });
+  const news = new RangeBarrier({ ...options, timeoutMs: options.sessionTimeoutMs });
   const items = createItems({ ...options, news }, containers, scripts, options.forwarder);
   const ranges = new MergedRanges(options);
   const timed = new TimedItems(items, { ...options, deadlines, meter, news, ranges });
@@ -149,11 +149,11 @@ function createScriptOperations(
   forwarder: Forwarder | undefined,
 ): ScriptOperations {
   const { host } = options;
-  const room = () => options.clockCheck?.() ?? host.room();
+  const backpressure = () => options.clockCheck?.() ?? host.backpressure();
   return new ScriptOperations({
     ...options,
     containers,
-    items: new ItemOperations({ ...options, containers, forwarder, room }),
+    items: new ItemOperations({ ...options, containers, forwarder, backpressure }),
     openSource: openSourceOf(host),
   });
 }
@@ -163,7 +163,7 @@ function openSourceOf(host: PartitionHost): ScriptTransactionOptions['openSource
 }
 
 function createItems(
-  options: SealedOptions & { readonly news: RangeNews },
+  options: SealedOptions & { readonly news: RangeBarrier },
   containers: Containers,
   scripts: ScriptOperations,
   forwarder: Forwarder | undefined,
@@ -202,5 +202,5 @@ function createItems(
     batch: (request) => runBatch({ ...options, containers, items }, request),
     deletePartitionKey: (scope) => deletePartitionKey({ ...options, containers, items }, scope),
   };
-  return new LevelItems(inner, { ...options, forwarder, commitPatienceMs: options.operationTimeoutMs });
+  return new LevelItems(inner, { ...options, forwarder, commitTimeoutMs: options.operationTimeoutMs });
 }

@@ -7,7 +7,7 @@ import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 
 /**
- * The one inner face of a region: resource operations as plain data. Front doors decode requests into
+ * The one inner face of a region: resource operations as plain data. APIs decode requests into
  * these calls and encode the answers; nothing here knows a wire format.
  *
  * A `ContainerPath` names database and container by id or by rid, as the caller addressed them.
@@ -43,8 +43,8 @@ export interface IndexingChoice {
   readonly indexing?: 'Include' | 'Exclude';
 }
 
-/** What every data answer carries, errors included (see `AnswerError`). */
-export interface AnswerHead {
+/** What every data answer carries, errors included (see `ResultError`). */
+export interface ResultHead {
   readonly containerRid: string;
   /** Owner path by name, `dbs/d/colls/c`. */
   readonly containerPath: string;
@@ -57,14 +57,14 @@ export interface AnswerHead {
   readonly charge: number;
 }
 
-export interface ItemAnswer extends AnswerHead {
+export interface ItemResult extends ResultHead {
   readonly status: 200 | 201 | 204 | 304;
   readonly etag: string | undefined;
   /** The item as JSON text; undefined for 204 and 304. */
   readonly body: Buffer | undefined;
 }
 
-export interface FeedAnswer extends AnswerHead {
+export interface FeedResult extends ResultHead {
   /** Each row as JSON text. */
   readonly rows: readonly (Buffer | string)[];
   readonly continuation: string | undefined;
@@ -127,17 +127,17 @@ export interface BatchRequest extends RequestContext {
   readonly operations: readonly BatchOperation[];
 }
 
-export type BatchResult =
-  | Pick<ItemAnswer, 'status' | 'etag' | 'body' | 'charge'>
+export type BatchOperationResult =
+  | Pick<ItemResult, 'status' | 'etag' | 'body' | 'charge'>
   /** Why the batch failed. */
   | { readonly error: DatabaseError }
   /** Not done, since another operation failed. */
   | 'failed dependency';
 
-export interface BatchAnswer extends AnswerHead {
+export interface BatchResult extends ResultHead {
   readonly isCommitted: boolean;
   /** In the order of the operations. */
-  readonly results: readonly BatchResult[];
+  readonly results: readonly BatchOperationResult[];
 }
 
 export interface FeedScope extends RequestContext {
@@ -177,7 +177,7 @@ export interface ChangeRequest extends FeedScope {
   readonly start: ChangeStart;
 }
 
-export interface ChangeAnswer extends FeedAnswer {
+export interface ChangeResult extends FeedResult {
   /** Where the reader goes on. */
   readonly etag: string;
   /** Whether there was anything to tell, or may be more; else the reader has come to the end for now. */
@@ -186,29 +186,29 @@ export interface ChangeAnswer extends FeedAnswer {
 
 /**
  * Operations on items, as the account's consistency level promises them. Callers' faults and expected states
- * (a conflict, a missing item, no lease) reject with a DatabaseError, mostly an AnswerError that carries the
+ * (a conflict, a missing item, no lease) reject with a DatabaseError, mostly an ResultError that carries the
  * answer's head.
  */
 export interface Items {
-  create(write: ItemWrite): Promise<ItemAnswer>;
-  upsert(write: ItemWrite): Promise<ItemAnswer>;
-  replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer>;
+  create(write: ItemWrite): Promise<ItemResult>;
+  upsert(write: ItemWrite): Promise<ItemResult>;
+  replace(target: ItemTarget, body: Buffer): Promise<ItemResult>;
   /** `body` is the PATCH body: operations, optionally with a condition. */
-  patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer>;
-  delete(target: ItemTarget): Promise<ItemAnswer>;
+  patch(target: ItemTarget, body: Buffer): Promise<ItemResult>;
+  delete(target: ItemTarget): Promise<ItemResult>;
   /** Answers at once when the item is in memory and nothing has to be waited for. */
-  read(target: ItemTarget): ItemAnswer | Promise<ItemAnswer>;
-  list(scope: FeedScope): Promise<FeedAnswer>;
-  query(request: QueryRequest): Promise<FeedAnswer>;
+  read(target: ItemTarget): ItemResult | Promise<ItemResult>;
+  list(scope: FeedScope): Promise<FeedResult>;
+  query(request: QueryRequest): Promise<FeedResult>;
   /**
    * What has changed.
    * @throws DatabaseError `BadRequest` for an etag that is not one of the container's changes, and in mode
    * `all` for a start that lies before what the container keeps.
    */
-  changes(request: ChangeRequest): Promise<ChangeAnswer>;
-  deletePartitionKey(scope: FeedScope): Promise<AnswerHead>;
+  changes(request: ChangeRequest): Promise<ChangeResult>;
+  deletePartitionKey(scope: FeedScope): Promise<ResultHead>;
   /** Resolves also when an operation fails, since then all have: see `isCommitted`. */
-  batch(request: BatchRequest): Promise<BatchAnswer>;
+  batch(request: BatchRequest): Promise<BatchResult>;
 }
 
 /** Metadata as the SQL protocol shows it: complete resources with `_rid`, `_self`, `_etag`, `_ts`. */
@@ -261,7 +261,7 @@ export interface ScriptExecution extends RequestContext {
   readonly isLogging: boolean;
 }
 
-export interface ScriptAnswer extends AnswerHead {
+export interface ScriptResult extends ResultHead {
   /** JSON text of what the procedure left as its answer; empty when it left none. */
   readonly body: Buffer;
   readonly log: string;
@@ -273,10 +273,10 @@ export interface Scripts extends ScriptResources {
    * Runs a stored procedure as one transaction.
    * @throws DatabaseError `BadRequest` when it throws, `ScriptTimeout` when it takes too long by itself.
    */
-  execute(execution: ScriptExecution): Promise<ScriptAnswer>;
+  execute(execution: ScriptExecution): Promise<ScriptResult>;
 }
 
-/** One region's face, for every front door. */
+/** One region's face, for every API. */
 export interface Engine {
   readonly account: AccountState;
   /** Name of the region that this engine serves. */

@@ -2,7 +2,7 @@
 
 export { numbersOf, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';
-export type { Peer } from './conflicts/hearing.ts';
+export type { Peer } from './conflicts/conflict-barrier.ts';
 export {
   createForwarder,
   type Forwarder,
@@ -12,20 +12,19 @@ export {
 export type { CommitWait, LevelGate } from './consistency/level-gate.ts';
 export { createEngine, type EngineOptions, type EngineParts } from './create-engine.ts';
 export type {
-  AnswerHead,
-  BatchAnswer,
   BatchOperation,
+  BatchOperationResult,
   BatchRequest,
   BatchResult,
-  ChangeAnswer,
   ChangeRequest,
+  ChangeResult,
   ChangeStart,
   ContainerPath,
   Engine,
-  FeedAnswer,
+  FeedResult,
   FeedScope,
   IndexingChoice,
-  ItemAnswer,
+  ItemResult,
   Items,
   ItemTarget,
   ItemWrite,
@@ -34,10 +33,11 @@ export type {
   QueryRequest,
   RequestContext,
   Resources,
-  ScriptAnswer,
+  ResultHead,
   ScriptExecution,
+  ScriptResult,
   Scripts,
   TriggerNames,
 } from './engine.ts';
-export { AnswerRoom } from './items/answer-room.ts';
+export { ResponseBudget } from './items/response-budget.ts';
 export type { OperationCounts } from './requests/meter.ts';

@@ -10,7 +10,7 @@ export type Advice =
 
 /**
  * Every failure a caller may act on. Kinds that call for the same action share one code. `name` is the word
- * that the SQL protocol shows in a body's `code`; other front doors map `status` themselves.
+ * that the SQL protocol shows in a body's `code`; other APIs map `status` themselves.
  */
 export interface ErrorKind {
   readonly status: number;

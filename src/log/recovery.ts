@@ -35,7 +35,7 @@ export interface RecoveredLog {
   readonly active: ActiveSegment;
 }
 
-interface Place {
+interface LogLocation {
   readonly disk: Disk;
   readonly directory: string;
 }
@@ -44,7 +44,7 @@ interface Place {
 const PARALLEL = 8;
 
 /** Undefined when the folder holds no log. @throws LogDamagedError, LogVersionError */
-export async function recover(place: Place): Promise<RecoveredLog | undefined> {
+export async function recover(place: LogLocation): Promise<RecoveredLog | undefined> {
   const names = await place.disk.list(place.directory);
   const numbers = names.map(segmentNumber).filter((number) => number !== undefined);
   if (numbers.length === 0) return undefined;
@@ -70,7 +70,7 @@ interface Newest {
 }
 
 /** The newest segment that holds a group; what was made ahead after it is removed. */
-async function findActive(place: Place, numbers: readonly number[]): Promise<Newest> {
+async function findActive(place: LogLocation, numbers: readonly number[]): Promise<Newest> {
   let ahead: number | undefined;
   for (const number of numbers.toReversed()) {
     const newest = await openNewest(place, number, ahead);
@@ -91,7 +91,7 @@ async function findActive(place: Place, numbers: readonly number[]): Promise<New
  * and then it is left as it is: only the one before it tells whether its first group is torn or damaged.
  */
 async function openNewest(
-  place: Place,
+  place: LogLocation,
   number: number,
   ahead: number | undefined,
 ): Promise<Newest | undefined> {
@@ -130,7 +130,7 @@ async function openNewest(
 }
 
 async function openSealed(
-  place: Place,
+  place: LogLocation,
   newest: SegmentHeader,
   records: readonly SegmentRecord[],
 ): Promise<SealedSegment[]> {
@@ -143,7 +143,7 @@ async function openSealed(
 }
 
 async function openOneSealed(
-  place: Place,
+  place: LogLocation,
   newest: SegmentHeader,
   record: SegmentRecord,
 ): Promise<SealedSegment> {

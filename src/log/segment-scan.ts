@@ -90,7 +90,7 @@ export async function scanGroups(
   return { firstGroup, lastGroup, dataEnd: position, lastBytes };
 }
 
-export interface Remains {
+export interface TornTail {
   /** Where a group stands that was written after the next one: what is missing was durable once. */
   readonly laterGroup: number | undefined;
   /** After the last byte that is not zero; the end of the good groups when there is none. */
@@ -102,7 +102,7 @@ export async function inspectRemains(
   window: FileWindow,
   header: SegmentHeader,
   good: ScannedExtent,
-): Promise<Remains> {
+): Promise<TornTail> {
   const from = good.dataEnd;
   let dirtyEnd = from;
   // Windows overlap by a header, so that one across their border is seen.

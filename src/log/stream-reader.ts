@@ -26,7 +26,7 @@ const GAP_BYTES_MAX = 32 << 10;
 const POINTS_CACHE_BYTES = 8 << 20;
 
 /** A segment as readers see it, whether full or still being written. */
-interface Place {
+interface ReadableSegment {
   readonly segment: number;
   readonly seed: number;
   readonly points: Points;
@@ -44,7 +44,7 @@ interface Chunk {
 }
 
 /** One call of `read`: what was found so far. */
-interface Harvest {
+interface ReadBatch {
   readonly state: PartitionState;
   readonly bytesMax: number;
   readonly entries: Uint8Array[];
@@ -72,7 +72,7 @@ export class StreamReader {
   /** The durable entries of `state` from `fromLsn` on; views of larger buffers. See Log.read. */
   async read(state: PartitionState, fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
     const tail = state.tail;
-    const harvest: Harvest = { state, bytesMax, entries: [], bytes: 0, next: fromLsn };
+    const harvest: ReadBatch = { state, bytesMax, entries: [], bytes: 0, next: fromLsn };
     while (harvest.next <= tail && isHungry(harvest)) {
       try {
         await this.#readOn(harvest, tail);
@@ -91,14 +91,14 @@ export class StreamReader {
     this.#points.delete(segment);
   }
 
-  #activePlace(state: PartitionState, lsn: Lsn): Place | undefined {
+  #activePlace(state: PartitionState, lsn: Lsn): ReadableSegment | undefined {
     const { header, end } = this.#segments.active;
     if (state.points === undefined || lsn < (state.points[0] ?? 0)) return undefined;
     const points = listedPoints(state.points);
     return { segment: header.number, seed: header.seed, points, lastLsn: state.tail, dataEnd: end };
   }
 
-  async #sealedPlace(state: PartitionState, lsn: Lsn): Promise<Place | undefined> {
+  async #sealedPlace(state: PartitionState, lsn: Lsn): Promise<ReadableSegment | undefined> {
     const found = findEntry(this.#segments.sealed, state.number, lsn);
     if (found === undefined) return undefined;
     const { segment, row } = found;
@@ -136,7 +136,7 @@ export class StreamReader {
     return points;
   }
 
-  async #readOn(harvest: Harvest, tail: Lsn): Promise<void> {
+  async #readOn(harvest: ReadBatch, tail: Lsn): Promise<void> {
     const { state, next } = harvest;
     const place = this.#activePlace(state, next) ?? (await this.#sealedPlace(state, next));
     if (place === undefined) {
@@ -146,7 +146,7 @@ export class StreamReader {
   }
 
   /** Takes what `place` holds, as far as the harvest wants it. */
-  async #readFrom(place: Place, harvest: Harvest, last: Lsn): Promise<void> {
+  async #readFrom(place: ReadableSegment, harvest: ReadBatch, last: Lsn): Promise<void> {
     const cursor = new Cursor(place.points, lastPointAt(place.points, harvest.next));
     let needed = 0;
     for (;;) {
@@ -164,23 +164,23 @@ export class StreamReader {
     }
   }
 
-  #cachedChunk({ segment }: Place, start: number): Chunk | undefined {
+  #cachedChunk({ segment }: ReadableSegment, start: number): Chunk | undefined {
     const buffer = this.#cache.find(segment, start);
     return buffer && { buffer, start, isCached: true };
   }
 
-  async #readChunk({ segment, dataEnd }: Place, start: number, length: number): Promise<Chunk> {
+  async #readChunk({ segment, dataEnd }: ReadableSegment, start: number, length: number): Promise<Chunk> {
     const bytes = Math.min(length, dataEnd - start);
     return { buffer: await this.#files.read(segment, start, bytes), start, isCached: false };
   }
 }
 
-function isHungry(harvest: Harvest): boolean {
+function isHungry(harvest: ReadBatch): boolean {
   return harvest.entries.length === 0 || harvest.bytes < harvest.bytesMax;
 }
 
 /** How much to read from a point on: up to the budget, but not over long stretches of foreign entries. */
-function chunkLength({ points }: Place, first: number, budget: number): number {
+function chunkLength({ points }: ReadableSegment, first: number, budget: number): number {
   const limit = Math.min(Math.max(budget, READ_BYTES_MIN), READ_BYTES_MAX);
   const start = points.offset(first);
   let end = start + POINT_DISTANCE;
@@ -230,7 +230,13 @@ const DAMAGED = -1;
  * Walks the frames of a chunk and moves the partition's entries to the harvest. Returns DONE, DAMAGED, or
  * how many bytes from the cursor on it takes to go on.
  */
-function takeEntries(place: Place, cursor: Cursor, chunk: Chunk, harvest: Harvest, last: Lsn): number {
+function takeEntries(
+  place: ReadableSegment,
+  cursor: Cursor,
+  chunk: Chunk,
+  harvest: ReadBatch,
+  last: Lsn,
+): number {
   const { buffer, start } = chunk;
   const partition = harvest.state.number;
   while (harvest.next <= last && isHungry(harvest)) {
@@ -258,7 +264,7 @@ function takeEntries(place: Place, cursor: Cursor, chunk: Chunk, harvest: Harves
 }
 
 /** Names the first frame of a chunk that does not check out. */
-function firstDamage(place: Place, chunk: Chunk, lsn: Lsn): Error {
+function firstDamage(place: ReadableSegment, chunk: Chunk, lsn: Lsn): Error {
   let position = 0;
   for (;;) {
     const end = frameEnd(chunk.buffer, position);

@@ -10,7 +10,6 @@
 import { assert } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
 import {
-  type DeadIncarnation,
   headsOf,
   type ItemState,
   isInLineage,
@@ -18,6 +17,7 @@ import {
   parseItem,
   type StoredPut,
   sorted,
+  type Tombstone,
   type WithdrawnHead,
   writesOf,
 } from './item-state.ts';
@@ -32,7 +32,7 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   if (operation.kind === 'delete') return applyDelete(state, operation);
   const { priority, incarnation, context } = operation;
   assert(priority === undefined || Number.isFinite(priority), 'a priority is a finite number');
-  const grave = state.dead.find((mark) => mark.incarnation === incarnation);
+  const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);
   assert(!grave?.deletes.some((dot) => context.covers(dot)), 'nobody writes to an incarnation they saw end');
   // A put that a delete has ended does to the others what any put does: otherwise they would live on only in
   // the regions that heard of the delete first.
@@ -56,15 +56,16 @@ function seenBy({ dot, context }: Write): (put: StoredPut) => boolean {
 
 /** No patch that is here can have seen a whole write that arrives: no lineage is left. */
 function applyWhole(state: ItemState, put: Put, isEnded: boolean): ItemState {
-  const { dead } = state;
+  const { tombstones } = state;
   const isSeen = seenBy(put);
   const rivals = state.siblings.filter((one) => !isSeen(one));
-  if (!isEnded && rivals.length === 0 && state.wholes === undefined) return { siblings: [stored(put)], dead };
+  if (!isEnded && rivals.length === 0 && state.wholes === undefined)
+    return { siblings: [stored(put)], tombstones };
   const wholes = state.wholes?.filter((dot) => !put.context.covers(dot)) ?? [];
   const siblings = rivals.map(alone);
   if (isEnded) wholes.push(put.dot);
   else siblings.push(stored(put));
-  return writesOf({ siblings: sorted(siblings), dead, wholes: wholes.sort(compareDots) });
+  return writesOf({ siblings: sorted(siblings), tombstones, wholes: wholes.sort(compareDots) });
 }
 
 /** `rest`: `state` with all withdrawn that the patch had seen. */
@@ -110,18 +111,23 @@ function applyDelete(state: ItemState, deletion: Delete): ItemState {
   const isEnded = (one: { readonly incarnation: Incarnation }) => incarnations.includes(one.incarnation);
   const isSeen = seenBy(deletion);
   const rest = withdraw(state, (put) => isSeen(put) || isEnded(put), dot);
-  let { dead } = state;
-  for (const incarnation of incarnations) dead = withDeath(dead, incarnation, dot);
+  let { tombstones } = state;
+  for (const incarnation of incarnations) tombstones = withDeath(tombstones, incarnation, dot);
   const withdrawn = rest.withdrawn?.filter(({ put }) => !isEnded(put));
-  const live = { ...rest, dead, withdrawn, contested: rest.contested?.filter((mark) => !isEnded(mark)) };
+  const live = {
+    ...rest,
+    tombstones,
+    withdrawn,
+    contested: rest.contested?.filter((mark) => !isEnded(mark)),
+  };
   return writesOf({ ...live, pending: rest.pending?.filter(({ base }) => headsOf(live, base).length > 0) });
 }
 
-function withDeath(dead: readonly DeadIncarnation[], incarnation: Incarnation, dot: Dot): DeadIncarnation[] {
-  const deletes = dead.find((mark) => mark.incarnation === incarnation)?.deletes ?? [];
+function withDeath(tombstones: readonly Tombstone[], incarnation: Incarnation, dot: Dot): Tombstone[] {
+  const deletes = tombstones.find((mark) => mark.incarnation === incarnation)?.deletes ?? [];
   assert(!deletes.some((known) => sameDot(known, dot)), 'a delete is applied once');
   const mark = { incarnation, deletes: [...deletes, dot].sort(compareDots) };
-  const others = dead.filter((other) => other.incarnation !== incarnation);
+  const others = tombstones.filter((other) => other.incarnation !== incarnation);
   return [...others, mark].sort((a, b) => a.incarnation - b.incarnation);
 }
 

@@ -44,7 +44,7 @@ export function collect(state: ItemState, isStable: IsStable, mayGiveWay = false
   const marked = withoutStableMarks(state, isStable);
   // Who has not heard of what took a write away may see another winner than we do, and act on that.
   const isAgreed =
-    marked.dead.length === 0 &&
+    marked.tombstones.length === 0 &&
     (marked.withdrawn ?? []).every((head) => isWithdrawnEverywhere(head, isStable)) &&
     (state.settled ?? []).every(({ settles }) => settles.every(isStable));
   const decided = withoutLosers(marked, isStable, isAgreed);
@@ -59,7 +59,7 @@ export function collect(state: ItemState, isStable: IsStable, mayGiveWay = false
 }
 
 function isSameWrites(a: ItemState, b: ItemState): boolean {
-  const isSameMarks = a.dead === b.dead && a.wholes === b.wholes && a.contested === b.contested;
+  const isSameMarks = a.tombstones === b.tombstones && a.wholes === b.wholes && a.contested === b.contested;
   return isSameMarks && a.siblings === b.siblings && a.withdrawn === b.withdrawn && a.pending === b.pending;
 }
 
@@ -74,7 +74,7 @@ function withoutStableMarks(state: ItemState, isStable: IsStable): ItemState {
     (state.withdrawn ?? []).every((head) => isRival(put, head.put) || isWithdrawnEverywhere(head, isStable));
   return {
     siblings: state.siblings,
-    dead: without(state.dead, ({ deletes }) => deletes.every(isStable)),
+    tombstones: without(state.tombstones, ({ deletes }) => deletes.every(isStable)),
     pending: state.pending,
     wholes: state.wholes && without(state.wholes, isStable),
     withdrawn: state.withdrawn && without(state.withdrawn, isOver),

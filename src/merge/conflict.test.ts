@@ -238,7 +238,7 @@ describe('concurrent writes', () => {
     a.settle(0);
     expect(a.state.settled).toHaveLength(1);
     expect(collect(a.state, () => false)).toEqual(a.state);
-    expect(collect(a.state, () => true)).toEqual({ siblings: a.state.siblings, dead: [] });
+    expect(collect(a.state, () => true)).toEqual({ siblings: a.state.siblings, tombstones: [] });
   });
 
   test('that are referred to people stay so, covered or collected, until they are settled', () => {
@@ -291,14 +291,14 @@ describe('concurrent writes', () => {
     expect(c.state.referred).toHaveLength(1);
     expect(collect(c.state, ({ n }) => n > 1)?.referred).toHaveLength(1);
     const quiet = collect(c.state, () => true) ?? EMPTY_ITEM;
-    expect(quiet).toEqual({ siblings: c.state.siblings, dead: [], referred: c.state.referred });
+    expect(quiet).toEqual({ siblings: c.state.siblings, tombstones: [], referred: c.state.referred });
     expect(isCollectible(quiet), 'there is nothing to come back for').toBe(false);
     expect(conflictsOf(quiet), 'it is no conflict').toEqual([]);
     expect(conflictsOf(quiet, true), 'unless others have its values').toMatchObject([{ isReferred: true }]);
     c.state = quiet;
     c.put('and this ends it');
     expect(isCollectible(c.state)).toBe(true);
-    expect(collect(c.state, () => true)).toEqual({ siblings: c.state.siblings, dead: [] });
+    expect(collect(c.state, () => true)).toEqual({ siblings: c.state.siblings, tombstones: [] });
   });
 
   test('a mark whose conflict is gone is collected when everybody has it', () => {
@@ -444,7 +444,7 @@ describe('patches of a write that somebody settled', () => {
     const withdrawn = [base, rival, settle].reduce<ItemState>(applyOperation, EMPTY_ITEM);
     expect(visiblePut(withdrawn)?.dot).toEqual(rival.dot);
     const rest = collect(withdrawn, () => true);
-    expect(rest, 'when everybody knows').toEqual({ siblings: withdrawn.siblings, dead: [] });
+    expect(rest, 'when everybody knows').toEqual({ siblings: withdrawn.siblings, tombstones: [] });
     expect(visiblePut(applyOperation(withdrawn, { ...end, context: new VersionVector([[2, 2]]) }))).toBe(
       undefined,
     );

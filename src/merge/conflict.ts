@@ -64,13 +64,13 @@ function losingSiblings(state: ItemState, isSuppressed: boolean): readonly Loser
 
 /** What is to be kept of writes that a concurrent delete ends: `operation` is the one or the other. */
 function endedBy(
-  { siblings, dead }: ItemState,
+  { siblings, tombstones }: ItemState,
   operation: Exclude<ItemOperation, Settle | Refer>,
 ): readonly Loser[] {
   if (operation.kind === 'expire') return NONE;
   if (operation.kind === 'put') {
     const { contestsDeletes, incarnation } = operation;
-    const isEnded = contestsDeletes === true && dead.some((mark) => mark.incarnation === incarnation);
+    const isEnded = contestsDeletes === true && tombstones.some((mark) => mark.incarnation === incarnation);
     return isEnded ? [buriedOf(operation)] : NONE;
   }
   const ended = siblings.filter(

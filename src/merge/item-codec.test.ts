@@ -63,7 +63,7 @@ const puts: fc.Arbitrary<StoredPut> = fc.record({
 });
 const states: fc.Arbitrary<ItemState> = fc.record({
   siblings: fc.array(puts, { maxLength: 3 }),
-  dead: fc.array(
+  tombstones: fc.array(
     fc.record({ incarnation: fc.nat(), deletes: fc.array(dots, { minLength: 1, maxLength: 3 }) }),
     {
       maxLength: 2,
@@ -91,7 +91,7 @@ test('a settled item takes about 20 bytes beside its document', () => {
     priority: undefined,
     body: Buffer.alloc(1000, 'x'),
   };
-  const settled: ItemState = { siblings: [put], dead: [] };
+  const settled: ItemState = { siblings: [put], tombstones: [] };
   expect(encoded(settled, true).length).toBeLessThanOrEqual(20);
   expect(encoded(settled, false).length).toBeGreaterThan(1000);
 });
@@ -104,7 +104,7 @@ test('a body is asked for when it was left out, and only then', () => {
     priority: undefined,
     body: Buffer.from('{}'),
   };
-  const state: ItemState = { siblings: [put], dead: [] };
+  const state: ItemState = { siblings: [put], tombstones: [] };
   expect(() => decodeItemState(new ByteReader(encoded(state, true)))).toThrow(AssertionError);
   expect(() => decodeItemState(new ByteReader(encoded(state, false)), put.body)).toThrow(AssertionError);
   expect(decodeItemState(new ByteReader(encoded(EMPTY_ITEM, true)))).toEqual(EMPTY_ITEM);
@@ -119,7 +119,7 @@ test('bytes that end too early are a RangeError', () => {
     body: Buffer.from('body'),
   };
   const bytes = encoded(
-    { siblings: [put, put], dead: [{ incarnation: 1, deletes: [{ origin: 1, n: 1 }] }] },
+    { siblings: [put, put], tombstones: [{ incarnation: 1, deletes: [{ origin: 1, n: 1 }] }] },
     false,
   );
   for (let length = 0; length < bytes.length; length++) {

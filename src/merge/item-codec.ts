@@ -4,10 +4,10 @@ import { decodePath, encodePath } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
 import {
   type ContestedLineage,
-  type DeadIncarnation,
   type ItemState,
   type StoredPatch,
   type StoredPut,
+  type Tombstone,
   type WithdrawnHead,
   writesOf,
 } from './item-state.ts';
@@ -20,7 +20,7 @@ import type { Counter, PendingEdit, PlacedEdit } from './pending-edit.ts';
  *
  * Layout: flags, [numbers of siblings, dead and pending edits, unless settled], siblings, dead, pending.
  *   sibling: head (see `encodePutHead`), incarnation, [body]
- *   dead:    incarnation, number of deletes, (origin, n) of each
+ *   tombstones: incarnation, number of deletes, (origin, n) of each
  *   lineages (when flagged): wholes; number, (a sibling, by) of each withdrawn; number, (base, incarnation,
  *     heads) of each contested
  *   conflicts, settled (when flagged): see `encodeLosers`; number, (conflict, settles) of each
@@ -48,10 +48,18 @@ export function encodeItemState(
   state: ItemState,
   options: { readonly withoutVisibleBody?: boolean } = {},
 ): void {
-  const { siblings, dead, pending = [], conflicts = [], settled = [], referred = [], buried = [] } = state;
+  const {
+    siblings,
+    tombstones,
+    pending = [],
+    conflicts = [],
+    settled = [],
+    referred = [],
+    buried = [],
+  } = state;
   const hasLineages = (state.wholes ?? state.withdrawn ?? state.contested) !== undefined;
   const hasConflicts = conflicts.length > 0 || settled.length > 0;
-  const isSettled = siblings.length === 1 && dead.length === 0 && pending.length === 0;
+  const isSettled = siblings.length === 1 && tombstones.length === 0 && pending.length === 0;
   const isBodyElsewhere = options.withoutVisibleBody === true && siblings.length > 0;
   writer.u8(
     (isSettled ? FLAG_SETTLED : 0) |
@@ -61,13 +69,13 @@ export function encodeItemState(
       (buried.length > 0 ? FLAG_BURIED : 0) |
       (hasLineages ? FLAG_LINEAGES : 0),
   );
-  if (!isSettled) writer.uint(siblings.length).uint(dead.length).uint(pending.length);
+  if (!isSettled) writer.uint(siblings.length).uint(tombstones.length).uint(pending.length);
   for (const [place, sibling] of siblings.entries()) {
     encodePutHead(writer, sibling);
     writer.uint(sibling.incarnation);
     if (place > 0 || !isBodyElsewhere) writer.bytes(sibling.body);
   }
-  for (const mark of dead) {
+  for (const mark of tombstones) {
     writer.uint(mark.incarnation);
     encodeDots(writer, mark.deletes);
   }
@@ -147,7 +155,7 @@ export function decodeItemState(reader: ByteReader, visibleBody?: Uint8Array): I
   const isBodyElsewhere = (flags & FLAG_BODY_ELSEWHERE) !== 0;
   assert(isBodyElsewhere === (visibleBody !== undefined), 'the visible body is stored in exactly one place');
   const siblingCount = isSettled ? 1 : reader.uint();
-  const deadCount = isSettled ? 0 : reader.uint();
+  const tombstoneCount = isSettled ? 0 : reader.uint();
   const pendingCount = isSettled ? 0 : reader.uint();
   const siblings: StoredPut[] = [];
   for (let place = 0; place < siblingCount; place++) {
@@ -156,14 +164,14 @@ export function decodeItemState(reader: ByteReader, visibleBody?: Uint8Array): I
     const body = place === 0 && visibleBody !== undefined ? visibleBody : reader.bytes();
     siblings.push({ ...head, incarnation, body });
   }
-  const dead: DeadIncarnation[] = [];
-  for (let left = deadCount; left > 0; left--) {
-    dead.push({ incarnation: reader.uint(), deletes: decodeDots(reader) });
+  const tombstones: Tombstone[] = [];
+  for (let left = tombstoneCount; left > 0; left--) {
+    tombstones.push({ incarnation: reader.uint(), deletes: decodeDots(reader) });
   }
   const pending: PendingEdit[] = [];
   for (let left = pendingCount; left > 0; left--) pending.push(decodePending(reader));
   const lineages = (flags & FLAG_LINEAGES) === 0 ? undefined : decodeLineages(reader);
-  const state = writesOf({ siblings, dead, pending, ...lineages });
+  const state = writesOf({ siblings, tombstones, pending, ...lineages });
   const booked = (flags & FLAG_CONFLICTS) === 0 ? state : { ...state, ...decodeConflicts(reader) };
   if ((flags & (FLAG_REFERRED | FLAG_BURIED)) === 0) return booked;
   const referred = (flags & FLAG_REFERRED) === 0 ? [] : decodeMarks(reader);

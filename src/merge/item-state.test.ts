@@ -236,7 +236,7 @@ describe('traps', () => {
     a.receive(two);
     b.receive(one);
     expectVisible(undefined, a, b);
-    expect(a.state.dead[0]?.deletes).toEqual([one.dot, two.dot]);
+    expect(a.state.tombstones[0]?.deletes).toEqual([one.dot, two.dot]);
   });
 
   test('a delete ends every incarnation that its origin saw, also those of losers', () => {
@@ -317,7 +317,7 @@ describe('collection', () => {
     const other = b.delete();
     a.delete();
     a.receive(other);
-    expect(collect(a.state, (dot) => dot.origin === A)?.dead).toBe(a.state.dead);
+    expect(collect(a.state, (dot) => dot.origin === A)?.tombstones).toBe(a.state.tombstones);
     expect(collect(a.state, always)).toBeUndefined();
   });
 

@@ -27,7 +27,7 @@ export interface ItemState {
   /** The maximal puts of live incarnations, best first (see `sorted`). */
   readonly siblings: readonly StoredPut[];
   /** By rising incarnation. Never shares an incarnation with a sibling. */
-  readonly dead: readonly DeadIncarnation[];
+  readonly tombstones: readonly Tombstone[];
   /** What patches did that a concurrent patch may still have to be merged with; undefined for nothing. */
   readonly pending?: readonly PendingEdit[] | undefined;
   /**
@@ -100,14 +100,14 @@ export interface Referral {
 }
 
 /** An incarnation that was deleted. */
-export interface DeadIncarnation {
+export interface Tombstone {
   readonly incarnation: Incarnation;
   /** Every delete that named it, by origin and n: the mark may go when they are stable. */
   readonly deletes: readonly Dot[];
 }
 
 /** An item that nobody wrote, or of which nothing needs to be known any more. */
-export const EMPTY_ITEM: ItemState = { siblings: [], dead: [] };
+export const EMPTY_ITEM: ItemState = { siblings: [], tombstones: [] };
 
 type Ranked = Pick<Put, 'priority' | 'time' | 'dot'>;
 
@@ -254,15 +254,15 @@ export function patchBase({ siblings: [best], withdrawn = [], contested = [] }: 
 
 /** Whether nothing but the visible put needs to be remembered: the state of nearly every item. */
 export function isSettled(state: ItemState): boolean {
-  const { siblings, dead } = state;
+  const { siblings, tombstones } = state;
   if (hasConflictBook(state) || hasPatchBook(state)) return false;
-  return siblings.length === 1 && dead.length === 0 && siblings[0]?.patch?.context === undefined;
+  return siblings.length === 1 && tombstones.length === 0 && siblings[0]?.patch?.context === undefined;
 }
 
 /** Whether nothing at all needs to be remembered. */
 export function isEmpty(state: ItemState): boolean {
-  const { siblings, dead } = state;
-  return siblings.length === 0 && dead.length === 0 && !hasConflictBook(state) && !hasPatchBook(state);
+  const { siblings, tombstones } = state;
+  return siblings.length === 0 && tombstones.length === 0 && !hasConflictBook(state) && !hasPatchBook(state);
 }
 
 /** Whether anything is kept of conflicts beside the siblings. */
@@ -277,8 +277,8 @@ function hasPatchBook({ pending, wholes, withdrawn, contested }: ItemState): boo
 
 /** Whether something waits for all regions to have it, or for somebody to decide; see `collect`. */
 export function isCollectible(state: ItemState): boolean {
-  const { siblings, dead, pending, conflicts, buried, settled, referred } = state;
-  if (siblings.length > 1 || dead.length > 0) return true;
+  const { siblings, tombstones, pending, conflicts, buried, settled, referred } = state;
+  if (siblings.length > 1 || tombstones.length > 0) return true;
   if (conflicts !== undefined || buried !== undefined || settled !== undefined) return true;
   if (state.wholes !== undefined || state.withdrawn !== undefined || state.contested !== undefined)
     return true;
@@ -289,8 +289,15 @@ export function isCollectible(state: ItemState): boolean {
 }
 
 /** @internal Without the conflicts, and without what is empty, so that equal states are equal objects. */
-export function writesOf({ siblings, dead, pending, wholes, withdrawn, contested }: ItemState): ItemState {
-  const state: { -readonly [Name in keyof ItemState]: ItemState[Name] } = { siblings, dead };
+export function writesOf({
+  siblings,
+  tombstones,
+  pending,
+  wholes,
+  withdrawn,
+  contested,
+}: ItemState): ItemState {
+  const state: { -readonly [Name in keyof ItemState]: ItemState[Name] } = { siblings, tombstones };
   if (pending !== undefined && pending.length > 0) state.pending = pending;
   if (wholes !== undefined && wholes.length > 0) state.wholes = wholes;
   if (withdrawn !== undefined && withdrawn.length > 0) state.withdrawn = withdrawn;

@@ -85,7 +85,7 @@ export function isContested(pending: readonly PendingEdit[], put: PatchPut): boo
   const own = pending.filter(({ base }) => sameDot(base, put.patch.base));
   const isNew = (dot: Dot) => !hasSeen(put, dot);
   return put.patch.edits.some(({ kind, path }) => {
-    const isTouched = (one: Place) => isAtOrAbove(one.path, path) || isAtOrAbove(path, one.path);
+    const isTouched = (one: EditPath) => isAtOrAbove(one.path, path) || isAtOrAbove(path, one.path);
     const isCounted = (one: Counter) => isTouched(one) && one.increments.some(isNew);
     return own.some((one) => {
       if (one.kind === 'placed' && isNew(one.dot)) return isTouched(one);
@@ -296,9 +296,9 @@ function compareOrder(a: PlacedEdit, b: PlacedEdit): number {
   );
 }
 
-type Place = Pick<Counter, 'path'>;
+type EditPath = Pick<Counter, 'path'>;
 
-function comparePlaces(a: Place, b: Place): number {
+function comparePlaces(a: EditPath, b: EditPath): number {
   const [one, other] = [JSON.stringify(a.path), JSON.stringify(b.path)];
   return one < other ? -1 : one === other ? 0 : 1;
 }

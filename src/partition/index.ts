@@ -17,7 +17,7 @@ export {
 } from './codec/entry.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
-export type { Heir, PartitionHostOptions, PartitionRules } from './host/host-options.ts';
+export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
 export { PartitionHost } from './host/partition-host.ts';
 export { conversionPercent } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';

@@ -4,7 +4,7 @@ import type { PartitionNumber } from '../log/index.ts';
 import type { UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
-import type { Descent } from './host/descent.ts';
+import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { Partition } from './partition.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
@@ -18,7 +18,7 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly number: PartitionNumber;
   readonly origin: Origin;
   /** Undefined for a partition that its container was made with. */
-  readonly descent: Descent | undefined;
+  readonly descent: SplitLineage | undefined;
   readonly log: PartitionLog;
   readonly store: Store;
   readonly cache: PartitionCache;
@@ -30,7 +30,7 @@ export interface PartitionOptions extends ExpiryOptions {
   /** Called for each change of an item: the bytes of its body, and what it was before. */
   readonly onDirty: (partition: Partition, bytes: number, kind: DirtyKind) => void;
   /** Resolves when the store has caught up enough for more; undefined when it has. */
-  readonly room: () => Promise<void> | undefined;
+  readonly backpressure: () => Promise<void> | undefined;
   /** Resolves when others had their turn on this thread. */
   readonly turn: () => Promise<void>;
   /**

@@ -164,7 +164,7 @@ test('what a dropped partition had waiting for the store takes no room from the 
   // Nothing has been fed yet: the batch waits for more.
   expect(node.host.memory().dirtyBytes).toBeGreaterThan(2 << 20);
   await node.host.drop(NUMBER);
-  expect(node.host.room()).toBeUndefined();
+  expect(node.host.backpressure()).toBeUndefined();
 });
 
 test('who finds a partition comes after those who were told that it opened', async () => {
@@ -274,11 +274,11 @@ describe('one region', () => {
     expect(numberOf()).toBeGreaterThan(born ?? 0);
   });
 
-  test.each([true, false])('a restart finds everything (store fed before: %s)', async (isFed) => {
+  test.each([true, false])('a restart finds everything (store fed before: %s)', async (isFlushed) => {
     const node = await Node.open(1);
     for (let i = 0; i < 300; i++) await node.put(`a${i % 40}`, { v: i });
     await node.remove('a7');
-    if (isFed) await node.host.close();
+    if (isFlushed) await node.host.close();
     await node.crash();
     await node.start();
     expect(node.read('a39')).toEqual({ id: 'a39', v: 279 });

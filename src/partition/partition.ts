@@ -4,7 +4,7 @@
  * A write is decided against the newest state, stamped (dot, context, hybrid time), handed to the log and
  * applied to memory, all in one synchronous step; it is answered when the log has it. Between those two
  * moments it is *in flight*: later writes build on it, and whoever reads it waits for it, so nothing that
- * could still vanish in a crash is ever shown. The store follows behind (see view-feeder.ts): until it has
+ * could still vanish in a crash is ever shown. The store follows behind (see view-flusher.ts): until it has
  * an item, the item stays *dirty* in memory and hides what the store says of it.
  */
 import { assert } from '../base/index.ts';
@@ -25,7 +25,7 @@ import { decodePosition, type Position, START } from './codec/record.ts';
 import { manifestKey, positionKey } from './codec/store-key.ts';
 import { CollectionHorizon, type Horizon } from './gc/horizon.ts';
 import type { UnsettledItems } from './gc/unsettled-items.ts';
-import { holds } from './host/descent.ts';
+import { holds } from './host/split-lineage.ts';
 import { decodeManifest, IndexRuns, NO_RUNS } from './indexing/index-runs.ts';
 import { VectorViews } from './indexing/vector-views.ts';
 import type { PartitionOptions } from './partition-options.ts';
@@ -33,7 +33,7 @@ import type { ReplicatedPartition } from './replicated-partition.ts';
 import { DueItems } from './ttl/due-items.ts';
 import { ExpiryRule } from './ttl/expiry.ts';
 import { AppliedPosition } from './write/applied-position.ts';
-import { casualtiesOf, endSuppressedBy } from './write/casualties.ts';
+import { cascadedDeletesOf, endSuppressedBy } from './write/cascaded-deletes.ts';
 import { deliverable } from './write/delivery.ts';
 import { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
@@ -41,8 +41,8 @@ import { KeyWatches } from './write/key-watches.ts';
 import type { PartitionLog } from './write/partition-log.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
 import {
+  type CommitPoint,
   type ItemDraft,
-  type Standpoint,
   Transaction,
   type TransactionHost,
   tooLarge,
@@ -59,7 +59,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   readonly index: IndexRuns;
   readonly #options: PartitionOptions;
   /** Where the store is. */
-  #fed: Position;
+  #flushed: Position;
   readonly #log: PartitionLog;
   readonly #applied: AppliedPosition;
   readonly #durable: DurableLog;
@@ -85,21 +85,21 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.expiry = new ExpiryRule(options);
     this.due = new DueItems({ store: options.store, partition: options.number, expiry: this.expiry });
     const stored = options.store.get(positionKey(options.number));
-    this.#fed = stored === undefined ? START : decodePosition(stored);
+    this.#flushed = stored === undefined ? START : decodePosition(stored);
     const manifest = stored && options.store.get(manifestKey(options.number));
     this.horizon = CollectionHorizon.load(options.store, options.number);
     this.index = new IndexRuns(manifest === undefined ? NO_RUNS : decodeManifest(manifest));
     this.#log = options.log;
-    this.#applied = new AppliedPosition(this.#fed, options.origin, options.descent);
+    this.#applied = new AppliedPosition(this.#flushed, options.origin, options.descent);
     this.#items = new PartitionItems({
       ...options,
       applied: this.#applied,
       onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
     });
-    this.#durable = new DurableLog(this.#fed);
+    this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;
-    options.clock.resumeAfter(this.#fed.time);
+    options.clock.resumeAfter(this.#flushed.time);
     this.#watchVectors();
   }
 
@@ -119,15 +119,15 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#indexer;
   }
 
-  /** What the index lacks of a new policy comes with the feeder's next batches. */
+  /** What the index lacks of a new policy comes with the flusher's next batches. */
   set indexer(indexer: Indexer) {
     this.#indexer = indexer;
     this.#watchVectors();
   }
 
   /** The store's position. */
-  get fed(): Position {
-    return this.#fed;
+  get flushed(): Position {
+    return this.#flushed;
   }
 
   get applied(): Position & Pick<AppliedPosition, 'copy'> {
@@ -240,7 +240,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return new Transaction(this, epk);
   }
 
-  standpoint(): Standpoint {
+  commitPoint(): CommitPoint {
     const { origin, clock } = this.#options;
     const { lsn, vector } = this.#applied;
     const stamp = { origin, n: vector.get(origin) + 1, time: clock.now(), partition: this.family };
@@ -252,10 +252,10 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#applied.takeNumber();
   }
 
-  commitDrafts(drafts: readonly ItemDraft[], { stamp }: Standpoint): Promise<Lsn> {
+  commitDrafts(drafts: readonly ItemDraft[], { stamp }: CommitPoint): Promise<Lsn> {
     this.#admit();
     const head = this.#head(stamp);
-    const casualties = this.unique === undefined ? [] : casualtiesOf(drafts, this.unique, this);
+    const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, this);
     const changes = [...expiryChanges(head, casualties, this), ...draftedChanges(head, drafts, this)];
     // First, so that memory stays as it is when no entry can be made.
     const entry = encodeEntry(recorded(changes, this));
@@ -273,13 +273,13 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   }
 
   #stamp(before: HeldItem | undefined, intent: Intent): ItemOperation {
-    const { origin, n, time, partition } = this.standpoint().stamp;
+    const { origin, n, time, partition } = this.commitPoint().stamp;
     const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
     const stamp = { origin, n, time, partition, incarnation };
     return intendedOperation(this.#head(stamp), { before, intent }, stamp);
   }
 
-  #head({ origin, n, time }: Standpoint['stamp']): EntryStamp {
+  #head({ origin, n, time }: CommitPoint['stamp']): EntryStamp {
     return { dot: { origin, n }, context: this.#applied.vector.clone(), time };
   }
 
@@ -288,7 +288,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
    * carry more conflicts along than fit one.
    */
   expire(keys: readonly ItemKey[]): Promise<void> | undefined {
-    const { lsn, stamp } = this.standpoint();
+    const { lsn, stamp } = this.commitPoint();
     const ended = new Set(keys);
     if (this.unique !== undefined) endSuppressedBy(keys, this.unique, this, ended);
     const changes = expiryChanges(this.#head(stamp), ended, this);
@@ -300,7 +300,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
 
   /** Entries of other regions; see ReplicatedPartition. */
   async receive(entries: readonly Uint8Array[]): Promise<void> {
-    await this.#options.room();
+    await this.#options.backpressure();
     this.demandOpen();
     let durable: Promise<void> | undefined;
     let basedOn: Lsn = 0;
@@ -437,7 +437,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   /** Reads back what earlier processes noted beside the views: the first step of opening. */
   async load(): Promise<void> {
     assert(
-      this.#fed.lsn <= this.#log.tail(),
+      this.#flushed.lsn <= this.#log.tail(),
       'a store ahead of its log is rebuilt before its partitions open',
     );
     await this.positions.load(this.#options.store, this.number);
@@ -446,7 +446,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
 
   /**
    * Applies the log's entries that memory lacks, some `chunkBytes` at a time. `pause` is awaited between
-   * them, so that the feeder can keep up.
+   * them, so that the flusher can keep up.
    */
   async recover(pause: () => Promise<void>, chunkBytes = 1 << 20): Promise<void> {
     while (!this.isEnded && this.#applied.lsn < this.#log.tail()) {
@@ -459,15 +459,15 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#options.clock.resumeAfter(this.#applied.time);
   }
 
-  /** The store now is at `position`; `fedItem` follows for each item of the batch. */
-  fedUpTo(position: Position): void {
-    this.#fed = position;
+  /** The store now is at `position`; `flushedItem` follows for each item of the batch. */
+  flushedUpTo(position: Position): void {
+    this.#flushed = position;
   }
 
   /** The store now holds `item` as it was given. */
-  fedItem(item: DirtyItem): void {
-    this.due.fed(item);
-    this.#items.fed(item);
+  flushedItem(item: DirtyItem): void {
+    this.due.flushed(item);
+    this.#items.flushed(item);
   }
 
   /**

@@ -3,7 +3,7 @@
 export { type LeaseStatus, type LevelDemand, Levels, type LevelsOptions } from './consistency/levels.ts';
 export type { Member } from './pull/pull-link.ts';
 export type { Lag } from './pull/reports.ts';
-export { DiskOutdatedError } from './pull/told-writes.ts';
+export { DiskOutdatedError } from './pull/sent-watermarks.ts';
 export { type Replication, type ReplicationOptions, startReplication } from './replication.ts';
 export type { PeerStatus, ReplicationStatus } from './replication-status.ts';
 export {

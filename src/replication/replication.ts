@@ -22,12 +22,12 @@ import type { Levels } from './consistency/levels.ts';
 import { Visibility } from './consistency/visibility.ts';
 import { Feed } from './pull/feed.ts';
 import { Intake } from './pull/intake.ts';
-import { type Answer, type Member, PullLink } from './pull/pull-link.ts';
+import { type Member, PullLink, type Reply } from './pull/pull-link.ts';
 import type { Question, Told } from './pull/pull-session.ts';
 import { Reach } from './pull/reach.ts';
 import { Repair } from './pull/repair.ts';
 import type { Lag, Reports } from './pull/reports.ts';
-import { type DiskOutdatedError, lossOf, ToldWrites } from './pull/told-writes.ts';
+import { type DiskOutdatedError, lossOf, SentWatermarks } from './pull/sent-watermarks.ts';
 import { type PeerStatus, peerStatus, type ReplicationStatus } from './replication-status.ts';
 import { FreezableNetwork } from './transport/freezable-network.ts';
 import type { PositionRow } from './transport/wire.ts';
@@ -94,7 +94,7 @@ export class Replication {
   readonly #reach: Reach;
   #members: readonly Member[] = [];
   readonly #repair = new Repair();
-  readonly #told: ToldWrites;
+  readonly #told: SentWatermarks;
   #epoch: number;
   #listener: NetworkListener | undefined;
   #cancelTick: Cancel | undefined;
@@ -121,7 +121,7 @@ export class Replication {
         for (const feed of this.#feeds) feed.markCommitted(number);
       }),
     ];
-    this.#told = new ToldWrites(options.self.origin);
+    this.#told = new SentWatermarks(options.self.origin);
     this.#reach = new Reach({
       self: options.self.origin,
       members: () => this.#members.map(({ origin }) => origin),
@@ -356,7 +356,7 @@ export class Replication {
     return { wallMs: runtime.nowMs(), clocks: clocks?.heardBeside(puller) ?? [], ...lease };
   }
 
-  #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs, revision }: Answer): void {
+  #answered(source: Origin, { askedAtMs, wallMs, clocks, leaseMs, revision }: Reply): void {
     const roundTripMs = this.#nowMs() - askedAtMs;
     // A clock that took longer to be heard says too little: its region may have been paused on the way.
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);

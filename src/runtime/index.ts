@@ -1,7 +1,7 @@
 /** Clock, timers, randomness, disks, sockets and threads: the only module that touches the real ones. */
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
+export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
-export { Turns } from './clock/turns.ts';
 export type { Disk, DiskFile, Readers } from './disk/disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
 export { createNodeDisk } from './disk/node-disk.ts';
@@ -14,7 +14,7 @@ export type {
   HttpResponse,
 } from './http/http.ts';
 export { listenHttp } from './http/node-http.ts';
-export { answerCalls, Caller, NoAnswerError } from './net/calls.ts';
+export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';

@@ -37,7 +37,7 @@ export {
   type OrderedEntries,
   type OrderedEntry,
   SortedEntries,
-  type SortedPlace,
+  type SortPosition,
   sortKeyed,
 } from './ordered-entries.ts';
 export { PostingMeter } from './posting-meter.ts';

@@ -13,7 +13,7 @@ export interface OrderedStart {
 }
 
 /** Where an item stands in an order of several terms. */
-export interface SortedPlace {
+export interface SortPosition {
   readonly number: ItemNumber;
   readonly keys: readonly Value[];
 }
@@ -80,7 +80,7 @@ export type IsConsumed = (entry: OrderedEntry) => boolean;
  */
 export function consumedIn(
   { after, order }: OrderedStart,
-  known: SortedPlace | undefined,
+  known: SortPosition | undefined,
   isDescending: boolean,
 ): IsConsumed | undefined {
   if (order === undefined) return undefined;

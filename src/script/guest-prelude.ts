@@ -21,9 +21,9 @@ var thrown, isThrown = false, evaluate = eval;
 ${dateAndChance()}
 ${requestQueue()}
 ${requestAndResponse()}
-${collectionFace()}
+${collectionApi()}
 ${GUEST_CHAIN}
-${consoleFace()}
+${consoleApi()}
 ${entryPoint()}
 ${hostEnds()}
 })`;
@@ -136,7 +136,7 @@ var request, response;
 `;
 }
 
-function collectionFace(): string {
+function collectionApi(): string {
   return `
 var collection = {
   getSelfLink: function () { return input.selfLink; },
@@ -188,7 +188,7 @@ function expose() {
 `;
 }
 
-function consoleFace(): string {
+function consoleApi(): string {
   return `
 function formatted(values) {
   var place = 0;

@@ -4,8 +4,8 @@ import { createNodeRuntime } from '../runtime/index.ts';
 import { createInProcessRunner } from './in-process-runner.ts';
 import { loadInstance } from './sandbox.ts';
 import {
-  type HostAnswer,
   type HostRequest,
+  type HostResult,
   SCRIPT_LIMITS,
   type ScriptOutcome,
   type ScriptRun,
@@ -18,7 +18,7 @@ const runner = createInProcessRunner(runtime);
 async function check(
   source: string,
   run: Partial<ScriptRun> = {},
-  answer: (request: HostRequest) => HostAnswer = () => ({ resource: undefined }),
+  answer: (request: HostRequest) => HostResult = () => ({ resource: undefined }),
 ): Promise<{ outcome: ScriptOutcome; asked: HostRequest[]; turns: number }> {
   const asked: HostRequest[] = [];
   let turns = 0;
@@ -102,7 +102,7 @@ describe('response and log', () => {
 });
 
 describe('collection', () => {
-  const keep = (request: HostRequest): HostAnswer => ({ resource: request.body });
+  const keep = (request: HostRequest): HostResult => ({ resource: request.body });
 
   test('calls of one turn go together, callbacks run in order', async () => {
     const source = `function () {
@@ -131,7 +131,7 @@ describe('collection', () => {
     expect(turns).toBe(2);
   });
 
-  const refuse = (): HostAnswer => ({ error: { number: 409, body: '{"Errors":["taken"]}' } });
+  const refuse = (): HostResult => ({ error: { number: 409, body: '{"Errors":["taken"]}' } });
 
   test('a failure reaches the callback with its number', async () => {
     const source = `function () {
@@ -202,7 +202,7 @@ describe('collection', () => {
 
 describe('fluent queries', () => {
   const rows: Json[] = [{ n: 3, t: ['a'] }, { n: 1, t: ['b', 'c'] }, { n: 2 }];
-  const pages = (request: HostRequest): HostAnswer => {
+  const pages = (request: HostRequest): HostResult => {
     const start = Number(request.options.continuation ?? 0);
     const size = Number(request.options.pageSize ?? 2);
     const feed = rows.slice(start, start + size);

@@ -3,8 +3,8 @@ export { createInProcessRunner } from './in-process-runner.ts';
 export { loadInstance, type ScriptInstance } from './sandbox.ts';
 export { createScriptPool, type ScriptPoolOptions } from './script-pool.ts';
 export {
-  type HostAnswer,
   type HostRequest,
+  type HostResult,
   outOfTime,
   SCRIPT_LIMITS,
   type ScriptHost,

@@ -46,7 +46,7 @@ export interface HostRequest {
 }
 
 /** The answer to one request, as the script's callback gets it. `number`: like an HTTP status. */
-export type HostAnswer =
+export type HostResult =
   | { readonly resource: Json | undefined }
   | { readonly feed: readonly Json[]; readonly continuation: string | undefined }
   | { readonly error: { readonly number: number; readonly body: string } };
@@ -56,7 +56,7 @@ export type HostAnswer =
  * answer only the first few, and is asked for the rest again. `endMs`: when the run's time is up, on the
  * monotonic clock. It may be over then without the answer, and is when the host rejects with `outOfTime`.
  */
-export type ScriptHost = (requests: readonly HostRequest[], endMs: number) => Promise<readonly HostAnswer[]>;
+export type ScriptHost = (requests: readonly HostRequest[], endMs: number) => Promise<readonly HostResult[]>;
 
 export function outOfTime(): DatabaseError {
   return new DatabaseError('ScriptTimeout', 'The script took too long and was ended; nothing was written.');

@@ -6,6 +6,6 @@ export { runRegionProcess } from './deployment/region-process.ts';
 export { type AdmissionOptions, awaitAdmission } from './region/admission.ts';
 export { needsCatchingUp } from './region/catching-up.ts';
 export { openRegion } from './region/region.ts';
-export type { Region, RegionOptions } from './region/region-face.ts';
+export type { Region, RegionOptions } from './region/region-interface.ts';
 export type { RunningServer } from './running-server.ts';
 export { type ServerConsole, startServer } from './start-server.ts';

@@ -8,7 +8,7 @@ import {
   openEmbeddedDirectory,
   servingRegions,
 } from '../account/index.ts';
-import { createManagementApi, type Planet } from '../api/management/index.ts';
+import { createManagementApi, type Deployment } from '../api/management/index.ts';
 import { assert } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import {
@@ -22,8 +22,8 @@ import {
 } from '../runtime/index.ts';
 import { DataDirectory, DataDirectoryError } from './deployment/data-directory.ts';
 import { latencyOf } from './deployment/latency.ts';
-import { LocalPlanet } from './deployment/local-planet.ts';
-import { ProcessPlanet } from './deployment/process-planet.ts';
+import { LocalDeployment } from './deployment/local-deployment.ts';
+import { ProcessDeployment } from './deployment/process-deployment.ts';
 import { loadCertificate, type ServerCertificate } from './listeners/certificates.ts';
 import { endpointsFor, urlHost } from './listeners/endpoints.ts';
 import { BODY_BYTES_MAX } from './listeners/limits.ts';
@@ -60,7 +60,7 @@ export async function startServer(options: StartOptions, terminal: ServerConsole
   }
 }
 
-interface Surroundings {
+interface ServerContext {
   readonly runtime: Runtime;
   readonly disk: Disk;
   readonly data: DataDirectory;
@@ -69,7 +69,7 @@ interface Surroundings {
 
 class Server {
   readonly #options: StartOptions;
-  readonly #around: Surroundings;
+  readonly #around: ServerContext;
   /** What to close, in reverse order of opening. */
   readonly #closers: (() => Promise<void>)[];
   /** Where clients reach the regions that there are now. */
@@ -77,7 +77,7 @@ class Server {
   readonly #listeners: HttpListener[] = [];
   #directory: Directory | undefined;
 
-  constructor(options: StartOptions, around: Surroundings, closers: (() => Promise<void>)[]) {
+  constructor(options: StartOptions, around: ServerContext, closers: (() => Promise<void>)[]) {
     this.#options = options;
     this.#around = around;
     this.#closers = closers;
@@ -90,19 +90,19 @@ class Server {
     this.#directory = directory;
     const hosts = urlHost(host) === host ? [host] : [];
     const tls = await loadCertificate(disk, data.tls, { hosts, nowMs: runtime.nowMs() });
-    const { planet, globalPort } =
+    const { deployment, globalPort } =
       isolation === 'process' ? await this.#processes(directory, tls) : await this.#inProcess(directory, tls);
     const management = await this.#listen(
       port === 0 ? 0 : port + MANAGEMENT_OFFSET,
       tls,
-      createManagementApi({ runtime, planet, allowFaults }),
+      createManagementApi({ runtime, deployment, allowFaults }),
     );
     return {
       endpoint: this.#url(globalPort),
       management: this.#url(management.port),
       regions: this.#ports().map(({ name, port: own }) => ({ name, endpoint: this.#url(own) })),
-      down: planet.regions.flatMap((name) => {
-        const reason = planet.damage(name);
+      down: deployment.regions.flatMap((name) => {
+        const reason = deployment.damage(name);
         return reason === undefined ? [] : [{ name, reason }];
       }),
       // The monotonic clock began with the process.
@@ -114,7 +114,7 @@ class Server {
   async #inProcess(
     directory: Directory,
     tls: ServerCertificate,
-  ): Promise<{ planet: Planet; globalPort: number }> {
+  ): Promise<{ deployment: Deployment; globalPort: number }> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, key, latency, operationTimeoutMs } = this.#options;
     const listeners = new RegionListeners({
@@ -123,7 +123,7 @@ class Server {
       listen: (port, { handle, refuse }) => this.#listen(port, tls, handle, refuse),
     });
     this.#ports = () => listeners.ports();
-    const planet = new LocalPlanet({
+    const deployment = new LocalDeployment({
       runtime,
       disk,
       directory,
@@ -138,25 +138,25 @@ class Server {
       onFatal: (reason) => this.#fail(reason),
     });
     this.#closers.push(
-      () => planet.close(),
+      () => deployment.close(),
       () => this.#closeListeners(),
     );
-    await planet.open();
-    for (const region of planet.regions) await listeners.open(region, planet.listenerOf(region));
-    const { refuse } = planet.listenerOf(planet.regions[0] ?? '');
-    const global = await this.#listen(this.#options.port, tls, planet.handleGlobal, refuse);
+    await deployment.open();
+    for (const region of deployment.regions) await listeners.open(region, deployment.listenerOf(region));
+    const { refuse } = deployment.listenerOf(deployment.regions[0] ?? '');
+    const global = await this.#listen(this.#options.port, tls, deployment.handleGlobal, refuse);
     // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
-    this.#closers.push(() => planet.faults.clear());
-    return { planet, globalPort: global.port };
+    this.#closers.push(() => deployment.faults.clear());
+    return { deployment, globalPort: global.port };
   }
 
   async #processes(
     directory: Directory,
     tls: ServerCertificate,
-  ): Promise<{ planet: Planet; globalPort: number }> {
+  ): Promise<{ deployment: Deployment; globalPort: number }> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, port, key, latency, operationTimeoutMs } = this.#options;
-    const planet = new ProcessPlanet({
+    const deployment = new ProcessDeployment({
       runtime,
       disk,
       directory,
@@ -165,7 +165,7 @@ class Server {
       portOf: (region) => this.#portOf(region),
       listenAt: (own, handle) =>
         listenHttp({ host, port: own, handler: handle, tls, bodyBytesMax: BODY_BYTES_MAX }),
-      birthOf: (region, own) => ({
+      processConfigOf: (region, own) => ({
         region,
         paths: data.region(region),
         host,
@@ -181,22 +181,22 @@ class Server {
     let closeProxy: (() => Promise<void>) | undefined;
     this.#closers.push(
       async () => {
-        await planet.close();
+        await deployment.close();
         await closeProxy?.();
       },
       () => this.#closeListeners(),
     );
-    this.#ports = () => planet.places();
-    await planet.open();
+    this.#ports = () => deployment.places();
+    await deployment.open();
     const target = () => {
-      const foremost = planet.foremostPort();
+      const foremost = deployment.foremostPort();
       return foremost === undefined
         ? undefined
         : { host: host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host, port: foremost };
     };
     const proxy = await listenTcpProxy({ host, port, target });
     closeProxy = () => proxy.close();
-    return { planet, globalPort: proxy.port };
+    return { deployment, globalPort: proxy.port };
   }
 
   #portOf(region: string): number {

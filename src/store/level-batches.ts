@@ -1,6 +1,6 @@
 import type { ClassicLevel } from 'classic-level';
 
-/** More are hardly ever gathered at a time: the feeder's, a merger's, a small one. */
+/** More are hardly ever gathered at a time: the flusher's, a merger's, a small one. */
 const KEPT_MAX = 3;
 /** A batch keeps the memory that it has needed; one that needed more than this is left to the collector. */
 const KEPT_BYTES_MAX = 4 << 20;

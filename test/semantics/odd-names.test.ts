@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../src/base/index.ts';
-import { EnginePlanet, type EngineRegion } from '../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../kit/engine-deployment.ts';
 
 /**
  * Names that every object of JavaScript knows are names like any other, wherever a name may stand. Each query
@@ -73,16 +73,16 @@ const QUERIES = [
   'SELECT usual FROM c',
 ];
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let region: EngineRegion;
 
 beforeAll(async () => {
-  planet = await EnginePlanet.open({ regions: ['A'] });
-  region = planet.region(0);
+  deployment = await EngineDeployment.open({ regions: ['A'] });
+  region = deployment.region(0);
   await region.engine.resources.createDatabase({ id: 'd' }, undefined);
   for (const name of [USUAL, ...NAMES]) await makeContainer(name);
 });
-afterAll(() => planet.close());
+afterAll(() => deployment.close());
 
 function named<T extends Json>(value: T, name: string): T {
   return JSON.parse(JSON.stringify(value).replaceAll(USUAL, name)) as T;

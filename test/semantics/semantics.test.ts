@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../src/base/index.ts';
 import { DatabaseError } from '../../src/errors/index.ts';
 import { AGGREGATE_NAMES, compileQuery, FUNCTION_FAMILIES, RANK_FUNCTIONS } from '../../src/sql/index.ts';
-import { EnginePlanet, type EngineRegion } from '../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../kit/engine-deployment.ts';
 
 /**
  * What the dialect means, as data: see README.md beside this file. Every case runs through an engine, over a
@@ -77,16 +77,16 @@ const dataSets = readdirSync(folder)
     data: JSON.parse(readFileSync(join(folder, name), 'utf8')) as DataSet,
   }));
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let region: EngineRegion;
 const made = new Set<string>();
 
 beforeAll(async () => {
-  planet = await EnginePlanet.open({ regions: ['A'] });
-  region = planet.region(0);
+  deployment = await EngineDeployment.open({ regions: ['A'] });
+  region = deployment.region(0);
   await region.engine.resources.createDatabase({ id: 'd' }, undefined);
 });
-afterAll(() => planet.close());
+afterAll(() => deployment.close());
 
 function policyOf(policy: Policy, { indexed = [] }: DataSet): JsonObject {
   if (policy === 'scanned') return { indexingMode: 'none', automatic: false };

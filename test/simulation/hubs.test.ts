@@ -3,7 +3,7 @@ import { type AccountState, type Directory, findRegion, hubOf } from '../../src/
 import { type Dot, StabilityTracker, type VersionVector } from '../../src/causality/index.ts';
 import type { Log } from '../../src/log/index.ts';
 import { decodeEntry } from '../../src/partition/index.ts';
-import { PATH, RegionPlanet } from '../kit/region-planet.ts';
+import { PATH, RegionDeployment } from '../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
 import { nameOf } from './checks/model-item.ts';
 import type { SimulatedMachine } from './environment/simulated-runtime.ts';
@@ -73,8 +73,8 @@ function decisionsIn(entries: readonly Uint8Array[], region: string, state: Acco
   );
 }
 
-async function openPlanet(seed: number, durable: Decision[]): Promise<RegionPlanet> {
-  const planet = await RegionPlanet.open({
+async function openDeployment(seed: number, durable: Decision[]): Promise<RegionDeployment> {
+  const deployment = await RegionDeployment.open({
     seed,
     regions: ['A', 'B', 'C', 'D', 'E'].slice(0, 2 + (seed % 4)),
     multipleWriteRegions: true,
@@ -91,33 +91,33 @@ async function openPlanet(seed: number, durable: Decision[]): Promise<RegionPlan
       return { directory, log: wrapped(own.log, { append }) };
     },
   });
-  const scripts = planet.region('A').engine.scripts;
-  await planet.until(
+  const scripts = deployment.region('A').engine.scripts;
+  await deployment.until(
     scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'resolver', body: HIGHER_WINS }),
   );
-  await planet.run(2_000);
-  return planet;
+  await deployment.run(2_000);
+  return deployment;
 }
 
-async function writeAlong(planet: RegionPlanet, region: string, endMs: number): Promise<void> {
-  const chance = planet.random.split(`writer ${region}`);
-  while (planet.runtime.elapsedMs < endMs) {
-    await planet.runtime.sleep(chance.between(0, 1_000), 'think');
+async function writeAlong(deployment: RegionDeployment, region: string, endMs: number): Promise<void> {
+  const chance = deployment.random.split(`writer ${region}`);
+  while (deployment.runtime.elapsedMs < endMs) {
+    await deployment.runtime.sleep(chance.between(0, 1_000), 'think');
     const [key = ''] = chance.shuffled(KEYS);
     const value = chance.next();
-    planet.machine(region).schedule(0, 'request', () => {
-      planet.write(region, key, value).catch(expectRefusal);
+    deployment.machine(region).schedule(0, 'request', () => {
+      deployment.write(region, key, value).catch(expectRefusal);
     });
   }
 }
 
-async function moveHub(planet: RegionPlanet, endMs: number): Promise<void> {
-  const { runtime, changes, directory } = planet;
-  const chance = planet.random.split('move');
+async function moveHub(deployment: RegionDeployment, endMs: number): Promise<void> {
+  const { runtime, changes, directory } = deployment;
+  const chance = deployment.random.split('move');
   while (runtime.elapsedMs < endMs) {
     await runtime.sleep(chance.between(50, 4_000), 'stay');
     if (chance.chance(0.8)) {
-      await directory.execute({ kind: 'changePriorities', regions: chance.shuffled(planet.names) });
+      await directory.execute({ kind: 'changePriorities', regions: chance.shuffled(deployment.names) });
       continue;
     }
     const { region } = hubOf(directory.state);
@@ -132,22 +132,22 @@ async function moveHub(planet: RegionPlanet, endMs: number): Promise<void> {
 /** The decisions in the order in which they became durable. In the end all regions agree, on everything. */
 async function live(seed: number): Promise<Decision[]> {
   const decisions: Decision[] = [];
-  const planet = await openPlanet(seed, decisions);
-  const endMs = planet.runtime.elapsedMs + LIFE_MS;
-  const writers = planet.names.map((region) => writeAlong(planet, region, endMs));
-  await planet.until(Promise.all([...writers, haunt(planet, endMs), moveHub(planet, endMs)]));
-  planet.heal();
-  await planet.run(30_000);
+  const deployment = await openDeployment(seed, decisions);
+  const endMs = deployment.runtime.elapsedMs + LIFE_MS;
+  const writers = deployment.names.map((region) => writeAlong(deployment, region, endMs));
+  await deployment.until(Promise.all([...writers, haunt(deployment, endMs), moveHub(deployment, endMs)]));
+  deployment.heal();
+  await deployment.run(30_000);
   const outcomeIn = async (region: string) => ({
-    values: await Promise.all(KEYS.map((key) => planet.read(region, key))),
-    open: planet.region(region).status().partitions[0]?.conflicts,
-    forPeople: (await planet.region(region).engine.conflicts.list(PATH)).length,
+    values: await Promise.all(KEYS.map((key) => deployment.read(region, key))),
+    open: deployment.region(region).status().partitions[0]?.conflicts,
+    forPeople: (await deployment.region(region).engine.conflicts.list(PATH)).length,
   });
-  const [first, ...others] = await planet.until(Promise.all(planet.names.map(outcomeIn)));
+  const [first, ...others] = await deployment.until(Promise.all(deployment.names.map(outcomeIn)));
   for (const other of others) expect(other).toEqual(first);
   expect(first?.open).toBe(first?.forPeople);
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
   return decisions;
 }
 

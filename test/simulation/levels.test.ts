@@ -6,13 +6,13 @@ import {
   type RegisterOperation,
   stalenessViolation,
 } from '../checkers/register-history.ts';
-import { RegionPlanet } from '../kit/region-planet.ts';
+import { RegionDeployment } from '../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
 import type { SeededRandom } from './environment/seeded-random.ts';
 
 /** Registers read and written in all regions while links, machines and clocks fail; judged by their level. */
 
-const PATIENCE_MS = 9_000;
+const TIMEOUT_MS = 9_000;
 const KEYS = ['x', 'y'];
 
 interface Story {
@@ -34,8 +34,8 @@ async function live({
 }: Story): Promise<RegisterOperation[]> {
   const regions = ['A', 'B', 'C', 'D', 'E'].slice(0, regionCount);
   const link = { delayMs: 5 + (seed % 7) * 20, jitterMs: (seed % 3) * 30 };
-  const planet = await RegionPlanet.open({ seed, regions, consistency, multipleWriteRegions, link });
-  const { runtime, random } = planet;
+  const deployment = await RegionDeployment.open({ seed, regions, consistency, multipleWriteRegions, link });
+  const { runtime, random } = deployment;
   const history: RegisterOperation[] = [];
   const endMs = runtime.elapsedMs + 40_000;
   const think = (chance: SeededRandom, meanMs: number) =>
@@ -45,10 +45,11 @@ async function live({
   async function perform(operation: RegisterOperation): Promise<void> {
     const { region, key, kind } = operation;
     history.push(operation);
-    const machine = planet.machine(region);
+    const machine = deployment.machine(region);
     const done = new Promise<void>((resolve) => {
       machine.schedule(0, 'request', () => {
-        const work = kind === 'read' ? planet.read(region, key) : planet.write(region, key, operation.value);
+        const work =
+          kind === 'read' ? deployment.read(region, key) : deployment.write(region, key, operation.value);
         work.then(
           (value) => {
             if (kind === 'read') operation.value = value as number | undefined;
@@ -56,7 +57,7 @@ async function live({
             resolve();
           },
           (error: unknown) => {
-            if (!(error instanceof DatabaseError)) planet.failures.push(error);
+            if (!(error instanceof DatabaseError)) deployment.failures.push(error);
             // Only a time-out leaves open whether a write took effect.
             else if (kind === 'read' || error.code !== 'RequestTimeout') operation.isVoid = true;
             resolve();
@@ -64,7 +65,7 @@ async function live({
         );
       });
     });
-    await Promise.race([done, runtime.sleep(PATIENCE_MS, 'patience')]);
+    await Promise.race([done, runtime.sleep(TIMEOUT_MS, 'patience')]);
     if (kind === 'read' && !Number.isFinite(operation.endMs)) operation.isVoid = true;
   }
 
@@ -75,8 +76,8 @@ async function live({
       // Now and then a client has not heard yet that another region writes.
       const isOutdated = isMoving && chance.chance(0.2);
       const follows = kind === 'write' && !multipleWriteRegions && !isOutdated;
-      const region = follows ? (planet.names[0] ?? '') : home;
-      if (!planet.isUp(region)) continue;
+      const region = follows ? (deployment.names[0] ?? '') : home;
+      if (!deployment.isUp(region)) continue;
       const startMs = runtime.elapsedMs;
       const value = kind === 'write' ? ++values : undefined;
       const endless = Number.POSITIVE_INFINITY;
@@ -91,27 +92,27 @@ async function live({
     ...(consistency.level === 'Strong' ? [client(regions[0] ?? '', 'write', `${key}`)] : []),
     ...regions.map((region) => client(region, 'read', key)),
   ]);
-  const troubles = [haunt(planet, endMs), ...(isMoving ? [move(planet, endMs)] : [])];
-  await planet.until(Promise.all([...clients, ...troubles]));
-  planet.heal();
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  const troubles = [haunt(deployment, endMs), ...(isMoving ? [move(deployment, endMs)] : [])];
+  await deployment.until(Promise.all([...clients, ...troubles]));
+  deployment.heal();
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
   return history;
 }
 
 /** The write region moves by hand or by force, and other regions are given up for a while. */
-async function move(planet: RegionPlanet, endMs: number): Promise<void> {
-  const { runtime, changes } = planet;
-  const chance = planet.random.split('move');
+async function move(deployment: RegionDeployment, endMs: number): Promise<void> {
+  const { runtime, changes } = deployment;
+  const chance = deployment.random.split('move');
   // Those that cannot be reached are no surprise.
   const attempt = (change: Promise<unknown>) => change.catch((error: unknown) => expectRefusal(error));
   while (runtime.elapsedMs < endMs) {
     await runtime.sleep(chance.between(200, 6_000), 'stay');
-    const [one = ''] = chance.shuffled(planet.names);
+    const [one = ''] = chance.shuffled(deployment.names);
     if (chance.chance(0.5)) await attempt(changes.failOver(one));
-    else await attempt(changes.takeOffline(chance.chance(0.5) ? (planet.names[0] ?? '') : one));
+    else await attempt(changes.takeOffline(chance.chance(0.5) ? (deployment.names[0] ?? '') : one));
     await runtime.sleep(chance.between(100, 6_000), 'away');
-    const away = planet.directory.state.regions.filter(({ phase }) => phase === 'offline');
+    const away = deployment.directory.state.regions.filter(({ phase }) => phase === 'offline');
     for (const { name } of away) if (chance.chance(0.7)) await attempt(changes.bringOnline(name));
   }
 }

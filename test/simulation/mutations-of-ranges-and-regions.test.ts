@@ -13,7 +13,7 @@ describe('in change feeds', () => {
     readonly advanced: (place: Place, to: object, restsOn: { clone(): unknown }, fate: object) => Place;
   }
   const plant = (change: (places: Places) => Partial<Places>) =>
-    vi.doMock('../../src/engine/change-feed/change-place.ts', async (original) => {
+    vi.doMock('../../src/engine/change-feed/change-position.ts', async (original) => {
       const places = await original<Places>();
       return { ...places, ...change(places) };
     });

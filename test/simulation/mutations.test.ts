@@ -78,7 +78,7 @@ describe('in merge', () => {
     plantInMerge(({ applyOperation }) => ({
       applyOperation: (state: ItemState, operation: ItemOperation) => {
         const next = applyOperation(state, operation);
-        return { siblings: next.siblings.slice(0, 1), dead: next.dead };
+        return { siblings: next.siblings.slice(0, 1), tombstones: next.tombstones };
       },
     }));
     await expectFound();
@@ -87,7 +87,7 @@ describe('in merge', () => {
   test('losers are dropped before they are stable', async () => {
     plantInMerge(({ collect }) => ({
       collect: (state, isStable) =>
-        collect({ siblings: state.siblings.slice(0, 1), dead: state.dead }, isStable),
+        collect({ siblings: state.siblings.slice(0, 1), tombstones: state.tombstones }, isStable),
     }));
     await expectFound();
   });
@@ -100,25 +100,26 @@ describe('in merge', () => {
     await expectFound();
   });
 
-  test('a put of a dead incarnation is ignored altogether', async () => {
+  test('a put of a deleted incarnation is ignored altogether', async () => {
     plantInMerge(({ applyOperation }) => ({
       applyOperation: (state, operation) => {
         const isDead =
-          operation.kind === 'put' && state.dead.some((mark) => mark.incarnation === operation.incarnation);
+          operation.kind === 'put' &&
+          state.tombstones.some((mark) => mark.incarnation === operation.incarnation);
         return isDead ? state : applyOperation(state, operation);
       },
     }));
     await expectFound();
   });
 
-  test('marks of the dead are dropped, stable or not', async () => {
+  test('tombstones are dropped, stable or not', async () => {
     plantInMerge(({ collect }) => ({
-      collect: (state, isStable) => collect({ siblings: state.siblings, dead: [] }, isStable),
+      collect: (state, isStable) => collect({ siblings: state.siblings, tombstones: [] }, isStable),
     }));
     await expectFound();
   });
 
-  test('marks of the dead are dropped by their age', async () => {
+  test('tombstones are dropped by their age', async () => {
     const ages = new WeakMap<object, number>();
     const isYoung = (mark: object) => {
       const age = (ages.get(mark) ?? 0) + 1;
@@ -127,8 +128,12 @@ describe('in merge', () => {
     };
     plantInMerge(({ collect }) => ({
       collect: (state, isStable, mayGiveWay) => {
-        const dead = state.dead.filter(isYoung);
-        return collect(dead.length === state.dead.length ? state : { ...state, dead }, isStable, mayGiveWay);
+        const tombstones = state.tombstones.filter(isYoung);
+        return collect(
+          tombstones.length === state.tombstones.length ? state : { ...state, tombstones },
+          isStable,
+          mayGiveWay,
+        );
       },
     }));
     await expectFound();
@@ -137,11 +142,11 @@ describe('in merge', () => {
   test('winners are found by whole seconds, then by arrival', async () => {
     plantInMerge(({ applyOperation }) => ({
       applyOperation: (state, operation) => {
-        const { siblings, dead } = applyOperation(state, operation);
+        const { siblings, tombstones } = applyOperation(state, operation);
         const second = (time: number) => Math.floor(time / 4_096_000);
         return {
           siblings: [...siblings].sort((a, b) => second(b.time) - second(a.time) || a.dot.n - b.dot.n),
-          dead,
+          tombstones,
         };
       },
     }));
@@ -152,7 +157,7 @@ describe('in merge', () => {
     plantInMerge(({ decodeItemState }) => ({
       decodeItemState: (reader, visibleBody) => {
         const { siblings } = decodeItemState(reader, visibleBody);
-        return { siblings: siblings.slice(0, 1), dead: [] };
+        return { siblings: siblings.slice(0, 1), tombstones: [] };
       },
     }));
     await expectFound();
@@ -343,11 +348,13 @@ describe('in delivery and membership', () => {
 
   test('nobody remembers what others had, and a region does not mind who has unknown writes of it', async () => {
     plantForgetfulness({ takesIn: false });
-    vi.doMock('../../src/replication/pull/told-writes.ts', async (original) => {
-      const { ToldWrites, ...others } = await original<{ ToldWrites: new (self: number) => object }>();
+    vi.doMock('../../src/replication/pull/sent-watermarks.ts', async (original) => {
+      const { SentWatermarks, ...others } = await original<{
+        SentWatermarks: new (self: number) => object;
+      }>();
       return {
         ...others,
-        ToldWrites: class extends ToldWrites {
+        SentWatermarks: class extends SentWatermarks {
           problem(): undefined {}
         },
       };
@@ -356,7 +363,7 @@ describe('in delivery and membership', () => {
   });
 
   test('a region does not mind that others know it to have had more', async () => {
-    vi.doMock('../../src/replication/pull/told-writes.ts', async (original) => ({
+    vi.doMock('../../src/replication/pull/sent-watermarks.ts', async (original) => ({
       ...(await original<object>()),
       lossOf: () => undefined,
     }));
@@ -416,10 +423,10 @@ describe('in unique keys', () => {
   });
 
   test('what was seen to lose comes back with the next write', async () => {
-    vi.doMock('../../src/partition/write/casualties.ts', async (original) => ({
+    vi.doMock('../../src/partition/write/cascaded-deletes.ts', async (original) => ({
       ...(await original<object>()),
       endSuppressedBy: () => undefined,
-      casualtiesOf: () => [],
+      cascadedDeletesOf: () => [],
     }));
     await expectFound({}, unique);
   });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { makeProductPlanet } from './environment/product-planet.ts';
+import { makeProductDeployment } from './environment/product-deployment.ts';
 import { type SimulationOptions, simulate } from './environment/simulation.ts';
 import { SCALES, type Swarm } from './workloads/swarm.ts';
 
@@ -17,7 +17,7 @@ const FULL_REGRESSIONS: readonly number[] = [
 const BRIEF_REGRESSIONS: readonly number[] = [1375, 40002277, 40052001, 40109300, 41000102, 60004055];
 
 const play = (options: Pick<SimulationOptions, 'seed' | 'scale' | 'adjust'>) =>
-  simulate({ ...options, makePlanet: makeProductPlanet });
+  simulate({ ...options, makeDeployment: makeProductDeployment });
 
 test.each(REGRESSIONS)('every promise holds under faults: seed %i', async (seed) => {
   expect((await play({ seed })).violations).toEqual([]);

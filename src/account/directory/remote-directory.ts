@@ -33,7 +33,7 @@ interface StatePart {
   readonly isLast: boolean;
 }
 
-interface Answer {
+interface Reply {
   readonly id: number;
   readonly result?: unknown;
   readonly error?: {
@@ -100,9 +100,9 @@ export function serveDirectory(directory: Directory, channel: Channel): () => vo
   async function answer({ id, command }: Question): Promise<void> {
     try {
       const result = await directory.execute(command);
-      frames.send(KIND_ANSWER, { id, result } satisfies Answer);
+      frames.send(KIND_ANSWER, { id, result } satisfies Reply);
     } catch (error) {
-      frames.send(KIND_ANSWER, { id, error: describe(error) } satisfies Answer);
+      frames.send(KIND_ANSWER, { id, error: describe(error) } satisfies Reply);
     }
   }
 
@@ -127,7 +127,7 @@ export function serveDirectory(directory: Directory, channel: Channel): () => vo
   return stop;
 }
 
-function describe(error: unknown): NonNullable<Answer['error']> {
+function describe(error: unknown): NonNullable<Reply['error']> {
   if (!(error instanceof DatabaseError)) {
     return { code: 'InternalServerError', message: 'The account directory failed.' };
   }
@@ -188,7 +188,7 @@ interface RemoteDirectoryOptions extends Required<Pick<ConnectOptions, 'runtime'
 class RemoteDirectory extends AccountView implements Directory {
   readonly closed: Promise<unknown>;
   readonly #options: RemoteDirectoryOptions;
-  readonly #pending = new Map<number, (answer: Answer) => void>();
+  readonly #pending = new Map<number, (answer: Reply) => void>();
   readonly #resolveClosed: (reason: unknown) => void;
   #lastId = 0;
   #isClosed = false;
@@ -211,7 +211,7 @@ class RemoteDirectory extends AccountView implements Directory {
       return;
     }
     assert(kind === KIND_ANSWER, 'frames have known kinds');
-    this.#pending.get((body as Answer).id)?.(body as Answer);
+    this.#pending.get((body as Reply).id)?.(body as Reply);
   }
 
   /** Nothing will come any more. */
@@ -227,7 +227,7 @@ class RemoteDirectory extends AccountView implements Directory {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
       const cancel = runtime.after(timeoutMs, () => settle({ id, error: unknownOutcome() }));
-      const settle = ({ result, error }: Answer) => {
+      const settle = ({ result, error }: Reply) => {
         this.#pending.delete(id);
         cancel();
         if (error === undefined) resolve(result as CommandResult<C>);
@@ -247,19 +247,14 @@ function unreachableDirectory(): DatabaseError {
   return new DatabaseError('ServiceUnavailable', 'The account directory cannot be reached.');
 }
 
-function unknownOutcome(): NonNullable<Answer['error']> {
+function unknownOutcome(): NonNullable<Reply['error']> {
   return {
     code: 'RequestTimeout',
     message: 'The account directory did not answer; the command may have taken effect.',
   };
 }
 
-function revive({
-  code,
-  message,
-  retryAfterMs,
-  additionalInfo,
-}: NonNullable<Answer['error']>): DatabaseError {
+function revive({ code, message, retryAfterMs, additionalInfo }: NonNullable<Reply['error']>): DatabaseError {
   return new DatabaseError(code, message, {
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
     ...(additionalInfo === undefined ? {} : { additionalInfo }),

@@ -1,6 +1,6 @@
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Fault } from './planet.ts';
+import type { Fault } from './deployment.ts';
 
 const SKEW_MS_MAX = 86_400_000;
 /** Leases allow for two clocks that run apart by twice as much. */

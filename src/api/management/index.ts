@@ -1,12 +1,13 @@
-/** The management listener's front door. */
-export { createManagementApi, type ManagementOptions } from './management-api.ts';
+/** The management listener's API. */
+
 export type {
   ClockFault,
+  Deployment,
   Fault,
   Faults,
   PartitionStatus,
-  Planet,
   RegionChanges,
   RegionMetrics,
   RegionStatus,
-} from './planet.ts';
+} from './deployment.ts';
+export { createManagementApi, type ManagementOptions } from './management-api.ts';

@@ -10,16 +10,16 @@ import {
   sleep,
 } from '../../runtime/index.ts';
 import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
+import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
 import { metricsText } from './metrics-text.ts';
-import type { PartitionStatus, Planet, RegionStatus } from './planet.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, splitRange } from './range-routes.ts';
 import { changeRegion, regionRows } from './region-routes.ts';
 
 export interface ManagementOptions {
   readonly runtime: Runtime;
-  readonly planet: Planet;
+  readonly deployment: Deployment;
   readonly allowFaults: boolean;
 }
 
@@ -111,17 +111,17 @@ function decoded(text: string): string {
   }
 }
 
-async function ready({ planet }: ManagementOptions): Promise<HttpResponse> {
-  const answering = await statuses(planet);
+async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  const answering = await statuses(deployment);
   // One that has yet to join, or was given up, keeps nobody from being served.
-  const expected = servingRegions(planet.directory.state).map(({ name }) => name);
+  const expected = servingRegions(deployment.directory.state).map(({ name }) => name);
   const lacking = (wanted: (status: RegionStatus | undefined) => boolean) =>
     expected.filter((region) => wanted(answering.find((status) => status.region === region)));
   const reasons: string[] = [];
   const down = lacking((status) => status === undefined);
   const behind = lacking((status) => status?.isServing === false);
   const withDamage = (region: string) => {
-    const damage = planet.damage(region);
+    const damage = deployment.damage(region);
     return damage === undefined ? region : `${region} (${damage})`;
   };
   if (down.length > 0) reasons.push(`not running: ${down.map(withDamage).join(', ')}`);
@@ -130,25 +130,25 @@ async function ready({ planet }: ManagementOptions): Promise<HttpResponse> {
   return json(503, { status: 'not ready', reason: reasons.join('; ') });
 }
 
-async function replication({ planet }: ManagementOptions): Promise<HttpResponse> {
+async function replication({ deployment }: ManagementOptions): Promise<HttpResponse> {
   const rows: JsonObject[] = [];
-  for (const status of await statuses(planet)) {
-    for (const partition of status.partitions) rows.push(replicationRow(planet, status, partition));
+  for (const status of await statuses(deployment)) {
+    for (const partition of status.partitions) rows.push(replicationRow(deployment, status, partition));
   }
   return json(200, rows);
 }
 
-async function showAccount({ planet }: ManagementOptions): Promise<HttpResponse> {
-  return json(200, accountBody(planet.directory.state));
+async function showAccount({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, accountBody(deployment.directory.state));
 }
 
-async function changeAccount({ planet }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  let { state } = planet.directory;
+async function changeAccount({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  let { state } = deployment.directory;
   const commands = accountCommands(bodyOf(request), state);
   // Tried out first: when a later one is refused, the earlier ones must not have been carried out.
   for (const command of commands) state = applyCommand(state, command).state;
-  for (const command of commands) await planet.directory.execute(command);
-  return json(200, accountBody(planet.directory.state));
+  for (const command of commands) await deployment.directory.execute(command);
+  return json(200, accountBody(deployment.directory.state));
 }
 
 async function split(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
@@ -159,28 +159,32 @@ async function merge(options: ManagementOptions, request: HttpRequest): Promise<
   return json(200, await mergeRanges(options, bodyOf(request)));
 }
 
-async function listRegions({ planet }: ManagementOptions): Promise<HttpResponse> {
-  return json(200, await regionRows(planet));
+async function listRegions({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, await regionRows(deployment));
 }
 
 async function actOnRegion(
-  { planet }: ManagementOptions,
+  { deployment }: ManagementOptions,
   request: HttpRequest,
   action: string,
 ): Promise<HttpResponse> {
-  return json(200, await changeRegion(planet, action, bodyOf(request)));
+  return json(200, await changeRegion(deployment, action, bodyOf(request)));
 }
 
-async function metrics({ planet }: ManagementOptions): Promise<HttpResponse> {
-  const found = await Promise.all(planet.regions.map((region) => planet.metrics(region)));
+async function metrics({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  const found = await Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
   const body = metricsText(
-    planet.regions,
+    deployment.regions,
     found.filter((one) => one !== undefined),
   );
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }
 
-function replicationRow(planet: Planet, status: RegionStatus, partition: PartitionStatus): JsonObject {
+function replicationRow(
+  deployment: Deployment,
+  status: RegionStatus,
+  partition: PartitionStatus,
+): JsonObject {
   const { container, pkRangeId, lsn, applied, bytes, siblings, tombstones, conflicts } = partition;
   return {
     container,
@@ -188,7 +192,7 @@ function replicationRow(planet: Planet, status: RegionStatus, partition: Partiti
     region: status.region,
     role: status.role,
     vector: Object.fromEntries(
-      partition.vector.map(([origin, n]) => [nameOfOrigin(planet.directory.state, origin), n]),
+      partition.vector.map(([origin, n]) => [nameOfOrigin(deployment.directory.state, origin), n]),
     ),
     lsn,
     applied,
@@ -201,57 +205,64 @@ function replicationRow(planet: Planet, status: RegionStatus, partition: Partiti
   };
 }
 
-async function statuses(planet: Planet): Promise<RegionStatus[]> {
-  const found = await Promise.all(planet.regions.map((region) => planet.status(region)));
+async function statuses(deployment: Deployment): Promise<RegionStatus[]> {
+  const found = await Promise.all(deployment.regions.map((region) => deployment.status(region)));
   return found.filter((status) => status !== undefined);
 }
 
-async function listFaults({ planet }: ManagementOptions): Promise<HttpResponse> {
-  return json(200, planet.faults.list().map(({ id, fault }) => ({ id, ...fault })) as unknown as Json);
+async function listFaults({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, deployment.faults.list().map(({ id, fault }) => ({ id, ...fault })) as unknown as Json);
 }
 
-async function addFault({ planet }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  return json(200, { id: await planet.faults.add(parseFault(bodyOf(request), planet.regions)) });
+async function addFault({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(200, { id: await deployment.faults.add(parseFault(bodyOf(request), deployment.regions)) });
 }
 
-async function clearFaults({ planet }: ManagementOptions): Promise<HttpResponse> {
-  await planet.faults.clear();
+async function clearFaults({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  await deployment.faults.clear();
   return json(200, {});
 }
 
-async function removeFault({ planet }: ManagementOptions, _: HttpRequest, id: string): Promise<HttpResponse> {
-  if (!(await planet.faults.remove(id)))
+async function removeFault(
+  { deployment }: ManagementOptions,
+  _: HttpRequest,
+  id: string,
+): Promise<HttpResponse> {
+  if (!(await deployment.faults.remove(id)))
     throw new DatabaseError('NotFound', `There is no fault with the id '${id}'.`);
   return json(200, {});
 }
 
 async function regionAction(
-  { planet }: ManagementOptions,
+  { deployment }: ManagementOptions,
   request: HttpRequest,
   action: string,
 ): Promise<HttpResponse> {
   const body = bodyOf(request);
   const region = isJsonObject(body) ? body.region : undefined;
-  if (typeof region !== 'string' || !planet.regions.includes(region)) {
-    throw new DatabaseError('BadRequest', `region must be one of ${planet.regions.join(', ')}`);
+  if (typeof region !== 'string' || !deployment.regions.includes(region)) {
+    throw new DatabaseError('BadRequest', `region must be one of ${deployment.regions.join(', ')}`);
   }
-  if (action === 'kill') await planet.kill(region);
-  else if (action === 'start') await planet.start(region);
-  else if (action === 'wipe') await planet.wipe(region);
-  else await planet.collect(region);
+  if (action === 'kill') await deployment.kill(region);
+  else if (action === 'start') await deployment.start(region);
+  else if (action === 'wipe') await deployment.wipe(region);
+  else await deployment.collect(region);
   return json(200, {});
 }
 
 /** Which region decides conflicts that need one order; `container`: rid, id or `dbs/…/colls/…`. */
-async function showHub({ planet }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+async function showHub({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   const asked = new URLSearchParams(request.target.split('?')[1] ?? '').get('container');
   if (asked === null) throw new DatabaseError('BadRequest', 'container must name a container');
-  const { rid } = containerNamed(planet.directory.state, asked);
-  const { region, epoch } = hubOf(planet.directory.state);
+  const { rid } = containerNamed(deployment.directory.state, asked);
+  const { region, epoch } = hubOf(deployment.directory.state);
   return json(200, { container: rid, region, epoch });
 }
 
-async function quiesce({ planet, runtime }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+async function quiesce(
+  { deployment, runtime }: ManagementOptions,
+  request: HttpRequest,
+): Promise<HttpResponse> {
   const body = bodyOf(request);
   const asked = isJsonObject(body) ? body.timeoutMs : undefined;
   const timeoutMs = asked ?? QUIESCE_MS_DEFAULT;
@@ -259,18 +270,18 @@ async function quiesce({ planet, runtime }: ManagementOptions, request: HttpRequ
     throw new DatabaseError('BadRequest', `timeoutMs must be a number from 0 to ${QUIESCE_MS_MAX}`);
   }
   const deadlineMs = runtime.monotonicMs() + timeoutMs;
-  await planet.faults.clear();
-  const { regions } = planet;
-  const running = await Promise.all(regions.map((region) => planet.status(region)));
+  await deployment.faults.clear();
+  const { regions } = deployment;
+  const running = await Promise.all(regions.map((region) => deployment.status(region)));
   const down = regions.filter((_, place) => running[place] === undefined);
   // Not one after the other: one can have to wait for another.
-  const starting = startAll(planet, down);
+  const starting = startAll(deployment, down);
   const started = await Promise.race([
     starting.then(() => true),
     sleep(runtime, timeoutMs).then(() => false),
   ]);
   for (;;) {
-    const found = differences(planet, await statuses(planet));
+    const found = differences(deployment, await statuses(deployment));
     if (started && found.length === 0) return json(200, { equal: true });
     if (runtime.monotonicMs() >= deadlineMs)
       return json(504, { equal: false, message: 'regions still differ', differences: found });
@@ -278,10 +289,10 @@ async function quiesce({ planet, runtime }: ManagementOptions, request: HttpRequ
   }
 }
 
-async function startAll(planet: Planet, regions: readonly string[]): Promise<void> {
+async function startAll(deployment: Deployment, regions: readonly string[]): Promise<void> {
   await Promise.all(
     regions.map((region) =>
-      planet.start(region).catch((error: unknown) => {
+      deployment.start(region).catch((error: unknown) => {
         // Somebody else is starting it, or it is too busy to tell its status; or its disk is damaged: that is
         // told as what the regions differ by.
         const { code } = error instanceof DatabaseError ? error : { code: undefined };

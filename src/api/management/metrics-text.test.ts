@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { RegionMetrics } from './deployment.ts';
 import { metricsText } from './metrics-text.ts';
-import type { RegionMetrics } from './planet.ts';
 
 const latencyMs = { bounds: [1, 10], counts: [3, 0, 1], sum: 40 };
 

@@ -1,6 +1,6 @@
 /** What the regions count, in the text format that Prometheus scrapes. */
 import type { HistogramSnapshot } from '../../base/index.ts';
-import type { PeerMetrics, RegionMetrics } from './planet.ts';
+import type { PeerMetrics, RegionMetrics } from './deployment.ts';
 
 /** For which times after its acknowledgement the chance is published that a write can be read elsewhere. */
 const PUBLISHED_MS = [0, 10, 50, 100, 500, 1_000, 5_000];

@@ -8,14 +8,14 @@ import {
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
-import type { Planet } from './planet.ts';
+import type { Deployment } from './deployment.ts';
 
 /** The answer says so when a split or merge takes longer; it goes on all the same. */
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 const POLL_MS = 25;
 
-interface Surroundings {
-  readonly planet: Planet;
+interface RouteContext {
+  readonly deployment: Deployment;
   readonly runtime: Runtime;
 }
 
@@ -30,12 +30,12 @@ interface Weighed {
  * in it takes its time, while it serves as before.
  * @throws DatabaseError `BadRequest`, `NotFound`, and what the directory refuses.
  */
-export async function splitRange(around: Surroundings, body: Json | undefined): Promise<JsonObject> {
-  const { planet } = around;
-  const { container, range } = readBody(planet, body);
+export async function splitRange(around: RouteContext, body: Json | undefined): Promise<JsonObject> {
+  const { deployment } = around;
+  const { container, range } = readBody(deployment, body);
   const { rid } = container;
-  const rangeId = range ?? firstBy(await weigh(planet, container), (bytes) => -bytes);
-  const into = await planet.directory.execute({ kind: 'beginSplit', containerRid: rid, rangeId });
+  const rangeId = range ?? firstBy(await weigh(deployment, container), (bytes) => -bytes);
+  const into = await deployment.directory.execute({ kind: 'beginSplit', containerRid: rid, rangeId });
   return { container: rid, range: rangeId, into: [...into], isDone: await untilGone(around, rid, rangeId) };
 }
 
@@ -44,16 +44,20 @@ export async function splitRange(around: Surroundings, body: Json | undefined): 
  * that takes a word of every region.
  * @throws DatabaseError as `splitRange`.
  */
-export async function mergeRanges(around: Surroundings, body: Json | undefined): Promise<JsonObject> {
-  const { planet } = around;
-  const { container, range } = readBody(planet, body);
+export async function mergeRanges(around: RouteContext, body: Json | undefined): Promise<JsonObject> {
+  const { deployment } = around;
+  const { container, range } = readBody(deployment, body);
   const { rid } = container;
-  const rangeId = range ?? firstBy(inPairs(await weigh(planet, container)), (bytes) => bytes);
-  const { id, parents } = await planet.directory.execute({ kind: 'beginMerge', containerRid: rid, rangeId });
+  const rangeId = range ?? firstBy(inPairs(await weigh(deployment, container)), (bytes) => bytes);
+  const { id, parents } = await deployment.directory.execute({
+    kind: 'beginMerge',
+    containerRid: rid,
+    rangeId,
+  });
   return { container: rid, ranges: [...parents], into: id, isDone: await untilGone(around, rid, rangeId) };
 }
 
-function readBody({ directory }: Planet, body: Json | undefined) {
+function readBody({ directory }: Deployment, body: Json | undefined) {
   const { container, range } = isJsonObject(body) ? body : {};
   if (typeof container !== 'string') throw new DatabaseError('BadRequest', 'container must name a container');
   if (range !== undefined && typeof range !== 'string')
@@ -61,13 +65,17 @@ function readBody({ directory }: Planet, body: Json | undefined) {
   return { container: containerNamed(directory.state, container), range };
 }
 
-/** False when the range is there still at the end of the patience. */
-async function untilGone({ planet, runtime }: Surroundings, rid: string, rangeId: string): Promise<boolean> {
+/** False if the range still exists at the timeout. */
+async function untilGone(
+  { deployment, runtime }: RouteContext,
+  rid: string,
+  rangeId: string,
+): Promise<boolean> {
   const isThere = () => {
-    const container = planet.directory.state.containers[rid];
+    const container = deployment.directory.state.containers[rid];
     return container !== undefined && rangesOf(container).some(({ id }) => id === rangeId);
   };
-  const deadlineMs = runtime.monotonicMs() + PATIENCE_MS;
+  const deadlineMs = runtime.monotonicMs() + TIMEOUT_MS;
   while (isThere() && runtime.monotonicMs() < deadlineMs) await sleep(runtime, POLL_MS);
   return !isThere();
 }
@@ -90,14 +98,14 @@ export function containerNamed({ containers, databases }: AccountState, referenc
 }
 
 /** By rising range, as they are when the regions have answered; each by the region that has most of it. */
-async function weigh(planet: Planet, asked: ContainerRecord): Promise<Weighed[]> {
+async function weigh(deployment: Deployment, asked: ContainerRecord): Promise<Weighed[]> {
   const bytes = new Map<string, number>();
-  for (const answer of await Promise.all(planet.regions.map((region) => planet.status(region)))) {
+  for (const answer of await Promise.all(deployment.regions.map((region) => deployment.status(region)))) {
     for (const { container, pkRangeId, bytes: stored } of answer?.partitions ?? []) {
       if (container === asked.rid) bytes.set(pkRangeId, Math.max(stored, bytes.get(pkRangeId) ?? 0));
     }
   }
-  const container = planet.directory.state.containers[asked.rid] ?? asked;
+  const container = deployment.directory.state.containers[asked.rid] ?? asked;
   const bytesIn = ({ partitions }: ListedRange) =>
     partitions.reduce((sum, { id }) => sum + (bytes.get(id) ?? 0), 0);
   return rangesOf(container).map((range) => ({

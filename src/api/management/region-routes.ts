@@ -8,11 +8,11 @@ import {
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Planet } from './planet.ts';
+import type { Deployment } from './deployment.ts';
 
 /** All regions of the account: those that do their part first, by failover priority. */
-export async function regionRows(planet: Planet): Promise<JsonObject[]> {
-  const { state } = planet.directory;
+export async function regionRows(deployment: Deployment): Promise<JsonObject[]> {
+  const { state } = deployment.directory;
   const serving = servingRegions(state).map(({ name }) => name);
   return Promise.all(
     state.regions.map(async ({ name, phase }): Promise<JsonObject> => {
@@ -22,7 +22,7 @@ export async function regionRows(planet: Planet): Promise<JsonObject[]> {
         status: phase ?? 'online',
         role: takesWrites(state, name) ? 'readWrite' : 'read',
         ...(priority < 0 ? {} : { failoverPriority: priority }),
-        isRunning: (await planet.status(name)) !== undefined,
+        isRunning: (await deployment.status(name)) !== undefined,
       };
     }),
   );
@@ -30,36 +30,36 @@ export async function regionRows(planet: Planet): Promise<JsonObject[]> {
 
 /** Does what `action` says to the region of the body; gives what there is to tell. */
 export async function changeRegion(
-  planet: Planet,
+  deployment: Deployment,
   action: string,
   body: Json | undefined,
 ): Promise<JsonObject> {
-  const region = regionOf(planet, body);
+  const region = regionOf(deployment, body);
   switch (action) {
     case 'add':
-      await planet.changes.add(region);
+      await deployment.changes.add(region);
       break;
     case 'remove': {
       const isForced = isJsonObject(body) && body.force === true;
-      const { isDrained } = await planet.changes.remove(region, { isForced });
+      const { isDrained } = await deployment.changes.remove(region, { isForced });
       return { region, status: 'removed', isDrained };
     }
     case 'offline':
-      await planet.changes.takeOffline(region);
+      await deployment.changes.takeOffline(region);
       break;
     case 'online':
-      await planet.changes.bringOnline(region);
+      await deployment.changes.bringOnline(region);
       break;
     case 'failover':
-      await planet.changes.failOver(region);
+      await deployment.changes.failOver(region);
       break;
   }
-  const record = findRegion(planet.directory.state, region);
+  const record = findRegion(deployment.directory.state, region);
   return { region, status: record === undefined ? 'removed' : (record.phase ?? 'online') };
 }
 
 /** The region as the account has it, however it was written. @throws DatabaseError `BadRequest` */
-function regionOf({ directory }: Planet, body: Json | undefined): string {
+function regionOf({ directory }: Deployment, body: Json | undefined): string {
   const asked = isJsonObject(body) ? body.region : undefined;
   if (typeof asked !== 'string' || asked.trim() === '') {
     throw new DatabaseError('BadRequest', 'region must name a region.');

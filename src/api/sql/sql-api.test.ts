@@ -3,16 +3,16 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { AccountState } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import type {
-  AnswerHead,
-  BatchAnswer,
+  BatchOperationResult,
   BatchRequest,
   BatchResult,
   Engine,
   FeedScope,
-  ItemAnswer,
+  ItemResult,
   Items,
   ItemTarget,
   Resources,
+  ResultHead,
 } from '../../engine/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
@@ -27,8 +27,8 @@ const CONTAINER_RID = 'kdY4AIn8g54=';
 
 /** A failure at a partition, with the position that real ones carry. */
 class PlacedError extends DatabaseError {
-  readonly head: AnswerHead;
-  constructor(code: ErrorCode, message: string, head: AnswerHead) {
+  readonly head: ResultHead;
+  constructor(code: ErrorCode, message: string, head: ResultHead) {
     super(code, message);
     this.head = head;
   }
@@ -42,7 +42,7 @@ class OneContainer implements Items {
   /** See change-feed-handler.test.ts. */
   changes = () => Promise.reject(new DatabaseError('BadRequest', 'Nobody follows this container.'));
 
-  #head(charge: number): AnswerHead {
+  #head(charge: number): ResultHead {
     return {
       containerRid: CONTAINER_RID,
       containerPath: 'dbs/d/colls/c',
@@ -54,7 +54,7 @@ class OneContainer implements Items {
     };
   }
 
-  #store(key: string, body: Buffer, status: 200 | 201): ItemAnswer {
+  #store(key: string, body: Buffer, status: 200 | 201): ItemResult {
     this.lsn++;
     const item = { body, etag: `"${this.lsn}"` };
     this.stored.set(key, item);
@@ -81,7 +81,7 @@ class OneContainer implements Items {
   }: {
     partitionKey: ItemTarget['partitionKey'];
     body: Buffer;
-  }): Promise<ItemAnswer> {
+  }): Promise<ItemResult> {
     const key = keyOf(partitionKey, idOf(body));
     if (this.stored.has(key)) throw new PlacedError('Conflict', 'Entity exists.', this.#head(1));
     return this.#store(key, body, 201);
@@ -93,38 +93,38 @@ class OneContainer implements Items {
   }: {
     partitionKey: ItemTarget['partitionKey'];
     body: Buffer;
-  }): Promise<ItemAnswer> {
+  }): Promise<ItemResult> {
     const key = keyOf(partitionKey, idOf(body));
     return this.#store(key, body, this.stored.has(key) ? 200 : 201);
   }
 
-  async replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  async replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     this.#findMatching(target);
     return this.#store(keyOf(target.partitionKey, target.id), body, 200);
   }
 
-  patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     return this.replace(target, Buffer.from(`{"id":${JSON.stringify(target.id)},"patch":${body}}`));
   }
 
-  async delete(target: ItemTarget): Promise<ItemAnswer> {
+  async delete(target: ItemTarget): Promise<ItemResult> {
     this.#findMatching(target);
     this.stored.delete(keyOf(target.partitionKey, target.id));
     this.lsn++;
     return { ...this.#head(4.95), status: 204, etag: undefined, body: undefined };
   }
 
-  read(target: ItemTarget): ItemAnswer {
+  read(target: ItemTarget): ItemResult {
     const { body, etag } = this.#find(target);
     if (target.ifNoneMatch === etag) return { ...this.#head(1), status: 304, etag, body: undefined };
     return { ...this.#head(1), status: 200, etag, body };
   }
 
   /** Commits unless an operation is a delete. */
-  async batch(request: BatchRequest): Promise<BatchAnswer> {
+  async batch(request: BatchRequest): Promise<BatchResult> {
     this.batches.push(request);
     const failing = request.operations.findIndex(({ kind }) => kind === 'delete');
-    const results = request.operations.map((_, place): BatchResult => {
+    const results = request.operations.map((_, place): BatchOperationResult => {
       if (failing < 0)
         return { status: 201, charge: 5, etag: '"e"', body: Buffer.from(`{"place":${place}}`) };
       return place === failing ? { error: new DatabaseError('NotFound', 'Gone.') } : 'failed dependency';

@@ -14,7 +14,7 @@ import { handleRanges } from './handlers/range-handlers.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication } from './http/authentication.ts';
-import type { Answer, ClientOrigin, Exchange, Service } from './http/exchange.ts';
+import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
 import { isQuery, isQueryPlan } from './http/query-request.ts';
@@ -72,7 +72,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
   return { handler, refuse: (status) => refusalResponse(activityIds.next(), status) };
 }
 
-function dispatch(exchange: Exchange): Answer {
+function dispatch(exchange: Exchange): Reply {
   switch (exchange.route.kind) {
     case 'item':
       return handleItem(exchange);

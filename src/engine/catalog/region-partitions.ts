@@ -4,7 +4,7 @@ import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { Heir, Partition, PartitionHost, PartitionRules } from '../../partition/index.ts';
+import type { Partition, PartitionHost, PartitionRules, SplitChild } from '../../partition/index.ts';
 import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
 
 /** What a partition follows of its container's policies. */
@@ -101,7 +101,7 @@ export class RegionPartitions {
     return asked;
   }
 
-  #heirOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Heir {
+  #heirOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): SplitChild {
     const { number, ancestors = [], share = 0, range } = record;
     const rules = { ...rulesOf(container, record), descent: { ancestors, share, range } };
     return { number, origin: this.#origin, indexer, rules };

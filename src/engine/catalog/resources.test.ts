@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { EnginePlanet } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
 
 const CONTAINER = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash' } };
 
-let planet: EnginePlanet;
-const engine = () => planet.region(0).engine;
+let deployment: EngineDeployment;
+const engine = () => deployment.region(0).engine;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
+  deployment = await EngineDeployment.open();
   await engine().resources.createDatabase({ id: 'd' }, undefined);
 });
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 test('a database that is called like the rid of another is not taken for it', async () => {
   const { resources, items } = engine();

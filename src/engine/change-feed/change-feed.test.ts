@@ -1,21 +1,21 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { ChangeAnswer, ChangeRequest, ChangeStart } from '../engine.ts';
+import type { ChangeRequest, ChangeResult, ChangeStart } from '../engine.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let a: EngineRegion;
 let b: EngineRegion;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  a = planet.region(0);
-  b = planet.region(1);
+  deployment = await EngineDeployment.open();
+  a = deployment.region(0);
+  b = deployment.region(1);
 });
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 const put = (region: EngineRegion, id: string, more: JsonObject = {}) =>
   region.items.upsert({
@@ -31,7 +31,7 @@ const changes = (
   region: EngineRegion,
   start: ChangeStart | string,
   more: Partial<ChangeRequest> = {},
-): Promise<ChangeAnswer> =>
+): Promise<ChangeResult> =>
   region.items.changes({
     path: PATH,
     mode: 'latest',
@@ -41,7 +41,7 @@ const changes = (
 
 const BEGINNING = { kind: 'beginning' } as const;
 
-function shown({ rows }: ChangeAnswer): string[] {
+function shown({ rows }: ChangeResult): string[] {
   return rows.map((row) => {
     const { id, n } = JSON.parse(row.toString()) as JsonObject;
     return n === undefined ? String(id) : `${id}=${n}`;
@@ -69,7 +69,7 @@ async function refusal(answer: Promise<unknown>): Promise<string> {
 }
 
 describe('in one region', () => {
-  beforeEach(() => planet.makeContainer());
+  beforeEach(() => deployment.makeContainer());
 
   test('each item is shown once, in its newest version, where that was written', async () => {
     for (const id of ['x', 'y', 'z']) await put(a, id, { n: 1 });
@@ -96,8 +96,8 @@ describe('in one region', () => {
     await put(a, 'old');
     const now = await changes(a, { kind: 'now' });
     expect(now).toMatchObject({ isModified: false, rows: [] });
-    planet.skewMs = 10_000;
-    const ms = planet.runtime.nowMs();
+    deployment.skewMs = 10_000;
+    const ms = deployment.runtime.nowMs();
     await put(a, 'new');
     expect(shown(await changes(a, now.etag))).toEqual(['new']);
     const since = await changes(a, { kind: 'time', ms });
@@ -126,17 +126,17 @@ describe('in one region', () => {
     for (const wrong of ['"5"', 'x', '""', etag.replace('A', 'B'), `${etag.slice(0, -3)}"`])
       expect(await refusal(changes(a, wrong)), wrong).toBe('BadRequest');
     await a.engine.resources.deleteContainer(PATH);
-    await planet.makeContainer().catch(() => undefined);
+    await deployment.makeContainer().catch(() => undefined);
     await a.engine.resources.createContainer('d', { id: 'c', partitionKey: { paths: ['/pk'] } }, undefined);
     expect(await refusal(changes(a, etag))).toBe('BadRequest');
   });
 });
 
 test('an item that always has a write in flight is shown, and holds up no other', async () => {
-  await planet.close();
-  planet = await EnginePlanet.open({ syncMs: 5 });
-  a = planet.region(0);
-  await planet.makeContainer();
+  await deployment.close();
+  deployment = await EngineDeployment.open({ syncMs: 5 });
+  a = deployment.region(0);
+  await deployment.makeContainer();
   await put(a, 'calm');
   await put(a, 'busy', { n: 0 });
   const writes: Promise<unknown>[] = [];
@@ -154,16 +154,16 @@ test('an item that always has a write in flight is shown, and holds up no other'
 });
 
 test('what has expired is not shown', async () => {
-  await planet.makeContainer({ defaultTtl: 100 });
+  await deployment.makeContainer({ defaultTtl: 100 });
   await put(a, 'short', { ttl: 1 });
   await put(a, 'long');
-  planet.skewMs = 5_000;
+  deployment.skewMs = 5_000;
   expect(shown(await changes(a, BEGINNING))).toEqual(['long']);
 });
 
 describe('in several ranges', () => {
   beforeEach(async () => {
-    await planet.makeContainer({}, 25_000);
+    await deployment.makeContainer({}, 25_000);
     for (let n = 0; n < 40; n++) {
       const body = Buffer.from(JSON.stringify({ id: `i${n}`, pk: `k${n % 20}` }));
       await a.items.create({ path: PATH, partitionKey: [`k${n % 20}`], body });
@@ -198,7 +198,7 @@ describe('in several ranges', () => {
 
   test('a time in the far future is kept for the ranges that a slow answer leaves unread', async () => {
     let ms = 0;
-    const clock = vi.spyOn(planet.runtime, 'monotonicMs').mockImplementation(() => (ms += 4_000));
+    const clock = vi.spyOn(deployment.runtime, 'monotonicMs').mockImplementation(() => (ms += 4_000));
     const first = await changes(a, { kind: 'time', ms: Date.UTC(9999, 0, 1) }).finally(() =>
       clock.mockRestore(),
     );
@@ -213,7 +213,7 @@ describe('in several ranges', () => {
 });
 
 describe('in two regions', () => {
-  beforeEach(() => planet.makeContainer());
+  beforeEach(() => deployment.makeContainer());
 
   test('a reader goes on in another region, and misses nothing', async () => {
     for (const id of ['x', 'y']) await put(a, id, { n: 1 });
@@ -256,8 +256,8 @@ describe('in two regions', () => {
     await b.pull(a);
     await set(a, '/other');
     await put(a, 'old');
-    planet.skewMs = 10_000;
-    const ms = planet.runtime.nowMs();
+    deployment.skewMs = 10_000;
+    const ms = deployment.runtime.nowMs();
     await set(b, '/n');
     await b.pull(a);
     expect((await follow(b, { kind: 'time', ms })).found).toEqual(['x=2']);
@@ -279,7 +279,7 @@ describe('all versions and deletes', () => {
   const history = { changeFeedPolicy: { retentionDuration: 10 } };
 
   /** Each change as `kind id=n lsn<previous`. */
-  const told = ({ rows }: ChangeAnswer) =>
+  const told = ({ rows }: ChangeResult) =>
     rows.map((row) => {
       const { current, metadata } = JSON.parse(row.toString()) as Record<string, JsonObject>;
       const { operationType, lsn, previousImageLSN: before = '', id = current?.id } = metadata ?? {};
@@ -297,7 +297,7 @@ describe('all versions and deletes', () => {
   }
 
   test.each([1, 2, 100])('each write is told, %i on a page', async (itemCountMax) => {
-    await planet.makeContainer(history);
+    await deployment.makeContainer(history);
     await put(a, 'old', { n: 0 });
     const { etag } = await changes(a, NOW, ALL);
     await put(a, 'x', { n: 1 });
@@ -315,12 +315,12 @@ describe('all versions and deletes', () => {
   });
 
   test('a delete says whose it is, and an item that lived its time', async () => {
-    await planet.makeContainer({ ...history, defaultTtl: 5 });
+    await deployment.makeContainer({ ...history, defaultTtl: 5 });
     const { etag } = await changes(a, NOW, ALL);
     await put(a, 'x');
     await put(a, 'y');
     await remove(a, 'y');
-    planet.skewMs = 10_000;
+    deployment.skewMs = 10_000;
     await a.host.drain();
     const isOurs = () => true;
     await a.host.collect(
@@ -338,26 +338,26 @@ describe('all versions and deletes', () => {
   });
 
   test('it begins now or where one was, within the time that is kept', async () => {
-    await planet.makeContainer(history);
+    await deployment.makeContainer(history);
     await put(a, 'x');
     expect(await refusal(changes(a, BEGINNING, ALL))).toBe('BadRequest');
     expect(await refusal(changes(a, { kind: 'time', ms: 0 }, ALL))).toBe('BadRequest');
     const { etag } = await changes(a, NOW, ALL);
     expect(await refusal(changes(a, etag))).toBe('BadRequest');
-    planet.skewMs = 9 * 60_000;
+    deployment.skewMs = 9 * 60_000;
     const later = await changes(a, etag, ALL);
-    planet.skewMs = 18 * 60_000;
+    deployment.skewMs = 18 * 60_000;
     expect(await refusal(changes(a, etag, ALL))).toBe('BadRequest');
     expect((await changes(a, later.etag, ALL)).isModified).toBe(false);
   });
 
   test('a container without the policy keeps no versions', async () => {
-    await planet.makeContainer();
+    await deployment.makeContainer();
     await expect(changes(a, NOW, ALL)).rejects.toThrow('You must read the change feed from within');
   });
 
   test('what lost on arrival is told, and then what stands', async () => {
-    await planet.makeContainer(history);
+    await deployment.makeContainer(history);
     await put(a, 'x', { n: 0 });
     await put(a, 'y', { n: 0 });
     await b.pull(a);
@@ -378,7 +378,7 @@ describe('all versions and deletes', () => {
   });
 
   test('the log is searched once for a page of writes whose items are gone, and not for each', async () => {
-    await planet.makeContainer(history);
+    await deployment.makeContainer(history);
     const ids = Array.from({ length: 30 }, (_, n) => `i${n}`);
     for (const id of ids) await put(a, id, { n: 0 });
     await b.pull(a);

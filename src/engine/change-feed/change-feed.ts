@@ -9,10 +9,10 @@ import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import { type Partition, type PartitionHost, writesBefore } from '../../partition/index.ts';
 import { type EpkRange, historyMinutes } from '../../resource/index.ts';
-import { type Runtime, Turns } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
-import type { RangeNews } from '../catalog/range-news.ts';
+import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import {
@@ -21,14 +21,21 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { AnswerHead, ChangeAnswer, ChangeRequest, ChangeStart, ContainerPath } from '../engine.ts';
+import type { ChangeRequest, ChangeResult, ChangeStart, ContainerPath, ResultHead } from '../engine.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { changesCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
-import { advanced, type ChangePlace, type Fate, placeAfter, regained, union } from './change-place.ts';
+import {
+  advanced,
+  type ChangePosition,
+  positionAfter,
+  regained,
+  union,
+  type WriteSurvival,
+} from './change-position.ts';
 import { versionRow, withLsn } from './change-rows.ts';
 import {
   type ChangeIdentity,
@@ -43,7 +50,7 @@ export interface ChangeFeedOptions {
   readonly containers: Containers;
   readonly items: ItemOperations;
   readonly host: Pick<PartitionHost, 'readNewest' | 'readVersions'>;
-  readonly news: Pick<RangeNews, 'awaitedRanges'>;
+  readonly news: Pick<RangeBarrier, 'awaitedRanges'>;
   readonly gate: LevelGate;
   readonly seal: TokenSeal;
   /** Upper bound of every operation, in milliseconds. */
@@ -66,7 +73,7 @@ interface Step {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
   readonly partition: Partition;
-  readonly place: ChangePlace;
+  readonly place: ChangePosition;
 }
 
 /** An answer in the making. */
@@ -89,23 +96,23 @@ interface Page {
 
 export class ChangeFeed {
   readonly #options: ChangeFeedOptions;
-  readonly #turns: Turns;
+  readonly #turns: CooperativeScheduler;
   /** Names this process: as long as it lives, an LSN of its log means the same. */
   readonly #life: number;
 
   constructor(options: ChangeFeedOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.runtime);
+    this.#turns = new CooperativeScheduler(options.runtime);
     this.#life = murmur3x86Hash32(Buffer.from(options.runtime.uuid()));
   }
 
   /** Whoever names a range has to know when it is gone. */
-  read(request: ChangeRequest): Promise<ChangeAnswer> {
+  read(request: ChangeRequest): Promise<ChangeResult> {
     const begin = () => this.#read(request);
     return request.rangeId === undefined ? throughSplits(begin) : begin();
   }
 
-  async #read(request: ChangeRequest): Promise<ChangeAnswer> {
+  async #read(request: ChangeRequest): Promise<ChangeResult> {
     const { directory, containers, runtime, seal } = this.#options;
     const handle = containers.owner(request.path);
     checkConsistency(directory.state, request.consistency);
@@ -188,7 +195,7 @@ export class ChangeFeed {
    * Another region may have heard of a split sooner, and told the reader of ranges that are not known here.
    * @throws DatabaseError `PartitionKeyRangeGone` once they are: the ranges are others now.
    */
-  async #hearOf(path: ContainerPath, places: readonly ChangePlace[]): Promise<void> {
+  async #hearOf(path: ContainerPath, places: readonly ChangePosition[]): Promise<void> {
     const { news } = this.#options;
     const rangeIds = places.map(({ rangeId }) => Number(rangeId));
     const hearing = news.awaitedRanges(path, rangeIds);
@@ -202,7 +209,7 @@ export class ChangeFeed {
    * Whether this region has all that the reader was told of, and what its session token names: what it shows
    * would otherwise be older than what the reader has. The answer of another region, if only that one can.
    */
-  async #reach(step: Step, page: Page): Promise<boolean | ChangeAnswer> {
+  async #reach(step: Step, page: Page): Promise<boolean | ChangeResult> {
     const { items } = this.#options;
     const { record, partition, place } = step;
     const { request } = page;
@@ -217,7 +224,7 @@ export class ChangeFeed {
     try {
       return (await items.forwardOrRefuse(step, demand, (forwarder, region) =>
         forwarder.call(region, { kind: 'changes', request }),
-      )) as ChangeAnswer;
+      )) as ChangeResult;
     } catch (error) {
       // Nothing new can be told before this region has the old: the reader will ask again.
       const isBehind = error instanceof DatabaseError && error.code === 'ReadSessionNotAvailable';
@@ -239,7 +246,7 @@ export class ChangeFeed {
   }
 
   /** Adds what has changed in a range; where the reader is then. */
-  async #readRange(step: Step, page: Page): Promise<ChangePlace> {
+  async #readRange(step: Step, page: Page): Promise<ChangePosition> {
     const { gate, containers } = this.#options;
     const { handle, record, partition, place } = step;
     const seen = place.seen.clone();
@@ -291,7 +298,7 @@ export class ChangeFeed {
   }
 
   /** A client has been told of all these ranges, and must not be shown anything older of any. */
-  #headOf(read: readonly Step[], charge: number): AnswerHead {
+  #headOf(read: readonly Step[], charge: number): ResultHead {
     const { state } = this.#options.directory;
     const heads = read.map(({ handle, record, partition }) =>
       headOf(state, handle, record, partition, charge),
@@ -302,7 +309,7 @@ export class ChangeFeed {
   }
 }
 
-function fateIn(gate: LevelGate, { number }: Partition): Fate {
+function fateIn(gate: LevelGate, { number }: Partition): WriteSurvival {
   return {
     left: (writes) => gate.leftOf(number, writes),
     isEverywhere: (writes) => gate.isEverywhere(number, writes),
@@ -313,7 +320,7 @@ function fateIn(gate: LevelGate, { number }: Partition): Fate {
  * Where among the places of an etag the one stands that is good for a range: its own, or that of the nearest
  * range that it came from.
  */
-function placeIn(places: readonly ChangePlace[], { id, parents }: PartitionRecord): number {
+function placeIn(places: readonly ChangePosition[], { id, parents }: PartitionRecord): number {
   for (const rangeId of [id, ...parents.toReversed()]) {
     const place = places.findIndex((one) => one.rangeId === rangeId);
     if (place >= 0) return place;
@@ -325,12 +332,12 @@ async function beginning(
   { id: rangeId }: PartitionRecord,
   partition: Partition,
   start: ChangeStart,
-): Promise<ChangePlace> {
-  if (start.kind === 'now') return placeAfter(partition.vector.clone(), { rangeId });
-  if (start.kind !== 'time') return placeAfter(new VersionVector(), { rangeId });
+): Promise<ChangePosition> {
+  if (start.kind === 'now') return positionAfter(partition.vector.clone(), { rangeId });
+  if (start.kind !== 'time') return positionAfter(new VersionVector(), { rangeId });
   // Any date can be asked for, and an etag must hold it: no write has a time beyond the exact numbers.
   const since = Math.min(hybridTime(start.ms), Number.MAX_SAFE_INTEGER);
-  return placeAfter(await writesBefore(partition, since), { rangeId, since });
+  return positionAfter(await writesBefore(partition, since), { rangeId, since });
 }
 
 /** @throws DatabaseError `BadRequest` unless the container still has all versions from there on. */

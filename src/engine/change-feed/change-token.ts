@@ -6,7 +6,7 @@ import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
-import { type ChangePlace, type Footing, union } from './change-place.ts';
+import { type ChangePosition, type ReadDependency, union } from './change-position.ts';
 
 export type ChangeMode = 'latest' | 'all';
 
@@ -28,7 +28,7 @@ export interface ChangeToken {
   /** When it was made, in Unix milliseconds. */
   readonly madeMs: number;
   /** One for each range, the one to be read next first. */
-  readonly places: readonly ChangePlace[];
+  readonly places: readonly ChangePosition[];
 }
 
 /**
@@ -100,7 +100,7 @@ function unsigned(code: number): number {
 }
 
 /** Whoever goes back goes back farther. */
-function withOneFooting(place: ChangePlace): ChangePlace {
+function withOneFooting(place: ChangePosition): ChangePosition {
   const [first, ...others] = place.footings;
   if (first === undefined || others.length === 0) return place;
   const restsOn = others.reduce((all, footing) => union(all, footing.restsOn), first.restsOn);
@@ -119,18 +119,18 @@ export function decodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, eta
   }
   const reader = new ByteReader(body.subarray(1));
   const madeMs = reader.uint();
-  const places: ChangePlace[] = [];
+  const places: ChangePosition[] = [];
   for (let left = reader.uint(); left > 0; left--) places.push(decodePlace(reader));
   return { madeMs, places };
 }
 
-function decodePlace(reader: ByteReader): ChangePlace {
+function decodePlace(reader: ByteReader): ChangePosition {
   const rangeId = reader.string();
   const known = { life: reader.u32be(), lsn: reader.uint() };
   const since = reader.uint();
   const seen = decodeNear(NOTHING, reader);
   const demand = decodeNear(seen, reader);
-  const footings: Footing[] = [];
+  const footings: ReadDependency[] = [];
   for (let left = reader.uint(); left > 0; left--)
     footings.push({ from: decodeNear(seen, reader), restsOn: decodeNear(seen, reader) });
   return { rangeId, known, since, seen, demand, footings };

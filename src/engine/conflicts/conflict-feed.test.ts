@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open({ regions: ['A', 'B', 'C'] });
-  const { resources } = planet.region(0).engine;
+  deployment = await EngineDeployment.open({ regions: ['A', 'B', 'C'] });
+  const { resources } = deployment.region(0).engine;
   await resources.createDatabase({ id: 'd' }, undefined);
   const key = { paths: ['/k'], kind: 'Hash' };
   const custom = { mode: 'Custom' };
@@ -18,12 +18,12 @@ beforeEach(async () => {
     undefined,
   );
   await resources.createContainer('d', { id: 'lww', partitionKey: key }, undefined);
-  for (const record of Object.values(planet.directory.state.containers)) {
-    for (const region of planet.regions) await region.parts.open(record);
+  for (const record of Object.values(deployment.directory.state.containers)) {
+    for (const region of deployment.regions) await region.parts.open(record);
   }
 });
 
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 const write = (region: EngineRegion, item: JsonObject, container = 'c') =>
   region.items.upsert({
@@ -34,10 +34,11 @@ const write = (region: EngineRegion, item: JsonObject, container = 'c') =>
 
 async function exchange(): Promise<void> {
   for (let round = 0; round < 2; round++)
-    for (const to of planet.regions) for (const from of planet.regions) if (from !== to) await to.pull(from);
+    for (const to of deployment.regions)
+      for (const from of deployment.regions) if (from !== to) await to.pull(from);
 }
 
-const feeds = () => Promise.all(planet.regions.map((region) => region.engine.conflicts.list(PATH)));
+const feeds = () => Promise.all(deployment.regions.map((region) => region.engine.conflicts.list(PATH)));
 const refused = (code: string) => expect.objectContaining({ code });
 
 describe('three concurrent writes', () => {
@@ -45,7 +46,7 @@ describe('three concurrent writes', () => {
 
   beforeEach(async () => {
     written = [];
-    for (const region of planet.regions) {
+    for (const region of deployment.regions) {
       const { body } = await write(region, { by: region.engine.region });
       written.push(JSON.parse(body?.toString() ?? '') as JsonObject);
     }
@@ -56,7 +57,7 @@ describe('three concurrent writes', () => {
     const [first, ...others] = await feeds();
     expect(first).toHaveLength(2);
     for (const other of others) expect(other).toEqual(first);
-    const visible = await planet.region(1).items.read({ path: PATH, id: 'i', partitionKey: ['k'] });
+    const visible = await deployment.region(1).items.read({ path: PATH, id: 'i', partitionKey: ['k'] });
     const losers = written.filter(({ _etag }) => _etag !== visible.etag);
     expect(first?.map(({ content }) => JSON.parse(String(content)) as JsonObject)).toEqual(losers);
     for (const entry of first ?? []) {
@@ -74,7 +75,7 @@ describe('three concurrent writes', () => {
   test('are read by id or rid, and deleted everywhere by deleting them somewhere', async () => {
     const [entries = []] = await feeds();
     const [one, two] = entries;
-    const { conflicts } = planet.region(2).engine;
+    const { conflicts } = deployment.region(2).engine;
     expect(await conflicts.read(PATH, String(one?.id))).toEqual(one);
     expect(await conflicts.read(PATH, String(two?._rid))).toEqual(two);
     await conflicts.delete(PATH, String(one?.id));
@@ -85,7 +86,7 @@ describe('three concurrent writes', () => {
   });
 
   test('are deleted by one of two who try at once in one region', async () => {
-    const { conflicts } = planet.region(0).engine;
+    const { conflicts } = deployment.region(0).engine;
     const [entry] = await conflicts.list(PATH);
     const outcomes = await Promise.allSettled([1, 2].map(() => conflicts.delete(PATH, String(entry?.id))));
     expect(outcomes).toMatchObject([{ status: 'fulfilled' }, { reason: refused('NotFound') }]);
@@ -94,7 +95,7 @@ describe('three concurrent writes', () => {
   test('are not found under another partition key', async () => {
     const [entries = []] = await feeds();
     const [one, two] = entries;
-    const { conflicts } = planet.region(0).engine;
+    const { conflicts } = deployment.region(0).engine;
     for (const name of [String(one?.id), String(one?._rid)]) {
       await expect(conflicts.delete(PATH, name, ['other'])).rejects.toEqual(refused('NotFound'));
       await expect(conflicts.read(PATH, name, ['other'])).rejects.toEqual(refused('NotFound'));
@@ -108,19 +109,20 @@ describe('three concurrent writes', () => {
 
   test('stay conflicts when the item is written again, until they are deleted', async () => {
     const [before] = await feeds();
-    await write(planet.region(1), { by: 'somebody who saw them' });
+    await write(deployment.region(1), { by: 'somebody who saw them' });
     await exchange();
     for (const feed of await feeds()) expect(feed).toEqual(before);
-    for (const entry of before ?? []) await planet.region(0).engine.conflicts.delete(PATH, String(entry.id));
+    for (const entry of before ?? [])
+      await deployment.region(0).engine.conflicts.delete(PATH, String(entry.id));
     await exchange();
     for (const feed of await feeds()) expect(feed).toEqual([]);
-    const { body } = await planet.region(2).items.read({ path: PATH, id: 'i', partitionKey: ['k'] });
+    const { body } = await deployment.region(2).items.read({ path: PATH, id: 'i', partitionKey: ['k'] });
     expect(body?.toString()).toContain('somebody who saw them');
   });
 
   test('are not collected, however stable they are, and survive a store that was fed', async () => {
     const [before] = await feeds();
-    for (const region of planet.regions) {
+    for (const region of deployment.regions) {
       await region.host.drain();
       await region.host.collect(
         (partition) => partition.vector,
@@ -134,16 +136,16 @@ describe('three concurrent writes', () => {
 });
 
 test('a container with a rule of its own has no conflicts', async () => {
-  for (const region of planet.regions) await write(region, {}, 'lww');
+  for (const region of deployment.regions) await write(region, {}, 'lww');
   await exchange();
-  expect(await planet.region(0).engine.conflicts.list({ database: 'd', container: 'lww' })).toEqual([]);
+  expect(await deployment.region(0).engine.conflicts.list({ database: 'd', container: 'lww' })).toEqual([]);
 });
 
 test('a delete wins over concurrent writes, and leaves no conflict', async () => {
-  await write(planet.region(0), {});
+  await write(deployment.region(0), {});
   await exchange();
-  await planet.region(0).items.delete({ path: PATH, id: 'i', partitionKey: ['k'] });
-  await write(planet.region(1), { by: 'B' });
+  await deployment.region(0).items.delete({ path: PATH, id: 'i', partitionKey: ['k'] });
+  await write(deployment.region(1), { by: 'B' });
   await exchange();
   for (const feed of await feeds()) expect(feed).toEqual([]);
 });
@@ -151,11 +153,11 @@ test('a delete wins over concurrent writes, and leaves no conflict', async () =>
 test('of one batch each conflict is read and deleted by its id; the rid that they share names none', async () => {
   const texts = ['x', 'y', 'z'].map((id) => Buffer.from(JSON.stringify({ id, k: 'k' })));
   const operations = texts.map((body) => ({ kind: 'create', body }) as const);
-  for (const region of planet.regions.slice(0, 2)) {
+  for (const region of deployment.regions.slice(0, 2)) {
     await region.items.batch({ path: PATH, partitionKey: ['k'], operations });
   }
   await exchange();
-  const { conflicts } = planet.region(2).engine;
+  const { conflicts } = deployment.region(2).engine;
   const entries = await conflicts.list(PATH);
   expect(entries).toHaveLength(3);
   for (const entry of entries) expect(await conflicts.read(PATH, String(entry.id))).toEqual(entry);

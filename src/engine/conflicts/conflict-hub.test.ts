@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 
 const PATH = { database: 'd', container: 'c' };
@@ -31,7 +31,7 @@ const SAMPLE = `function resolver(incomingItem, existingItem, isTombstone, confl
   }
 }`;
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let hub: EngineRegion;
 let other: EngineRegion;
 /** Takes place once, in the middle of the next run. */
@@ -44,14 +44,14 @@ beforeEach(async () => {
     between = undefined;
     await now?.();
   };
-  planet = await EnginePlanet.open({ regions: ['A', 'B', 'C'], beforeAnswer });
-  [hub, other] = [planet.region(0), planet.region(1)];
+  deployment = await EngineDeployment.open({ regions: ['A', 'B', 'C'], beforeAnswer });
+  [hub, other] = [deployment.region(0), deployment.region(1)];
   await hub.engine.resources.createDatabase({ id: 'd' }, undefined);
 });
 
 afterEach(async () => {
-  expect(planet.regions.flatMap(({ failures }) => failures)).toEqual([]);
-  await planet.close();
+  expect(deployment.regions.flatMap(({ failures }) => failures)).toEqual([]);
+  await deployment.close();
 });
 
 async function begin(
@@ -65,8 +65,8 @@ async function begin(
     { id: 'c', partitionKey, conflictResolutionPolicy },
     undefined,
   );
-  for (const record of Object.values(planet.directory.state.containers)) {
-    for (const region of planet.regions) await region.parts.open(record);
+  for (const record of Object.values(deployment.directory.state.containers)) {
+    for (const region of deployment.regions) await region.parts.open(record);
   }
   await hub.engine.scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'merge', body });
 }
@@ -151,7 +151,7 @@ test('a procedure that always loses against the next write is stopped after some
 
 test('one that leaves what won as it is may do so as often as it likes', async () => {
   await begin('function () {}');
-  const regions = [other, planet.region(2)];
+  const regions = [other, deployment.region(2)];
   // Neither knows of the other's writes, so each write is in conflict with the one before.
   for (let round = 0; round < 14; round++) {
     const region = regions[round % 2] as EngineRegion;
@@ -166,7 +166,7 @@ test('one that leaves what won as it is may do so as often as it likes', async (
 
 test('one that throws because a write took away what it was given is run again', async () => {
   await begin(KEEPING);
-  const third = planet.region(2);
+  const third = deployment.region(2);
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
   await write(third, { by: 'C' });
@@ -182,7 +182,7 @@ test('one whose time passed while the machine stood still is run again', async (
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
   between = async () => {
-    planet.stoodStillMs += 60_000;
+    deployment.stoodStillMs += 60_000;
   };
   await hub.pull(other);
   await soon(() => fields(hub), 'A+B');
@@ -206,7 +206,7 @@ test.each([
   await write(hub, { by: 'A' });
   await write(other, { by: 'B' });
   between = async () => {
-    planet.stoodStillMs += 4_500;
+    deployment.stoodStillMs += 4_500;
   };
   await hub.pull(other);
   await soon(() => fields(hub), 'both');
@@ -221,7 +221,7 @@ test('one whose time is never enough leaves the conflict to people', async () =>
   let runs = 0;
   const standStill = async () => {
     runs += 1;
-    planet.stoodStillMs += 60_000;
+    deployment.stoodStillMs += 60_000;
     between = standStill;
   };
   between = standStill;

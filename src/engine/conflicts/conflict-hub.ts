@@ -6,7 +6,7 @@
  * the settling of that one loser are one entry of the log, and the hub looks whether the loser is still open
  * in the step in which it makes the entry: so a run that a crash cut short has left nothing, and one that did
  * not is not repeated. What the procedure cannot decide is referred to the feed, by an entry too.
- * Neither happens before those who wrote the loser and its rivals were heard: see hearing.ts.
+ * Neither happens before those who wrote the loser and its rivals were heard: see conflict-barrier.ts.
  */
 import type { ContainerRecord } from '../../account/index.ts';
 import { type Origin, sameDot } from '../../causality/index.ts';
@@ -22,7 +22,7 @@ import {
 } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
-import { Hearing, type Peer } from './hearing.ts';
+import { ConflictBarrier, type Peer } from './conflict-barrier.ts';
 import { MergeChains, nameOf } from './merge-chains.ts';
 import {
   findMergeProcedure,
@@ -36,7 +36,7 @@ export interface ConflictHubOptions extends MergeOptions {
   readonly host: {
     get(number: PartitionNumber): Partition | undefined;
     onDurable(listener: (numbers: readonly PartitionNumber[]) => void): () => void;
-    room(): Promise<void> | undefined;
+    backpressure(): Promise<void> | undefined;
   };
   /** Whether this region is the one that decides conflicts of the partition, as of now. */
   readonly decidesConflicts: (partition: Partition) => boolean;
@@ -48,7 +48,7 @@ export interface ConflictHubOptions extends MergeOptions {
 
 /** What is kept of an open conflict from one look to the next. */
 interface Case {
-  readonly hearing: Hearing;
+  readonly hearing: ConflictBarrier;
   /** See MergeChains. */
   depth: number;
   runsVoid: number;
@@ -160,7 +160,7 @@ export class ConflictHub {
         restMs = Math.min(WAIT.ms + WAIT.msEach * (cases.length - ready.length), WAIT.msMax);
       for (const conflict of ready) {
         if (this.#isStopped) return;
-        await this.#options.host.room();
+        await this.#options.host.backpressure();
         if (!(await this.#decide(conflict))) restMs ||= WAIT.ms;
       }
     } catch (error) {
@@ -212,7 +212,7 @@ export class ConflictHub {
     return conflicts.map((conflict) => {
       const name = `${nameOf(conflict.partition, conflict.loser.dot)} ${conflict.key}`;
       const kept = before?.get(name) ?? {
-        hearing: new Hearing(),
+        hearing: new ConflictBarrier(),
         depth: this.#chains.depthOf(conflict, writers.get(conflict.key)),
         runsVoid: 0,
         runsCutShort: 0,

@@ -110,7 +110,7 @@ export async function runMergeProcedure(
     return { kind: 'failed', reason: outcome.reason };
   }
   transaction.settle(key, [loser.dot]);
-  const { origin, n, time } = partition.standpoint().stamp;
+  const { origin, n, time } = partition.commitPoint().stamp;
   const entry = { dot: { origin, n }, time };
   try {
     const { puts } = await transaction.commit();

@@ -9,20 +9,20 @@ import {
   type Channel,
   type Network,
   type NetworkListener,
-  NoAnswerError,
+  NoResponseError,
   type Runtime,
 } from '../../runtime/index.ts';
 import type {
-  AnswerHead,
   ChangeRequest,
-  FeedAnswer,
+  FeedResult,
   FeedScope,
-  ItemAnswer,
+  ItemResult,
   Items,
   ItemTarget,
   QueryRequest,
+  ResultHead,
 } from '../engine.ts';
-import { AnswerError } from '../requests/answer-error.ts';
+import { ResultError } from '../requests/result-error.ts';
 
 export type ForwardedCall =
   | { readonly kind: 'read'; readonly request: ItemTarget }
@@ -31,20 +31,20 @@ export type ForwardedCall =
   | { readonly kind: 'changes'; readonly request: ChangeRequest };
 
 type Outcome =
-  | { readonly answer: ItemAnswer | FeedAnswer }
+  | { readonly answer: ItemResult | FeedResult }
   | {
       readonly error: {
         readonly code: ErrorCode;
         readonly message: string;
         readonly additionalInfo: string | undefined;
         readonly retryAfterMs: number | undefined;
-        readonly head: AnswerHead | undefined;
+        readonly head: ResultHead | undefined;
       };
     };
 
 /** Asks another region; rejects with `ServiceUnavailable` when it does not answer in time. */
 export interface Forwarder {
-  call(region: string, call: ForwardedCall): Promise<ItemAnswer | FeedAnswer>;
+  call(region: string, call: ForwardedCall): Promise<ItemResult | FeedResult>;
   close(): void;
 }
 
@@ -74,7 +74,7 @@ export function createForwarder({ runtime, network, addressOf, timeoutMs }: Forw
   // Where nobody answers, systems try to connect for minutes.
   const inTime = (connecting: Promise<Caller>): Promise<Caller> =>
     new Promise((resolve, reject) => {
-      const cancel = runtime.after(timeoutMs, () => reject(new NoAnswerError('no connection in time')));
+      const cancel = runtime.after(timeoutMs, () => reject(new NoResponseError('no connection in time')));
       connecting.then(resolve, reject).finally(cancel);
     });
   // Who did not answer in time may be gone for good without the channel telling: connect anew next time.
@@ -114,7 +114,7 @@ function unavailable(region: string): DatabaseError {
 }
 
 /** Structured cloning turns buffers into plain byte arrays; positions are those of the other region's log. */
-function adopted(answer: ItemAnswer | FeedAnswer): ItemAnswer | FeedAnswer {
+function adopted(answer: ItemResult | FeedResult): ItemResult | FeedResult {
   if ('rows' in answer) {
     const rows = answer.rows.map((row) => (typeof row === 'string' ? row : Buffer.from(row)));
     return { ...answer, rows, basedOn: 0 };
@@ -130,7 +130,7 @@ function rebuild(error: Extract<Outcome, { error: unknown }>['error']): Database
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
   };
   if (error.head === undefined) return new DatabaseError(error.code, error.message, details);
-  return new AnswerError(error.code, error.message, { ...error.head, basedOn: 0 }, details);
+  return new ResultError(error.code, error.message, { ...error.head, basedOn: 0 }, details);
 }
 
 /**
@@ -162,7 +162,7 @@ export async function serveForwarding(
   };
 }
 
-async function answer(items: Items, call: ForwardedCall): Promise<ItemAnswer | FeedAnswer> {
+async function answer(items: Items, call: ForwardedCall): Promise<ItemResult | FeedResult> {
   switch (call.kind) {
     case 'read':
       return items.read(call.request);
@@ -177,7 +177,7 @@ async function answer(items: Items, call: ForwardedCall): Promise<ItemAnswer | F
 
 function describe(error: unknown): Extract<Outcome, { error: unknown }>['error'] {
   if (error instanceof DatabaseError) {
-    const head = error instanceof AnswerError ? error.head : undefined;
+    const head = error instanceof ResultError ? error.head : undefined;
     const { code, message, additionalInfo, retryAfterMs } = error;
     return { code, message, additionalInfo, retryAfterMs, head };
   }

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { ConsistencyLevel, Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
-import type { ItemAnswer, Items, ItemTarget } from '../engine.ts';
-import { AnswerError } from '../requests/answer-error.ts';
+import type { ItemResult, Items, ItemTarget } from '../engine.ts';
+import { ResultError } from '../requests/result-error.ts';
 import type { Forwarder } from './forwarding.ts';
 import type { LevelGate } from './level-gate.ts';
 import { LevelItems } from './level-items.ts';
@@ -26,7 +26,7 @@ class Regions {
   readonly silent = new Set<string>();
   readonly asked: string[] = [];
   /** What a region without any other's help says; undefined: that another one has to be asked. */
-  answer: (region: string) => ItemAnswer | undefined = () => ({ ...HEAD }) as ItemAnswer;
+  answer: (region: string) => ItemResult | undefined = () => ({ ...HEAD }) as ItemResult;
 
   constructor(level: ConsistencyLevel) {
     this.#level = level;
@@ -50,7 +50,7 @@ class Regions {
       directory: this.#directory(),
       gate: this.#gate(region),
       forwarder: isForwarded ? undefined : forwarder,
-      commitPatienceMs: 1_000,
+      commitTimeoutMs: 1_000,
     });
   }
 
@@ -77,12 +77,12 @@ test.each(['Strong', 'BoundedStaleness'] as const)(
     const read = async () => (await regions.items('B').read(TARGET)).charge;
     expect(await read()).toBe(2);
     // As for a session token that B has not reached.
-    regions.answer = (region) => (region === 'B' ? undefined : ({ ...HEAD } as ItemAnswer));
+    regions.answer = (region) => (region === 'B' ? undefined : ({ ...HEAD } as ItemResult));
     expect(await read()).toBe(2);
     regions.holders.delete('B');
     expect(await read()).toBe(2);
     regions.answer = () => {
-      throw new AnswerError('NotFound', '', HEAD);
+      throw new ResultError('NotFound', '', HEAD);
     };
     await expect(read()).rejects.toMatchObject({ head: { charge: 2 } });
   },
@@ -92,7 +92,7 @@ test('at Strong any region with a lease is asked, the write region first, and no
   const regions = new Regions('Strong');
   regions.holders.delete('C');
   const read = async () => (await regions.items('C').read(TARGET)).etag;
-  regions.answer = (region) => ({ ...HEAD, etag: region }) as ItemAnswer;
+  regions.answer = (region) => ({ ...HEAD, etag: region }) as ItemResult;
   expect(await read()).toBe('A');
   regions.silent.add('A');
   expect(await read()).toBe('B');

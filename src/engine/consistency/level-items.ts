@@ -16,23 +16,23 @@ import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type {
-  AnswerHead,
-  BatchAnswer,
   BatchRequest,
-  ChangeAnswer,
+  BatchResult,
   ChangeRequest,
-  FeedAnswer,
+  ChangeResult,
+  FeedResult,
   FeedScope,
-  ItemAnswer,
+  ItemResult,
   Items,
   ItemTarget,
   ItemWrite,
   QueryRequest,
   RequestContext,
+  ResultHead,
 } from '../engine.ts';
-import { AnswerError } from '../requests/answer-error.ts';
-import { firstAnswer } from './first-answer.ts';
+import { ResultError } from '../requests/result-error.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
+import { hedgedRequest } from './hedged-request.ts';
 import type { CommitWait, LevelGate } from './level-gate.ts';
 import { sessionDemand, sessionTokenOf } from './request-gate.ts';
 
@@ -44,7 +44,7 @@ export interface LevelItemsOptions {
   readonly forwarder: Forwarder | undefined;
   readonly runtime: Runtime;
   /** How long an answer waits for other regions, in milliseconds. */
-  readonly commitPatienceMs: number;
+  readonly commitTimeoutMs: number;
 }
 
 /** A read at these levels asks two replicas where weaker ones ask one. */
@@ -68,27 +68,27 @@ export class LevelItems implements Items {
 
   // --- reads -------------------------------------------------------------------------------------------
 
-  read(target: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+  read(target: ItemTarget): ItemResult | Promise<ItemResult> {
     if (this.#options.gate.kind === 'none') return this.#inner.read(target);
     return this.#read(target, { kind: 'read', request: target }, async () => this.#inner.read(target));
   }
 
-  list(scope: FeedScope): Promise<FeedAnswer> {
+  list(scope: FeedScope): Promise<FeedResult> {
     if (this.#options.gate.kind === 'none') return this.#inner.list(scope);
     return this.#read(scope, { kind: 'list', request: scope }, () => this.#inner.list(scope));
   }
 
-  query(request: QueryRequest): Promise<FeedAnswer> {
+  query(request: QueryRequest): Promise<FeedResult> {
     if (this.#options.gate.kind === 'none') return this.#inner.query(request);
     return this.#read(request, { kind: 'query', request }, () => this.#inner.query(request));
   }
 
-  changes(request: ChangeRequest): Promise<ChangeAnswer> {
+  changes(request: ChangeRequest): Promise<ChangeResult> {
     if (this.#options.gate.kind === 'none') return this.#inner.changes(request);
     return this.#read(request, { kind: 'changes', request }, () => this.#inner.changes(request));
   }
 
-  async #read<A extends ItemAnswer | FeedAnswer>(
+  async #read<A extends ItemResult | FeedResult>(
     context: RequestContext,
     call: ForwardedCall,
     ask: () => Promise<A>,
@@ -108,7 +108,7 @@ export class LevelItems implements Items {
       const answer = await answering;
       return { ...answer, charge: answer.charge * factor };
     } catch (error) {
-      throw AnswerError.withCharge(error, factor);
+      throw ResultError.withCharge(error, factor);
     }
   }
 
@@ -122,7 +122,7 @@ export class LevelItems implements Items {
    * Without a lease this region cannot vouch for what it has. Whoever holds one can: the write region, which
    * stands first, needs none from anybody.
    */
-  async #askOthers<A extends ItemAnswer | FeedAnswer>(call: ForwardedCall): Promise<A> {
+  async #askOthers<A extends ItemResult | FeedResult>(call: ForwardedCall): Promise<A> {
     const { runtime, forwarder, directory, region } = this.#options;
     const others = servingRegions(directory.state).filter(({ name }) => name !== region);
     if (forwarder !== undefined) {
@@ -131,7 +131,7 @@ export class LevelItems implements Items {
           () =>
             forwarder.call(name, call) as Promise<A>,
       );
-      const answer = await firstAnswer(runtime, asks, UNANSWERED);
+      const answer = await hedgedRequest(runtime, asks, UNANSWERED);
       if (answer !== undefined) return answer;
     }
     throw new DatabaseError(
@@ -142,44 +142,44 @@ export class LevelItems implements Items {
 
   // --- writes ------------------------------------------------------------------------------------------
 
-  create(write: ItemWrite): Promise<ItemAnswer> {
+  create(write: ItemWrite): Promise<ItemResult> {
     return this.#write(() => this.#inner.create(write), write);
   }
 
-  upsert(write: ItemWrite): Promise<ItemAnswer> {
+  upsert(write: ItemWrite): Promise<ItemResult> {
     return this.#write(() => this.#inner.upsert(write), write);
   }
 
-  replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     return this.#write(() => this.#inner.replace(target, body), target);
   }
 
-  patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     return this.#write(() => this.#inner.patch(target, body), target);
   }
 
-  delete(target: ItemTarget): Promise<ItemAnswer> {
+  delete(target: ItemTarget): Promise<ItemResult> {
     return this.#write(() => this.#inner.delete(target), target);
   }
 
   /** Triggers may read whatever they like. */
-  #write(run: () => Promise<ItemAnswer>, request: ItemWrite | ItemTarget): Promise<ItemAnswer> {
+  #write(run: () => Promise<ItemResult>, request: ItemWrite | ItemTarget): Promise<ItemResult> {
     return request.triggers === undefined ? this.afterCommit(run(), request) : this.transact(run, request);
   }
 
-  deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {
+  deletePartitionKey(scope: FeedScope): Promise<ResultHead> {
     return this.afterCommit(this.#inner.deletePartitionKey(scope), scope);
   }
 
   /** A batch that failed tells what is stored, too. */
-  batch(request: BatchRequest): Promise<BatchAnswer> {
+  batch(request: BatchRequest): Promise<BatchResult> {
     const run = () => this.#inner.batch(request);
     const reads = request.operations.some(({ kind }) => kind === 'read');
     return reads ? this.transact(run, request) : this.afterCommit(run(), request);
   }
 
   /** A transaction that reads. One of several write regions needs a lease for that, and cannot pass it on. */
-  transact<A extends AnswerHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
+  transact<A extends ResultHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
     const { gate, directory, region } = this.#options;
     const needsLease = this.#levelOf(context) === 'BoundedStaleness' && takesWrites(directory.state, region);
     if (gate.kind !== 'bounded' || !needsLease || gate.holdsLease()) return this.afterCommit(run(), context);
@@ -192,7 +192,7 @@ export class LevelItems implements Items {
    * The answer once what it rests on is committed. A refusal that tells what is stored waits too: that may
    * be a write which is not committed yet.
    */
-  afterCommit<A extends AnswerHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
+  afterCommit<A extends ResultHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
     if (this.#options.gate.kind !== 'strong') return answering;
     return this.#unlessGivenUp(this.#onceCommitted(answering, context));
   }
@@ -213,7 +213,7 @@ export class LevelItems implements Items {
     });
   }
 
-  #onceCommitted<A extends AnswerHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
+  #onceCommitted<A extends ResultHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
     return answering.then(
       async (answer) => {
         await this.#committed(answer);
@@ -221,10 +221,10 @@ export class LevelItems implements Items {
         return sessionToken === undefined ? answer : { ...answer, sessionToken };
       },
       async (error: unknown) => {
-        if (!(error instanceof AnswerError)) throw error;
+        if (!(error instanceof ResultError)) throw error;
         if (!TELLING_NOTHING.includes(error.code)) await this.#committed(error.head);
         const sessionToken = this.#committedToken(error.head, context);
-        throw sessionToken === undefined ? error : AnswerError.withToken(error, sessionToken);
+        throw sessionToken === undefined ? error : ResultError.withToken(error, sessionToken);
       },
     );
   }
@@ -233,7 +233,7 @@ export class LevelItems implements Items {
    * Names nothing that is not committed: it could still be lost, and then no region would ever come as far as
    * the token says. Undefined for a token to be left as it is: a feed waits for all that it names.
    */
-  #committedToken(answer: AnswerHead | FeedAnswer, context: RequestContext): string | undefined {
+  #committedToken(answer: ResultHead | FeedResult, context: RequestContext): string | undefined {
     if ('rows' in answer) return undefined;
     const { state } = this.#options.directory;
     const { rangeId } = answer;
@@ -257,14 +257,14 @@ export class LevelItems implements Items {
    * Of a range that was split since it answered. Any part may be the first to know what is committed.
    * But its token is shown to all of them, and so may name no write that only one has.
    */
-  #committedOfWhole(answer: AnswerHead, parts: readonly PartitionRecord[]): VersionVector | undefined {
+  #committedOfWhole(answer: ResultHead, parts: readonly PartitionRecord[]): VersionVector | undefined {
     const [known, ...others] = parts.flatMap((part) => this.#committedIn(part) ?? []);
     for (const other of others) known?.join(other);
     return known && parseSessionTokens(answer.sessionToken, [answer.rangeId])?.meet(known);
   }
 
   /** Resolves when what the answer rests on is held by every region that is waited for. */
-  async #committed(answer: AnswerHead | FeedAnswer): Promise<void> {
+  async #committed(answer: ResultHead | FeedResult): Promise<void> {
     const { directory, gate } = this.#options;
     const container = directory.state.containers[answer.containerRid];
     const isFeed = 'rows' in answer;
@@ -274,17 +274,17 @@ export class LevelItems implements Items {
       if (!isFeed && !isFrom(record, answer.rangeId)) continue;
       for (const number of lineOf(record)) {
         const wait = gate.committed(number, isFeed ? undefined : answer.basedOn);
-        if (wait !== undefined) waits.push(this.#patiently(wait));
+        if (wait !== undefined) waits.push(this.#waitAtMost(wait));
       }
     }
     await Promise.all(waits);
   }
 
-  async #patiently(wait: CommitWait): Promise<void> {
-    const { runtime, commitPatienceMs } = this.#options;
+  async #waitAtMost(wait: CommitWait): Promise<void> {
+    const { runtime, commitTimeoutMs } = this.#options;
     let cancelTimer: () => void = () => undefined;
     const tooLate = new Promise<'too late'>((resolve) => {
-      cancelTimer = runtime.after(commitPatienceMs, () => resolve('too late'));
+      cancelTimer = runtime.after(commitTimeoutMs, () => resolve('too late'));
     });
     const outcome = await Promise.race([wait.promise, tooLate]);
     cancelTimer();

@@ -17,7 +17,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Partition } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import type { AnswerHead, RequestContext } from '../engine.ts';
+import type { RequestContext, ResultHead } from '../engine.ts';
 
 /** @throws DatabaseError `BadRequest` when the request asks for more than the account promises. */
 export function checkConsistency(state: AccountState, asked: ConsistencyLevel | undefined): void {
@@ -59,19 +59,19 @@ export function sessionDemand(record: PartitionRecord, context: RequestContext):
   return parseSessionTokens(context.sessionToken, [record.id, ...record.parents]);
 }
 
-/** Waits for `demand`, at most `patienceMs`; false when the partition did not get there. */
+/** Waits for `demand`, at most `timeoutMs`; false when the partition did not get there. */
 export async function waitFor(
   runtime: Runtime,
   partition: Partition,
   demand: VersionVector,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<boolean> {
   const covering = partition.covering(demand);
   if (covering === undefined) return true;
   const reached = covering.promise.then(() => true);
   let cancel: () => void = () => undefined;
   const tooLate = new Promise<false>((resolve) => {
-    cancel = runtime.after(patienceMs, () => resolve(false));
+    cancel = runtime.after(timeoutMs, () => resolve(false));
   });
   const isReached = await Promise.race([reached, tooLate]);
   cancel();
@@ -133,7 +133,7 @@ export function headOf(
   partition: Partition,
   charge: number,
   basedOn: number = partition.durableLsn,
-): AnswerHead {
+): ResultHead {
   return {
     containerRid: handle.record.rid,
     containerPath: handle.path,

@@ -1,23 +1,23 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { planTextInTurns } from '../../sql/index.ts';
-import type { FeedAnswer, FeedScope, QueryRequest } from '../engine.ts';
+import type { FeedResult, FeedScope, QueryRequest } from '../engine.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const RANGES = 5;
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let a: EngineRegion;
 let b: EngineRegion;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  a = planet.region(0);
-  b = planet.region(1);
-  await planet.makeContainer({}, 25_000);
+  deployment = await EngineDeployment.open();
+  a = deployment.region(0);
+  b = deployment.region(1);
+  await deployment.makeContainer({}, 25_000);
 });
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 async function fill(region: EngineRegion, count: number) {
   const rangeOf = new Map<string, string>();
@@ -30,13 +30,13 @@ async function fill(region: EngineRegion, count: number) {
   return rangeOf;
 }
 
-function idsOf(answer: FeedAnswer): string[] {
+function idsOf(answer: FeedResult): string[] {
   return answer.rows.map((row) => JSON.parse(row.toString()).id as string);
 }
 
 /** All pages from here on. */
-async function pages(ask: (continuation?: string) => Promise<FeedAnswer>): Promise<FeedAnswer[]> {
-  const found: FeedAnswer[] = [];
+async function pages(ask: (continuation?: string) => Promise<FeedResult>): Promise<FeedResult[]> {
+  const found: FeedResult[] = [];
   for (let continuation: string | undefined; ; ) {
     const page = await ask(continuation);
     found.push(page);
@@ -130,7 +130,7 @@ describe('a list', () => {
   });
 
   test('nobody makes continuations who lacks the secret of the account, which all regions have', async () => {
-    const other = await EnginePlanet.open();
+    const other = await EngineDeployment.open();
     try {
       await other.makeContainer({}, 25_000);
       const stranger = other.region(0);
@@ -427,7 +427,7 @@ describe('queries over rows that exist only when all items were read', () => {
     }
   });
 
-  const values = (answers: readonly FeedAnswer[]) =>
+  const values = (answers: readonly FeedResult[]) =>
     answers.flatMap(({ rows }) => rows.map((row) => JSON.parse(row.toString()) as unknown));
   const kinds = Array.from({ length: KINDS }, (_, kind) => kind);
   const countOf = (kind: number) => Math.ceil((40 - kind) / KINDS);

@@ -4,7 +4,7 @@ import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Partition, SourceView } from '../../partition/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import { type Runtime, Turns } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { type QuerySource } from '../../scan/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import {
@@ -39,11 +39,11 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { AnswerHead, FeedAnswer, FeedScope, QueryMetrics, QueryRequest } from '../engine.ts';
+import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import { AnswerError } from '../requests/answer-error.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
+import { ResultError } from '../requests/result-error.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { checkResumption, narrower, type RequestScope, scopeOf } from './feed-scope.ts';
@@ -117,30 +117,30 @@ interface Page {
 export class Feeds {
   readonly #options: FeedsOptions;
   readonly #carryOvers = new CarryOvers();
-  readonly #turns: Turns;
+  readonly #turns: CooperativeScheduler;
 
   constructor(options: FeedsOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.runtime);
+    this.#turns = new CooperativeScheduler(options.runtime);
   }
 
-  list(scope: FeedScope): Promise<FeedAnswer> {
+  list(scope: FeedScope): Promise<FeedResult> {
     return this.#begin({ ...scope, spec: LIST }, { kind: 'list', request: scope });
   }
 
-  query(request: QueryRequest): Promise<FeedAnswer> {
+  query(request: QueryRequest): Promise<FeedResult> {
     const { rangeId, ...everywhere } = request;
     const asked = rangeId !== undefined && isPlannedAsOne(request.spec) ? everywhere : request;
     return this.#begin(asked, { kind: 'query', request: asked });
   }
 
   /** Whoever names a range has to know when it is gone. */
-  #begin(request: QueryRequest, call: ForwardedCall): Promise<FeedAnswer> {
+  #begin(request: QueryRequest, call: ForwardedCall): Promise<FeedResult> {
     const begin = () => this.#run(request, call);
     return request.rangeId === undefined || request.followsSplits === true ? throughSplits(begin) : begin();
   }
 
-  async #run(request: QueryRequest, call: ForwardedCall): Promise<FeedAnswer> {
+  async #run(request: QueryRequest, call: ForwardedCall): Promise<FeedResult> {
     const { directory, containers, runtime, seal } = this.#options;
     const startMs = runtime.monotonicMs();
     const handle = containers.owner(request.path);
@@ -180,7 +180,7 @@ export class Feeds {
     const environment = beginEnvironment(runtime, { ...handle, ...startOf(token) });
     const wanted = wantedCount(request.itemCountMax);
     const stepsMax = Math.min(steps.length, RANGES_MAX);
-    let answer: FeedAnswer | undefined;
+    let answer: FeedResult | undefined;
     for (let place = 0; place < stepsMax; place++) {
       const step = steps[place] as FeedStep<PartitionRecord>;
       const parts: Part[] = [];
@@ -208,7 +208,7 @@ export class Feeds {
       const times = { startMs, compiledMs, endMs: runtime.monotonicMs() };
       const rest = { startedMs: environment.startedMs, segments: segmentsOf(left) };
       answer = {
-        ...(heads[0] as AnswerHead),
+        ...(heads[0] as ResultHead),
         // A client has seen all of these ranges, and must not be shown anything older of any.
         sessionToken: page.tokens.join(','),
         rows: page.rows,
@@ -301,14 +301,14 @@ export class Feeds {
     partition: Partition,
     request: QueryRequest,
     call: ForwardedCall,
-  ): Promise<FeedAnswer | undefined> {
+  ): Promise<FeedResult | undefined> {
     const { items } = this.#options;
     const demand = sessionDemand(record, request);
     if (demand === undefined || (await items.reach(partition, demand))) return undefined;
     const place = { handle, record, partition };
     return items.forwardOrRefuse(place, demand, (forwarder, region) =>
       forwarder.call(region, call),
-    ) as Promise<FeedAnswer>;
+    ) as Promise<FeedResult>;
   }
 
   /** A part of the page, of which it notes what somebody wants to know. */
@@ -382,7 +382,7 @@ export class Feeds {
       const [first] = parts;
       if (first === undefined) throw error;
       const { record, partition } = first;
-      throw AnswerError.withHead(error, headOf(directory.state, handle, record, partition, LOOKUP_CHARGE));
+      throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, LOOKUP_CHARGE));
     } finally {
       await source.close();
     }

@@ -1,26 +1,26 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { BatchAnswer, BatchOperation, ItemAnswer } from '../engine.ts';
+import type { BatchOperation, BatchResult, ItemResult } from '../engine.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let a: EngineRegion;
 let b: EngineRegion;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  a = planet.region(0);
-  b = planet.region(1);
-  await planet.makeContainer();
+  deployment = await EngineDeployment.open();
+  a = deployment.region(0);
+  b = deployment.region(1);
+  await deployment.makeContainer();
 });
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 const text = (item: JsonObject) => Buffer.from(JSON.stringify(item));
 
-function run(...operations: BatchOperation[]): Promise<BatchAnswer> {
+function run(...operations: BatchOperation[]): Promise<BatchResult> {
   return a.items.batch({ path: PATH, partitionKey: ['p'], operations });
 }
 
@@ -28,7 +28,7 @@ function create(id: string, more: JsonObject = {}): BatchOperation {
   return { kind: 'create', body: text({ id, pk: 'p', ...more }) };
 }
 
-function statuses({ results }: BatchAnswer): unknown[] {
+function statuses({ results }: BatchResult): unknown[] {
   return results.map((result) => {
     if (result === 'failed dependency') return 424;
     return 'error' in result ? result.error.code : result.status;
@@ -37,7 +37,7 @@ function statuses({ results }: BatchAnswer): unknown[] {
 
 async function read(region: EngineRegion, id: string): Promise<JsonObject | undefined> {
   try {
-    const answer: ItemAnswer = await region.items.read({ path: PATH, id, partitionKey: ['p'] });
+    const answer: ItemResult = await region.items.read({ path: PATH, id, partitionKey: ['p'] });
     return JSON.parse(answer.body?.toString() ?? '{}');
   } catch (error) {
     if (error instanceof DatabaseError && error.code === 'NotFound') return undefined;
@@ -137,10 +137,10 @@ describe('a batch', () => {
   });
 
   test('shows nothing older than its session token, also where the only writer lost what that names', async () => {
-    await planet.close();
-    planet = await EnginePlanet.open({ multipleWriteRegions: false });
-    a = planet.region(0);
-    await planet.makeContainer();
+    await deployment.close();
+    deployment = await EngineDeployment.open({ multipleWriteRegions: false });
+    a = deployment.region(0);
+    await deployment.makeContainer();
     const { sessionToken } = await run(create('x'));
     const batch = { path: PATH, partitionKey: ['p'], operations: [create('y')] };
     const lost = a.items.batch({ ...batch, sessionToken: '0:1#9#1=9#2=0' });
@@ -192,7 +192,7 @@ test('the answer to a batch has room for 4 MiB of items read, and as much of ite
   const operations = [{ op: 'incr', path: '/n', value: 1 }];
   const patch: BatchOperation = { kind: 'patch', id: 'x', body: text({ operations }) };
   const { results } = await run(patch, patch, patch, reading);
-  const shown = results.map((result) => (result as ItemAnswer).body !== undefined);
+  const shown = results.map((result) => (result as ItemResult).body !== undefined);
   expect(shown).toEqual([true, true, false, true]);
   expect((await read(a, 'x'))?.n).toBe(3);
 });
@@ -233,14 +233,14 @@ describe('a batch that patches a large item again and again', () => {
     const [answer] = await Promise.all([
       run(create('y'), reading('y'), reading('old'), ...patches),
       meanwhile(() => {
-        planet.skewMs += 2_000;
+        deployment.skewMs += 2_000;
         return run(create('between'));
       }),
     ]);
     const [x, y, old, between] = await Promise.all(['x', 'y', 'old', 'between'].map((id) => read(a, id)));
     expect(x?.n).toBe(11);
     expect(x?._ts, 'it came after the other').toBeGreaterThanOrEqual(Number(between?._ts));
-    const results = answer.results as unknown as ItemAnswer[];
+    const results = answer.results as unknown as ItemResult[];
     expect(results.slice(0, 3).map(({ body }) => JSON.parse(String(body)))).toEqual([y, y, old]);
     expect(results.map(({ etag }) => etag)).toEqual(
       [y, y, old, ...patches.map(() => x)].map((one) => one?._etag),
@@ -250,7 +250,7 @@ describe('a batch that patches a large item again and again', () => {
   test('is decided again when they write what it had read', async () => {
     const [answer, other] = await Promise.all([run(...patches), meanwhile(() => run(patch))]);
     expect(answer.isCommitted).toBe(true);
-    expect(JSON.parse(String((other.results[0] as ItemAnswer).body)).n).toBe(1);
+    expect(JSON.parse(String((other.results[0] as ItemResult).body)).n).toBe(1);
     expect((await read(a, 'x'))?.n).toBe(12);
   });
 
@@ -264,7 +264,7 @@ describe('a batch that patches a large item again and again', () => {
 
   test('ends with its time, and has written nothing then', async () => {
     const late = meanwhile(async () => {
-      planet.stoodStillMs += 6_000;
+      deployment.stoodStillMs += 6_000;
     });
     await expect(run(...patches)).rejects.toMatchObject({ code: 'RequestTimeout' });
     await late;
@@ -273,7 +273,7 @@ describe('a batch that patches a large item again and again', () => {
 
   test('has its time from the request on, whatever it waited for before it was decided', async () => {
     const running = run(...patches);
-    planet.stoodStillMs += 6_000;
+    deployment.stoodStillMs += 6_000;
     await expect(running).rejects.toMatchObject({ code: 'RequestTimeout' });
     expect((await read(a, 'x'))?.n).toBe(0);
   });

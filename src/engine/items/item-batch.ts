@@ -22,16 +22,15 @@ import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type {
-  AnswerHead,
-  BatchAnswer,
   BatchOperation,
+  BatchOperationResult,
   BatchRequest,
   BatchResult,
-  ItemAnswer,
+  ItemResult,
+  ResultHead,
 } from '../engine.ts';
-import { AnswerError } from '../requests/answer-error.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
-import { AnswerRoom } from './answer-room.ts';
+import { ResultError } from '../requests/result-error.ts';
 import { BatchEdits } from './batch-edits.ts';
 import {
   type Decide,
@@ -47,6 +46,7 @@ import {
 } from './item-decision.ts';
 import type { ItemOperations } from './item-operations.ts';
 import { ConditionPostponed } from './patch-condition.ts';
+import { ResponseBudget } from './response-budget.ts';
 
 interface BatchOptions {
   readonly directory: Directory;
@@ -69,19 +69,19 @@ interface Scope {
 /** What belongs to one time that a batch is decided. */
 interface Attempt {
   readonly transaction: Transaction;
-  readonly room: AnswerRoom;
+  readonly room: ResponseBudget;
   readonly allEdits: BatchEdits;
   /** Of the items that patches have parsed and written anew so far. */
   patchedBytes: number;
 }
 
-interface Surroundings {
-  readonly head: (charge: number) => AnswerHead;
+interface BatchContext {
+  readonly head: (charge: number) => ResultHead;
   /** Lets others have their turn. @throws DatabaseError when the batch cannot go on after that. */
   readonly pause: () => Promise<void>;
 }
 
-type Success = Extract<BatchResult, { status: unknown }>;
+type Success = Extract<BatchOperationResult, { status: unknown }>;
 
 /**
  * From here on others have their turn between operations, and may make the batch void. As much as an entry
@@ -95,11 +95,11 @@ const ATTEMPTS_MAX = 10;
  * @throws DatabaseError for what is wrong with the request as a whole: an item of another partition key, a
  * region that takes no writes, a session token that cannot be reached.
  */
-export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchAnswer> {
+export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
   return throughSplits(() => runOnce(options, request));
 }
 
-async function runOnce(options: BatchOptions, request: BatchRequest): Promise<BatchAnswer> {
+async function runOnce(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
   const { directory, containers, items } = options;
   const handle = items.owner(request.path, request);
   const definition = handle.record.definition.partitionKey;
@@ -112,16 +112,16 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
   const { partition } = await items.openForTransaction(handle, record, epk, request);
   const requireOpen = () => containers.requireOpen(handle, record, partition);
-  const turn = items.patience.begin(request.requestedAtMs);
-  const surroundings: Surroundings = {
+  const turn = items.yieldingWrites.begin(request.requestedAtMs);
+  const context: BatchContext = {
     head: (charge) => headOf(directory.state, handle, record, partition, charge),
     pause: () => turn().then(requireOpen),
   };
   for (let attempt = 1; ; attempt++) {
     try {
-      return await items.patience.decide(() => {
+      return await items.yieldingWrites.decide(() => {
         requireOpen();
-        return decideBatch(partition.begin(epk), prepared, surroundings);
+        return decideBatch(partition.begin(epk), prepared, context);
       });
     } catch (error) {
       const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';
@@ -137,10 +137,10 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
 async function decideBatch(
   transaction: Transaction,
   prepared: readonly Prepared[],
-  { head, pause }: Surroundings,
-): Promise<BatchAnswer> {
+  { head, pause }: BatchContext,
+): Promise<BatchResult> {
   const done: Success[] = [];
-  const attempt = { transaction, room: new AnswerRoom(), allEdits: new BatchEdits(), patchedBytes: 0 };
+  const attempt = { transaction, room: new ResponseBudget(), allEdits: new BatchEdits(), patchedBytes: 0 };
   let hasWaited = false;
   for (const operation of prepared) {
     if (attempt.patchedBytes > PATCHED_AT_ONCE_BYTES) {
@@ -166,7 +166,7 @@ async function decideBatch(
     const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
     return { ...head(Math.round(charge * 100) / 100), isCommitted: true, results };
   } catch (error) {
-    throw AnswerError.withHead(error, head(LOOKUP_CHARGE));
+    throw ResultError.withHead(error, head(LOOKUP_CHARGE));
   }
 }
 
@@ -278,6 +278,6 @@ function decideOne(
   }
 }
 
-function textOf(put: Parameters<typeof etagOf>[0]): Pick<ItemAnswer, 'etag'> & { readonly body: Buffer } {
+function textOf(put: Parameters<typeof etagOf>[0]): Pick<ItemResult, 'etag'> & { readonly body: Buffer } {
   return { etag: etagOf(put), body: asBuffer(put.body) };
 }

@@ -23,7 +23,7 @@ import {
   withSystemProperties,
 } from '../../resource/index.ts';
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
-import type { IndexingChoice, ItemAnswer, Preconditions } from '../engine.ts';
+import type { IndexingChoice, ItemResult, Preconditions } from '../engine.ts';
 import { createCharge, replaceCharge } from '../requests/charge.ts';
 import type { PatchCondition } from './patch-condition.ts';
 
@@ -160,7 +160,7 @@ function checkMatch(visible: StoredPut, { ifMatch }: Preconditions): void {
 }
 
 /** Request units of a write. */
-export function writeCharge(status: ItemAnswer['status'], oldBytes: number, newBytes: number): number {
+export function writeCharge(status: ItemResult['status'], oldBytes: number, newBytes: number): number {
   if (status === 201) return createCharge(newBytes);
   return status === 204 ? createCharge(oldBytes) : replaceCharge(Math.max(oldBytes, newBytes));
 }

@@ -1,25 +1,25 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { ItemAnswer, ItemTarget, ItemWrite } from '../engine.ts';
-import { AnswerError } from '../requests/answer-error.ts';
+import type { ItemResult, ItemTarget, ItemWrite } from '../engine.ts';
+import { ResultError } from '../requests/result-error.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let a: EngineRegion;
 let b: EngineRegion;
 
-async function open(options: Parameters<typeof EnginePlanet.open>[0] = {}): Promise<void> {
-  planet = await EnginePlanet.open(options);
-  a = planet.region(0);
-  b = planet.region(1);
-  await planet.makeContainer();
+async function open(options: Parameters<typeof EngineDeployment.open>[0] = {}): Promise<void> {
+  deployment = await EngineDeployment.open(options);
+  a = deployment.region(0);
+  b = deployment.region(1);
+  await deployment.makeContainer();
 }
 
 beforeEach(() => open());
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 function writing(item: JsonObject, more: Partial<ItemWrite> = {}): ItemWrite {
   return { path: PATH, partitionKey: ['p'], body: Buffer.from(JSON.stringify(item)), ...more };
@@ -29,11 +29,11 @@ function target(id: string, more: Partial<ItemTarget> = {}): ItemTarget {
   return { path: PATH, id, partitionKey: ['p'], ...more };
 }
 
-async function read(region: EngineRegion, id: string, more: Partial<ItemTarget> = {}): Promise<ItemAnswer> {
+async function read(region: EngineRegion, id: string, more: Partial<ItemTarget> = {}): Promise<ItemResult> {
   return region.items.read(target(id, more));
 }
 
-function json(answer: ItemAnswer): JsonObject {
+function json(answer: ItemResult): JsonObject {
   return JSON.parse(answer.body?.toString() ?? '{}');
 }
 
@@ -44,7 +44,7 @@ async function refusal(answer: Promise<unknown>): Promise<string> {
     (reason: unknown) => reason,
   );
   if (!(error instanceof DatabaseError)) throw error;
-  return error instanceof AnswerError ? `${error.code}*` : error.code;
+  return error instanceof ResultError ? `${error.code}*` : error.code;
 }
 
 describe('an item', () => {
@@ -280,8 +280,8 @@ describe('session tokens', () => {
     { level: 'Eventual' },
     { level: 'ConsistentPrefix' },
   ] as const)('reads below Session show what the region has, at once: %j', async ({ level, ...asked }) => {
-    const consistency = { ...planet.directory.state.consistency, level };
-    await planet.directory.execute({ kind: 'changeConsistency', consistency });
+    const consistency = { ...deployment.directory.state.consistency, level };
+    await deployment.directory.execute({ kind: 'changeConsistency', consistency });
     const { sessionToken } = await a.items.create(writing({ id: 'i', pk: 'p' }));
     // With a range that this region has not heard of.
     const context = { ...asked, sessionToken: `${sessionToken},7:1#1#1=1#2=0` };
@@ -363,12 +363,12 @@ describe('an item that is named by its _self', () => {
   });
 
   test('is not said to be gone before its delete is durable', async () => {
-    await planet.close();
+    await deployment.close();
     await open({ syncMs: 20 });
     const { self } = await made();
     const deleting = a.items.delete(target('i'));
     // By now the delete is decided.
-    await new Promise<void>((resolve) => planet.runtime.soon(resolve));
+    await new Promise<void>((resolve) => deployment.runtime.soon(resolve));
     const error = await (async () => a.items.read(self))().catch((reason: unknown) => reason);
     expect(error).toMatchObject({ code: 'NotFound', head: { basedOn: (await deleting).lsn } });
   });
@@ -376,7 +376,7 @@ describe('an item that is named by its _self', () => {
 
 describe('one write region', () => {
   beforeEach(async () => {
-    await planet.close();
+    await deployment.close();
     await open({ multipleWriteRegions: false });
   });
 
@@ -422,7 +422,7 @@ describe('a container that is deleted', () => {
     const { sessionToken } = await b.items.create(writing({ id: 'i', pk: 'p' }));
     const numbers = [...a.host.numbers()];
     const late = a.items.create(writing({ id: 'j', pk: 'p' }, { sessionToken }));
-    await planet.directory.execute({ kind: 'deleteContainer', rid: rid(), ifMatch: undefined });
+    await deployment.directory.execute({ kind: 'deleteContainer', rid: rid(), ifMatch: undefined });
     const lateAnswer = refusal(late);
     const record = numbers.map((number) => a.host.get(number));
     expect(record).toEqual([undefined]);
@@ -432,9 +432,9 @@ describe('a container that is deleted', () => {
   });
 
   test('is not opened again by whoever still holds its record', async () => {
-    const [record] = Object.values(planet.directory.state.containers);
+    const [record] = Object.values(deployment.directory.state.containers);
     if (record === undefined) throw new RangeError('there is a container');
-    await planet.directory.execute({ kind: 'deleteContainer', rid: record.rid, ifMatch: undefined });
+    await deployment.directory.execute({ kind: 'deleteContainer', rid: record.rid, ifMatch: undefined });
     await a.parts.drop(record);
     await a.parts.open(record);
     expect([...a.host.numbers()]).toEqual([]);

@@ -21,8 +21,8 @@ import type { Runtime } from '../../runtime/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { isGone, throughSplits } from '../catalog/region-partitions.ts';
-import { firstAnswer } from '../consistency/first-answer.ts';
 import type { Forwarder } from '../consistency/forwarding.ts';
+import { hedgedRequest } from '../consistency/hedged-request.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import {
   checkConsistency,
@@ -33,16 +33,16 @@ import {
   waitFor,
 } from '../consistency/request-gate.ts';
 import type {
-  AnswerHead,
   IndexingChoice,
-  ItemAnswer,
+  ItemResult,
   ItemTarget,
   ItemWrite,
   Preconditions,
   RequestContext,
+  ResultHead,
 } from '../engine.ts';
-import { AnswerError } from '../requests/answer-error.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
+import { ResultError } from '../requests/result-error.ts';
 import {
   type Decide,
   decideCreate,
@@ -56,7 +56,7 @@ import {
   writeCharge,
 } from './item-decision.ts';
 import { isByRid, keyByRid } from './item-rid.ts';
-import { PatchCondition, PatientWrites } from './patch-condition.ts';
+import { PatchCondition, YieldingWrites } from './patch-condition.ts';
 
 export interface ItemOperationsOptions {
   readonly runtime: Runtime;
@@ -67,17 +67,17 @@ export interface ItemOperationsOptions {
   readonly forwarder: Forwarder | undefined;
   readonly gate: LevelGate;
   /** How long a request waits for its session token before another region is asked, in milliseconds. */
-  readonly sessionPatienceMs: number;
+  readonly sessionTimeoutMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
-  readonly roomPatienceMs: number;
+  readonly backpressureTimeoutMs: number;
   /** Upper bound of every operation, in milliseconds. */
   readonly operationTimeoutMs: number;
   /** Resolves when the store has room for more writes; undefined when it has. */
-  readonly room: () => Promise<void> | undefined;
+  readonly backpressure: () => Promise<void> | undefined;
 }
 
 /** An item's place: its container and the partition that owns it. */
-interface Place {
+interface ItemLocation {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
   readonly partition: Partition;
@@ -91,11 +91,11 @@ const NOT_THERE = 'Entity with the specified id does not exist in the system.';
 
 export class ItemOperations {
   readonly #options: ItemOperationsOptions;
-  readonly patience: PatientWrites;
+  readonly yieldingWrites: YieldingWrites;
 
   constructor(options: ItemOperationsOptions) {
     this.#options = options;
-    this.patience = new PatientWrites(options.runtime, options.operationTimeoutMs);
+    this.yieldingWrites = new YieldingWrites(options.runtime, options.operationTimeoutMs);
   }
 
   // --- reads -------------------------------------------------------------------------------------------
@@ -103,14 +103,14 @@ export class ItemOperations {
   /**
    * Synchronous when the item is at hand and nothing has to be waited for: no promise on the hottest path.
    */
-  read(target: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+  read(target: ItemTarget): ItemResult | Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const partition = this.#options.containers.partition(handle, record);
     if (partition instanceof Partition) return this.#readFrom({ handle, record, partition, key }, target);
     return partition.then((opened) => this.#readFrom({ handle, record, partition: opened, key }, target));
   }
 
-  #readFrom(place: Place, target: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+  #readFrom(place: ItemLocation, target: ItemTarget): ItemResult | Promise<ItemResult> {
     const demand = sessionDemand(place.record, target);
     if (demand !== undefined && !place.partition.vector.coversAll(demand)) {
       return this.#readLater(place, target).catch((error: unknown) => {
@@ -122,14 +122,14 @@ export class ItemOperations {
     return this.findByRid(place).then((found) => this.#readHere(found, target));
   }
 
-  #readHere(place: Place, target: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+  #readHere(place: ItemLocation, target: ItemTarget): ItemResult | Promise<ItemResult> {
     const item = place.partition.lookup(place.key);
     const settled = place.partition.settled(item?.lsn ?? 0);
     if (settled === undefined) return this.#readAnswer(place, target, item);
     return settled.then(() => this.#readAnswer(place, target, item));
   }
 
-  async #readLater(place: Place, target: ItemTarget): Promise<ItemAnswer> {
+  async #readLater(place: ItemLocation, target: ItemTarget): Promise<ItemResult> {
     const demand = sessionDemand(place.record, target);
     if (demand === undefined || (await this.reach(place.partition, demand))) {
       this.#options.containers.requireOpen(place.handle, place.record, place.partition);
@@ -137,19 +137,19 @@ export class ItemOperations {
     }
     return this.forwardOrRefuse(place, demand, (forwarder, region) =>
       forwarder.call(region, { kind: 'read', request: target }),
-    ) as Promise<ItemAnswer>;
+    ) as Promise<ItemResult>;
   }
 
   /** Waits for a session token's demand; false when the partition did not get there, or never will. */
   async reach(partition: Partition, demand: VersionVector): Promise<boolean> {
-    const { runtime, gate, sessionPatienceMs } = this.#options;
+    const { runtime, gate, sessionTimeoutMs } = this.#options;
     if (gate.isLost(partition.number, demand)) return false;
-    return waitFor(runtime, partition, demand, sessionPatienceMs);
+    return waitFor(runtime, partition, demand, sessionTimeoutMs);
   }
 
   /** Asks the others, whoever is ahead first; the token cannot be served (404/1002) when none can answer. */
   async forwardOrRefuse<T>(
-    place: Omit<Place, 'key'>,
+    place: Omit<ItemLocation, 'key'>,
     demand: VersionVector,
     ask?: (forwarder: Forwarder, region: string) => Promise<T>,
   ): Promise<T> {
@@ -157,21 +157,21 @@ export class ItemOperations {
     if (ask !== undefined && forwarder !== undefined && !gate.isLost(place.partition.number, demand)) {
       const others = regionsThatLead(directory.state, region, place.partition.vector, demand);
       const asks = others.map((other) => () => ask(forwarder, other));
-      const answer = await firstAnswer(runtime, asks, NO_ANSWER);
+      const answer = await hedgedRequest(runtime, asks, NO_ANSWER);
       if (answer !== undefined) return answer;
     }
-    throw new AnswerError(
+    throw new ResultError(
       'ReadSessionNotAvailable',
       'The read session is not available for the input session token.',
       headOf(directory.state, place.handle, place.record, place.partition, LOOKUP_CHARGE),
     );
   }
 
-  #readAnswer(place: Place, target: ItemTarget, item: HeldItem | undefined): ItemAnswer {
+  #readAnswer(place: ItemLocation, target: ItemTarget, item: HeldItem | undefined): ItemResult {
     const { state } = this.#options.directory;
     const visible = place.partition.shown(item);
     if (visible === undefined) {
-      throw new AnswerError(
+      throw new ResultError(
         'NotFound',
         NOT_THERE,
         headOf(state, place.handle, place.record, place.partition, LOOKUP_CHARGE, restsOn(place, item)),
@@ -189,30 +189,30 @@ export class ItemOperations {
 
   // --- writes ------------------------------------------------------------------------------------------
 
-  create(write: ItemWrite): Promise<ItemAnswer> {
+  create(write: ItemWrite): Promise<ItemResult> {
     return this.#writeBody(write, (handle, item) => decideCreate(handle, item, write));
   }
 
-  upsert(write: ItemWrite): Promise<ItemAnswer> {
+  upsert(write: ItemWrite): Promise<ItemResult> {
     return this.#writeBody(write, (handle, item) => decideUpsert(handle, item, write));
   }
 
-  async replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  async replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const place = await this.#openTarget(handle, record, key, target);
     const item = readReplacement(handle, body, { id: idIn(place.key), partitionKey: target.partitionKey });
     return this.#commit(place, decideReplace(handle, item, target));
   }
 
-  async patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  async patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const patch = parsePatch(parseJson(body), handle.keyPaths);
     const place = await this.#openTarget(handle, record, key, target);
     const decide = this.decidePatch(handle, patch, target);
-    return this.patience.decide(() => this.#commit(place, decide));
+    return this.yieldingWrites.decide(() => this.#commit(place, decide));
   }
 
-  /** To be taken by `patience`: its condition may take long. */
+  /** Run through `YieldingWrites.decide`, which yields while a slow condition is evaluated. */
   decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): Decide {
     const { condition } = patch;
     const own =
@@ -220,7 +220,7 @@ export class ItemOperations {
     return decidePatch(handle, patch, target, own);
   }
 
-  async delete(target: ItemTarget): Promise<ItemAnswer> {
+  async delete(target: ItemTarget): Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const place = await this.#openTarget(handle, record, key, target);
     return this.#commit(place, decideDelete(target));
@@ -239,7 +239,7 @@ export class ItemOperations {
   #writeBody(
     write: ItemWrite,
     decide: (handle: ContainerHandle, item: ReadItem) => Decide,
-  ): Promise<ItemAnswer> {
+  ): Promise<ItemResult> {
     try {
       const handle = this.owner(write.path, write);
       const item = readItem(write.body, handle.wanted);
@@ -256,10 +256,10 @@ export class ItemOperations {
     }
   }
 
-  async #commit(place: Place, decide: Decide): Promise<ItemAnswer> {
+  async #commit(place: ItemLocation, decide: Decide): Promise<ItemResult> {
     const { handle, record, partition } = place;
     let oldBytes = 0;
-    let status: ItemAnswer['status'] = 200;
+    let status: ItemResult['status'] = 200;
     try {
       this.#options.containers.requireOpen(handle, record, partition);
       const outcome = await partition.write(place.key, (visible) => {
@@ -275,7 +275,7 @@ export class ItemOperations {
     } catch (error) {
       // It was split, and nothing was written.
       if (isGone(error)) return this.#commit(await this.#follow(place), decide);
-      throw AnswerError.withHead(
+      throw ResultError.withHead(
         error,
         headOf(this.#options.directory.state, handle, record, partition, LOOKUP_CHARGE),
       );
@@ -283,7 +283,7 @@ export class ItemOperations {
   }
 
   /** Where the item is now that its partition was split. */
-  async #follow({ handle, key }: Omit<Place, 'partition' | 'record'>): Promise<Place> {
+  async #follow({ handle, key }: Omit<ItemLocation, 'partition' | 'record'>): Promise<ItemLocation> {
     const { containers } = this.#options;
     return throughSplits(async () => {
       const present = containers.present(handle);
@@ -313,7 +313,7 @@ export class ItemOperations {
     record: PartitionRecord,
     key: string,
     target: ItemTarget,
-  ): Place | Promise<Place> {
+  ): ItemLocation | Promise<ItemLocation> {
     const opened = this.openForWrite(handle, record, key, target);
     if (!isByRid(handle, target)) return opened;
     return Promise.resolve(opened).then((place) => this.findByRid(place));
@@ -324,7 +324,7 @@ export class ItemOperations {
    * token: before, the partition may not know the rid.
    * @throws DatabaseError `NotFound`
    */
-  async findByRid(place: Place): Promise<Place> {
+  async findByRid(place: ItemLocation): Promise<ItemLocation> {
     const { containers, directory } = this.#options;
     const { handle, record, partition } = place;
     try {
@@ -338,7 +338,7 @@ export class ItemOperations {
     // Any write may have been the item's end, and one that is in flight could still vanish.
     await partition.settled(partition.applied.lsn);
     const head = headOf(directory.state, handle, record, partition, LOOKUP_CHARGE);
-    throw new AnswerError('NotFound', NOT_THERE, head);
+    throw new ResultError('NotFound', NOT_THERE, head);
   }
 
   #epkOf(handle: ContainerHandle, named: PartitionKey | undefined): string {
@@ -355,13 +355,13 @@ export class ItemOperations {
     record: PartitionRecord,
     key: string,
     context: RequestContext,
-  ): Place | Promise<Place> {
-    const { directory, region, containers, room } = this.#options;
+  ): ItemLocation | Promise<ItemLocation> {
+    const { directory, region, containers, backpressure } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
     // In a single-write account the write region has everything by definition.
     const demand = directory.state.multipleWriteRegions ? sessionDemand(record, context) : undefined;
-    const isAtHand = partition instanceof Partition && demand === undefined && room() === undefined;
+    const isAtHand = partition instanceof Partition && demand === undefined && backpressure() === undefined;
     if (isAtHand) return { handle, record, partition, key };
     return this.#waitForWrite({ handle, record, key }, partition, demand);
   }
@@ -375,7 +375,7 @@ export class ItemOperations {
     record: PartitionRecord,
     epk: string,
     context: RequestContext,
-  ): Promise<Place> {
+  ): Promise<ItemLocation> {
     const { directory, region, containers } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
@@ -387,11 +387,11 @@ export class ItemOperations {
   }
 
   async #waitForWrite(
-    where: Omit<Place, 'partition'>,
+    where: Omit<ItemLocation, 'partition'>,
     opening: Partition | Promise<Partition>,
     demand: VersionVector | undefined,
-  ): Promise<Place> {
-    const { runtime, room, roomPatienceMs } = this.#options;
+  ): Promise<ItemLocation> {
+    const { runtime, backpressure, backpressureTimeoutMs } = this.#options;
     let place = { ...where, partition: await opening };
     if (demand !== undefined) {
       const isReached = await this.reach(place.partition, demand).catch(async (error: unknown) => {
@@ -401,21 +401,21 @@ export class ItemOperations {
       });
       if (!isReached) return this.forwardOrRefuse(place, demand);
     }
-    const waiting = room();
-    if (waiting !== undefined) await withinPatience(runtime, waiting, roomPatienceMs);
+    const waiting = backpressure();
+    if (waiting !== undefined) await withinTimeout(runtime, waiting, backpressureTimeoutMs);
     return place;
   }
 }
 
 /** What came from the store was there when the store was fed last. */
-function restsOn({ partition }: Place, item: HeldItem | undefined): number {
-  return item === undefined || item.lsn === 0 ? partition.fed.lsn : item.lsn;
+function restsOn({ partition }: ItemLocation, item: HeldItem | undefined): number {
+  return item === undefined || item.lsn === 0 ? partition.flushed.lsn : item.lsn;
 }
 
-async function withinPatience(runtime: Runtime, waiting: Promise<void>, patienceMs: number): Promise<void> {
+async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs: number): Promise<void> {
   let cancel: () => void = () => undefined;
   const tooLate = new Promise<false>((resolve) => {
-    cancel = runtime.after(patienceMs, () => resolve(false));
+    cancel = runtime.after(timeoutMs, () => resolve(false));
   });
   const isThere = await Promise.race([waiting.then(() => true), tooLate]);
   cancel();
@@ -428,11 +428,11 @@ async function withinPatience(runtime: Runtime, waiting: Promise<void>, patience
 
 /** Written out, since spreading the head into a new object showed in profiles of point reads. */
 function answerOf(
-  head: AnswerHead,
-  status: ItemAnswer['status'],
+  head: ResultHead,
+  status: ItemResult['status'],
   etag: string | undefined,
   body: Buffer | undefined,
-): ItemAnswer {
+): ItemResult {
   const { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge } = head;
   return { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge, status, etag, body };
 }

@@ -7,7 +7,7 @@ import { type ContainerHandle, partitionFor } from '../catalog/container-handle.
 import type { Containers } from '../catalog/containers.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
 import { checkConsistency, checkIntendedContainer, headOf } from '../consistency/request-gate.ts';
-import type { AnswerHead, FeedScope } from '../engine.ts';
+import type { FeedScope, ResultHead } from '../engine.ts';
 import { createCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';
 import type { ItemOperations } from './item-operations.ts';
@@ -35,13 +35,13 @@ const ROOM_RETRY_MS = 20;
  * Deletes every item of one logical partition that this region has, once it has reached the token. It ends
  * with the operation's time; what it deleted stays so, and asking again deletes more.
  */
-export function deletePartitionKey(options: DeletionOptions, scope: FeedScope): Promise<AnswerHead> {
+export function deletePartitionKey(options: DeletionOptions, scope: FeedScope): Promise<ResultHead> {
   const { runtime, operationTimeoutMs } = options;
   const endMs = (scope.requestedAtMs ?? runtime.monotonicMs()) + operationTimeoutMs;
   return throughSplits(() => deleteAll(options, scope, () => endMs - runtime.monotonicMs()));
 }
 
-async function deleteAll(options: DeletionOptions, scope: FeedScope, leftMs: TimeLeft): Promise<AnswerHead> {
+async function deleteAll(options: DeletionOptions, scope: FeedScope, leftMs: TimeLeft): Promise<ResultHead> {
   const { directory, containers, region, items } = options;
   const handle = containers.owner(scope.path);
   checkConsistency(directory.state, scope.consistency);

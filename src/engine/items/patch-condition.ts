@@ -1,6 +1,6 @@
 import { finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type Runtime, Turns } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { tooLate } from '../requests/deadlines.ts';
@@ -58,16 +58,16 @@ export class PatchCondition {
 }
 
 /** Takes steps that decide writes. */
-export class PatientWrites {
+export class YieldingWrites {
   readonly #runtime: Runtime;
   readonly #timeoutMs: number;
-  readonly #turns: Turns;
+  readonly #turns: CooperativeScheduler;
 
   /** `timeoutMs`: when nobody waits for an answer any more. */
   constructor(runtime: Runtime, timeoutMs: number) {
     this.#runtime = runtime;
     this.#timeoutMs = timeoutMs;
-    this.#turns = new Turns(runtime);
+    this.#turns = new CooperativeScheduler(runtime);
   }
 
   /**

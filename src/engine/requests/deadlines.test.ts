@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { FeedScope, ItemAnswer, Items, ItemTarget } from '../engine.ts';
+import type { FeedScope, ItemResult, Items, ItemTarget } from '../engine.ts';
 import { Deadlines } from './deadlines.ts';
 import { Meter } from './meter.ts';
 import { TimedItems, timedConflicts } from './timed-items.ts';
@@ -98,9 +98,9 @@ test('one that was begun for an earlier moment is told before those that are you
 });
 
 describe('timed items', () => {
-  const answer = { charge: 2.5 } as ItemAnswer;
+  const answer = { charge: 2.5 } as ItemResult;
 
-  function over(read: () => ItemAnswer | Promise<ItemAnswer>) {
+  function over(read: () => ItemResult | Promise<ItemResult>) {
     const { runtime, run } = clock();
     const meter = new Meter();
     const deadlines = new Deadlines(runtime, 5_000);

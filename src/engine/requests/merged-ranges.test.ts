@@ -1,34 +1,34 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
 import { type ContainerRecord, dueReport, type ListedRange, rangesOf } from '../../account/index.ts';
 import { parseSessionTokens, withoutLanes } from '../../causality/index.ts';
 import type { ChangeRequest, QueryRequest } from '../engine.ts';
 import { intersectRanges } from '../feeds/feed-token.ts';
-import type { AnswerError } from './answer-error.ts';
 import { MergedRanges } from './merged-ranges.ts';
+import type { ResultError } from './result-error.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const ITEMS = 60;
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 
 /** Three partitions that never were one: their items have the same numbers. */
 beforeEach(async () => {
-  planet = await EnginePlanet.open({ sessionPatienceMs: 500 });
-  await planet.makeContainer({}, 18_000);
-  const [rid = ''] = Object.keys(planet.directory.state.offers);
+  deployment = await EngineDeployment.open({ sessionTimeoutMs: 500 });
+  await deployment.makeContainer({}, 18_000);
+  const [rid = ''] = Object.keys(deployment.directory.state.offers);
   const throughput = { kind: 'manual', throughput: 400 } as const;
-  await planet.directory.execute({ kind: 'replaceOffer', rid, throughput, timeMs: 0 });
+  await deployment.directory.execute({ kind: 'replaceOffer', rid, throughput, timeMs: 0 });
 });
 
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
-const container = () => Object.values(planet.directory.state.containers)[0] as ContainerRecord;
+const container = () => Object.values(deployment.directory.state.containers)[0] as ContainerRecord;
 const rangeAt = (place: number) => rangesOf(container())[place] as ListedRange;
 
 /** Of a range and the next; what is returned has all regions say what it takes. */
 async function beginMerge(place: number): Promise<() => Promise<void>> {
-  const { directory } = planet;
+  const { directory } = deployment;
   const { rid: containerRid } = container();
   await directory.execute({ kind: 'beginMerge', containerRid, rangeId: rangeAt(place).id });
   return async () => {
@@ -48,30 +48,30 @@ async function merge(place: number): Promise<void> {
 
 function split(place: number): Promise<unknown> {
   const containerRid = container().rid;
-  return planet.directory.execute({ kind: 'beginSplit', containerRid, rangeId: rangeAt(place).id });
+  return deployment.directory.execute({ kind: 'beginSplit', containerRid, rangeId: rangeAt(place).id });
 }
 
 function write(n: number, region = 0, context: object = {}) {
   const body = Buffer.from(JSON.stringify({ id: `i${n}`, pk: `i${n}`, n, g: n % 4, tags: [n % 2, n % 3] }));
-  return planet.region(region).items.upsert({ path: PATH, partitionKey: [`i${n}`], body, ...context });
+  return deployment.region(region).items.upsert({ path: PATH, partitionKey: [`i${n}`], body, ...context });
 }
 
 async function read(n: number, region: number, sessionToken: string) {
   const id = `i${n}`;
-  return planet.region(region).items.read({ path: PATH, partitionKey: [id], id, sessionToken });
+  return deployment.region(region).items.read({ path: PATH, partitionKey: [id], id, sessionToken });
 }
 
 /** Numbers of the items in each of the three partitions. */
 async function fill(): Promise<number[][]> {
   const homes: number[][] = [[], [], []];
   for (let n = 0; n < ITEMS; n++) homes[Number((await write(n)).rangeId)]?.push(n);
-  await planet.region(1).pull(planet.region(0));
+  await deployment.region(1).pull(deployment.region(0));
   return homes;
 }
 
 async function page(query: string, scope: Partial<QueryRequest>) {
   const request = { path: PATH, spec: { query, parameters: [] }, itemCountMax: 4, ...scope };
-  const { rows, continuation } = await planet.region(0).items.query(request);
+  const { rows, continuation } = await deployment.region(0).items.query(request);
   return { rows: rows.map((row) => JSON.parse(String(row)) as unknown), continuation };
 }
 
@@ -234,7 +234,7 @@ test('a reader of changes goes on in a merged range, and in what that is split i
   const [lower = [], middle = []] = await fill();
   const changes = async (scope: Partial<ChangeRequest>, etag?: string) => {
     const start = etag === undefined ? ({ kind: 'beginning' } as const) : ({ kind: 'etag', etag } as const);
-    const answer = await planet.region(0).items.changes({ path: PATH, mode: 'latest', start, ...scope });
+    const answer = await deployment.region(0).items.changes({ path: PATH, mode: 'latest', start, ...scope });
     return { etag: answer.etag, numbers: answer.rows.map((row) => JSON.parse(String(row)).n as number) };
   };
   const { id: rangeId, range: epkRange } = rangeAt(1);
@@ -257,13 +257,13 @@ describe('session tokens', () => {
     await merge(0);
     const written = await write(lower);
     expect(written.rangeId).toBe('3');
-    await planet.region(0).deafen();
+    await deployment.region(0).deafen();
     await expect(read(lower, 1, written.sessionToken)).rejects.toMatchObject({
       code: 'ReadSessionNotAvailable',
       head: { rangeId: '3' },
     });
     expect((await read(middle, 1, written.sessionToken)).status).toBe(200);
-    await planet.region(1).pull(planet.region(0));
+    await deployment.region(1).pull(deployment.region(0));
     expect((await read(lower, 1, written.sessionToken)).etag).toBe(written.etag);
   });
 
@@ -281,11 +281,11 @@ describe('session tokens', () => {
       body: Buffer.from(`{"id":"i${lower}","pk":"i${lower}"}`),
       sessionToken: before,
     };
-    const refusal = await planet
+    const refusal = await deployment
       .region(1)
       .items.create({ ...create, partitionKey: undefined })
       .catch((error) => error);
-    expect(demandOn('1', (refusal as AnswerError).head.sessionToken)).toBe(known);
+    expect(demandOn('1', (refusal as ResultError).head.sessionToken)).toBe(known);
   });
 
   test('of two ranges that are being merged name the same regions, with a version of their own', async () => {
@@ -307,26 +307,26 @@ describe('session tokens', () => {
       { kind: 'none', committedHere: () => undefined } as const,
     ];
     const forwarded = { ...(await write(0)), rangeId: '9', sessionToken: '9:1#1#1=1#2=0' };
-    expect(new MergedRanges({ directory: planet.directory, host, gate }).outward(forwarded, {})).toEqual(
+    expect(new MergedRanges({ directory: deployment.directory, host, gate }).outward(forwarded, {})).toEqual(
       forwarded,
     );
   });
 
   test('from after an older copy was put back have higher versions than any from before', async () => {
-    const { state } = planet.directory;
+    const { state } = deployment.directory;
     const [[lower = 0] = []] = await fill();
     await beginMerge(0);
     const version = Number((await write(lower)).sessionToken.split(/[:#]/)[1]);
-    await planet.directory.execute({ kind: 'renewAllOrigins' });
-    expect(planet.directory.state.epoch - state.epoch).toBeGreaterThan(version);
+    await deployment.directory.execute({ kind: 'renewAllOrigins' });
+    expect(deployment.directory.state.epoch - state.epoch).toBeGreaterThan(version);
   });
 
   test('are in that form also for what was under way when the merge began', async () => {
     const [[lower = 0] = []] = await fill();
-    await planet.region(0).deafen();
+    await deployment.region(0).deafen();
     const waiting = read(lower, 1, (await write(lower)).sessionToken);
     await beginMerge(0);
-    await planet.region(1).pull(planet.region(0));
+    await deployment.region(1).pull(deployment.region(0));
     expect((await waiting).sessionToken).toMatch(/^0:3001#/);
   });
 });

@@ -13,8 +13,8 @@ import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import { originsOf, sessionDemand } from '../consistency/request-gate.ts';
-import type { AnswerHead, RequestContext } from '../engine.ts';
-import { AnswerError } from './answer-error.ts';
+import type { RequestContext, ResultHead } from '../engine.ts';
+import { ResultError } from './result-error.ts';
 
 export interface MergedRangesOptions {
   readonly directory: Pick<Directory, 'state'>;
@@ -23,7 +23,7 @@ export interface MergedRangesOptions {
 }
 
 /** What an answer is translated with. */
-interface Answering {
+interface TokenTranslation {
   readonly container: ContainerRecord;
   readonly answered: Tokens;
   readonly known: Tokens;
@@ -56,7 +56,7 @@ export class MergedRanges {
    * The answer to what `inward` gave, by the account as it is now and not as it was then: a region that has
    * said that it has heard of a merge gives no more tokens from before.
    */
-  outward<A extends AnswerHead>(head: A, request: RequestContext): A {
+  outward<A extends ResultHead>(head: A, request: RequestContext): A {
     const container = this.#options.directory.state.containers[head.containerRid];
     if (container?.merges === undefined) return head;
     const [answered, known] = [tokensIn(head.sessionToken), tokensIn(request.sessionToken ?? '')];
@@ -72,13 +72,13 @@ export class MergedRanges {
 
   /** The same for a failure. */
   outwardFailure(error: unknown, request: RequestContext): unknown {
-    if (!(error instanceof AnswerError)) return error;
+    if (!(error instanceof ResultError)) return error;
     const head = this.outward(error.head, request);
-    return head === error.head ? error : AnswerError.at(error, head);
+    return head === error.head ? error : ResultError.at(error, head);
   }
 
   /** What stands for the token of one partition, which may have been split since. */
-  #tokensFor(partitionId: string, token: string, answering: Answering): string[] {
+  #tokensFor(partitionId: string, token: string, answering: TokenTranslation): string[] {
     const { container } = answering;
     const heirs = heirsOf(container, partitionId);
     // Another region has answered, and heard of a split sooner.
@@ -90,7 +90,7 @@ export class MergedRanges {
     });
   }
 
-  #tokenOf(range: ListedRange, answering: Answering): string {
+  #tokenOf(range: ListedRange, answering: TokenTranslation): string {
     const { state } = this.#options.directory;
     const { container } = answering;
     const merge = mergeOf(container, range.id);
@@ -102,7 +102,7 @@ export class MergedRanges {
     return formatMergedToken(range.id, token, originsOf(state));
   }
 
-  #positionOf(record: PartitionRecord, answering: Answering): VersionVector {
+  #positionOf(record: PartitionRecord, answering: TokenTranslation): VersionVector {
     const { answered, known, positions } = answering;
     const position = positions.get(record.id) ?? demandOn(record, answered) ?? this.#mostKnown(record, known);
     positions.set(record.id, position);

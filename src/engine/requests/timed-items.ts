@@ -1,22 +1,22 @@
 import type { Directory } from '../../account/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { RangeNews } from '../catalog/range-news.ts';
+import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import type { Conflicts } from '../conflicts/conflict-feed.ts';
 import { atItsLevel } from '../consistency/request-gate.ts';
 import type {
-  AnswerHead,
-  BatchAnswer,
   BatchRequest,
-  ChangeAnswer,
+  BatchResult,
   ChangeRequest,
-  FeedAnswer,
+  ChangeResult,
+  FeedResult,
   FeedScope,
-  ItemAnswer,
+  ItemResult,
   Items,
   ItemTarget,
   ItemWrite,
   QueryRequest,
   RequestContext,
+  ResultHead,
 } from '../engine.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
@@ -27,12 +27,12 @@ export interface TimedItemsOptions {
   readonly directory: Pick<Directory, 'state'>;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
-  readonly news: Pick<RangeNews, 'awaited'>;
+  readonly news: Pick<RangeBarrier, 'awaited'>;
   readonly ranges: Pick<MergedRanges, 'inward' | 'outward' | 'outwardFailure'>;
 }
 
 /** What every operation on items is asked with. */
-type Request = Parameters<RangeNews['awaited']>[0];
+type Request = Parameters<RangeBarrier['awaited']>[0];
 
 /**
  * Items with a clock beside them: every operation ends in time, if only with `RequestTimeout`, which says
@@ -51,11 +51,11 @@ export class TimedItems implements Items {
   }
 
   /** As synchronous as what it reads from: what is at hand needs no deadline. */
-  read(asked: ItemTarget): ItemAnswer | Promise<ItemAnswer> {
+  read(asked: ItemTarget): ItemResult | Promise<ItemResult> {
     const { runtime, directory, ranges } = this.#options;
     const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
-    let answer: ItemAnswer | Promise<ItemAnswer>;
+    let answer: ItemResult | Promise<ItemResult>;
     try {
       if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
       const served = atItsLevel(directory.state, target);
@@ -70,45 +70,45 @@ export class TimedItems implements Items {
     return ranges.outward(answer, target);
   }
 
-  list(scope: FeedScope): Promise<FeedAnswer> {
+  list(scope: FeedScope): Promise<FeedResult> {
     return this.run('list', scope, (inward) => this.#inner.list(inward), true);
   }
 
-  query(request: QueryRequest): Promise<FeedAnswer> {
+  query(request: QueryRequest): Promise<FeedResult> {
     return this.run('query', request, (inward) => this.#inner.query(inward), true);
   }
 
-  changes(request: ChangeRequest): Promise<ChangeAnswer> {
+  changes(request: ChangeRequest): Promise<ChangeResult> {
     return this.run('changes', request, (inward) => this.#inner.changes(inward), true);
   }
 
-  create(write: ItemWrite): Promise<ItemAnswer> {
+  create(write: ItemWrite): Promise<ItemResult> {
     return this.run('create', this.#datedIfTriggered(write), (inward) => this.#inner.create(inward));
   }
 
-  upsert(write: ItemWrite): Promise<ItemAnswer> {
+  upsert(write: ItemWrite): Promise<ItemResult> {
     return this.run('upsert', this.#datedIfTriggered(write), (inward) => this.#inner.upsert(inward));
   }
 
-  replace(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     return this.run('replace', this.#datedIfTriggered(target), (inward) => this.#inner.replace(inward, body));
   }
 
-  patch(target: ItemTarget, body: Buffer): Promise<ItemAnswer> {
+  patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     return this.run('patch', target, (inward) => this.#inner.patch(inward, body));
   }
 
-  delete(target: ItemTarget): Promise<ItemAnswer> {
+  delete(target: ItemTarget): Promise<ItemResult> {
     return this.run('delete', this.#datedIfTriggered(target), (inward) => this.#inner.delete(inward));
   }
 
-  deletePartitionKey(scope: FeedScope): Promise<AnswerHead> {
+  deletePartitionKey(scope: FeedScope): Promise<ResultHead> {
     // It watches its own time, and stops working with it.
     const timed = { ...scope, requestedAtMs: scope.requestedAtMs ?? this.#options.runtime.monotonicMs() };
     return this.run('deletePartitionKey', timed, (inward) => this.#inner.deletePartitionKey(inward));
   }
 
-  batch(request: BatchRequest): Promise<BatchAnswer> {
+  batch(request: BatchRequest): Promise<BatchResult> {
     return this.run('batch', this.dated(request), (inward) => this.#inner.batch(inward));
   }
 
@@ -122,7 +122,7 @@ export class TimedItems implements Items {
   }
 
   /** Something else on items that is to end in time, counted under a name of its own. */
-  run<R extends Request, A extends AnswerHead>(
+  run<R extends Request, A extends ResultHead>(
     operation: string,
     asked: R,
     begin: (request: R) => Promise<A>,
@@ -181,7 +181,7 @@ export class TimedItems implements Items {
   }
 }
 
-function hasHead<A extends object>(answer: A): answer is A & AnswerHead {
+function hasHead<A extends object>(answer: A): answer is A & ResultHead {
   return 'sessionToken' in answer;
 }
 

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { EnginePlanet } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
 import type { Json, JsonObject } from '../../base/index.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  const { resources, items } = planet.region(0).engine;
+  deployment = await EngineDeployment.open();
+  const { resources, items } = deployment.region(0).engine;
   await resources.createDatabase({ id: 'd' }, undefined);
   const key = { paths: ['/k'], kind: 'Hash' };
   await resources.createContainer('d', { id: 'c', partitionKey: key }, undefined);
@@ -18,15 +18,15 @@ beforeEach(async () => {
   }
 });
 
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 const define = (id: string, body: string): Promise<JsonObject> =>
-  planet.region(0).engine.scripts.create({ ...PATH, kind: 'userDefinedFunction' }, { id, body });
+  deployment.region(0).engine.scripts.create({ ...PATH, kind: 'userDefinedFunction' }, { id, body });
 
 async function query(text: string): Promise<Json[]> {
   const spec = { query: text, parameters: [] };
   const request = { path: PATH, partitionKey: ['k'], spec, itemCountMax: 100 };
-  const { rows } = await planet.region(0).items.query(request);
+  const { rows } = await deployment.region(0).items.query(request);
   return rows.map((row) => JSON.parse(row.toString()) as Json);
 }
 
@@ -76,7 +76,7 @@ test('procedures can use them in their queries', async () => {
       getContext().getResponse().setBody(feed);
     }
   }`;
-  const { scripts } = planet.region(0).engine;
+  const { scripts } = deployment.region(0).engine;
   await scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'p', body });
   const execution = { path: PATH, id: 'p', partitionKey: ['k'], arguments: [], isLogging: false };
   const answer = await scripts.execute(execution);
@@ -88,7 +88,7 @@ test('metrics tell the time that functions took', async () => {
   const timeOf = async (text: string) => {
     const spec = { query: text, parameters: [] };
     const request = { path: PATH, partitionKey: ['k'], spec, metrics: 'times' } as const;
-    return (await planet.region(0).items.query(request)).metrics?.userFunctionMs;
+    return (await deployment.region(0).items.query(request)).metrics?.userFunctionMs;
   };
   expect(await timeOf('SELECT VALUE udf.f(c.n) FROM c')).toBeGreaterThan(0);
   expect(await timeOf('SELECT VALUE c.n FROM c')).toBe(0);
@@ -103,7 +103,7 @@ test('a large value is handed over in pieces', async () => {
     text: 'lake'.repeat(150_000),
   };
   const body = Buffer.from(JSON.stringify(large));
-  await planet.region(0).engine.items.create({ path: PATH, partitionKey: ['k'], body });
+  await deployment.region(0).engine.items.create({ path: PATH, partitionKey: ['k'], body });
   const written = vi.spyOn(JSON, 'stringify');
   const rows = await query('SELECT VALUE udf.count(c.list, c.text) FROM c WHERE c.id = "large"');
   const longest = written.mock.results.reduce((most, { value }) => Math.max(most, String(value).length), 0);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet } from '../../../test/kit/engine-planet.ts';
+import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
 import type { Json, JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionKey, ScriptResourceKind } from '../../resource/index.ts';
@@ -8,21 +8,21 @@ import type { ItemTarget, ItemWrite, TriggerNames } from '../engine.ts';
 const PATH = { database: 'd', container: 'c' };
 const KEY: PartitionKey = ['k'];
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 /** Takes place before each answer that a script gets. */
 let beforeAnswer: () => Promise<void>;
 
 beforeEach(async () => {
   beforeAnswer = async () => undefined;
-  planet = await EnginePlanet.open({ beforeAnswer: () => beforeAnswer() });
-  const { resources } = planet.region(0).engine;
+  deployment = await EngineDeployment.open({ beforeAnswer: () => beforeAnswer() });
+  const { resources } = deployment.region(0).engine;
   await resources.createDatabase({ id: 'd' }, undefined);
   await resources.createContainer('d', { id: 'c', partitionKey: { paths: ['/k'], kind: 'Hash' } }, undefined);
 });
 
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
-const engine = () => planet.region(0).engine;
+const engine = () => deployment.region(0).engine;
 const script = (kind: ScriptResourceKind, id: string, body: string, more: JsonObject = {}) =>
   engine().scripts.create({ ...PATH, kind }, { id, body, ...more });
 
@@ -244,13 +244,13 @@ describe('stored procedures', () => {
   ])('do not bring back what %s found and has expired since', async (_, find) => {
     const container = { id: 'c', partitionKey: { paths: ['/k'], kind: 'Hash' }, defaultTtl: -1 };
     await engine().resources.replaceContainer(PATH, container);
-    for (const record of Object.values(planet.directory.state.containers))
-      await planet.region(0).parts.open(record);
+    for (const record of Object.values(deployment.directory.state.containers))
+      await deployment.region(0).parts.open(record);
     await create({ id: 'a', k: 'k', ttl: 100 });
     let answers = 0;
     beforeAnswer = async () => {
       if (++answers !== 2) return;
-      planet.skewMs += 100_000;
+      deployment.skewMs += 100_000;
       expect(await read('a')).toBeUndefined();
     };
     await run(`function () {
@@ -360,8 +360,8 @@ describe('the time of a script', () => {
     await create({ id: 'a', k: 'k', a: Array.from({ length: 1000 }, (_, n) => n) });
     const joins = ['w', 'x', 'y', 'z'].map((name) => `JOIN ${name} IN c.a`).join(' ');
     beforeAnswer = async () => {
-      planet.runtime.after(20, () => {
-        planet.stoodStillMs += 5_000;
+      deployment.runtime.after(20, () => {
+        deployment.stoodStillMs += 5_000;
       });
     };
     const running = run(

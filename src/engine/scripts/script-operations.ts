@@ -39,19 +39,19 @@ import { findScript } from '../catalog/script-resources.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type {
   IndexingChoice,
-  ItemAnswer,
+  ItemResult,
   ItemTarget,
   ItemWrite,
   Preconditions,
   RequestContext,
-  ScriptAnswer,
   ScriptExecution,
+  ScriptResult,
   TriggerNames,
 } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { isByRid } from '../items/item-rid.ts';
-import { AnswerError } from '../requests/answer-error.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
+import { ResultError } from '../requests/result-error.ts';
 import { scriptFailure } from './script-failure.ts';
 import { fairlyBlamed, scriptsEndAfterMs } from './script-time.ts';
 import { type ScriptScope, ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
@@ -92,11 +92,11 @@ export class ScriptOperations {
     return this.#options.items;
   }
 
-  execute(execution: ScriptExecution): Promise<ScriptAnswer> {
+  execute(execution: ScriptExecution): Promise<ScriptResult> {
     return throughSplits(() => this.#execute(execution));
   }
 
-  async #execute(execution: ScriptExecution): Promise<ScriptAnswer> {
+  async #execute(execution: ScriptExecution): Promise<ScriptResult> {
     const handle = this.items.owner(execution.path, execution);
     const { directory } = this.#options;
     if (isTooDeep(execution.arguments as Json[])) {
@@ -117,11 +117,11 @@ export class ScriptOperations {
   }
 
   /** @throws DatabaseError as the write itself does, and `BadRequest` for what triggers do wrong. */
-  write(triggered: TriggeredWrite, names: TriggerNames): Promise<ItemAnswer> {
+  write(triggered: TriggeredWrite, names: TriggerNames): Promise<ItemResult> {
     return throughSplits(() => this.#write(triggered, names));
   }
 
-  async #write(triggered: TriggeredWrite, names: TriggerNames): Promise<ItemAnswer> {
+  async #write(triggered: TriggeredWrite, names: TriggerNames): Promise<ItemResult> {
     const request = 'write' in triggered ? triggered.write : triggered.target;
     const handle = this.items.owner(request.path, request);
     const triggers = this.#triggersOf(handle, triggered.op, names);
@@ -140,7 +140,7 @@ export class ScriptOperations {
         const given = { ...event, requestBody, responseBody: done.resource, endMs };
         await this.#run(scope, script, transaction, given);
       }
-      return (outcome) => this.#itemAnswer(scope, done, outcome.puts.get(done.key), transaction);
+      return (outcome) => this.#itemResult(scope, done, outcome.puts.get(done.key), transaction);
     });
   }
 
@@ -152,12 +152,12 @@ export class ScriptOperations {
     return { ...write, target: { ...target, id: idIn(key) } };
   }
 
-  #itemAnswer(
+  #itemResult(
     { handle, record, partition }: ScriptScope,
     { status }: Performed,
     put: StoredPut | undefined,
     transaction: ScriptTransaction,
-  ): ItemAnswer {
+  ): ItemResult {
     const head = headOf(this.#options.directory.state, handle, record, partition, chargeOf(transaction));
     // A post-trigger may have taken away what was just written.
     const body = put && asBuffer(put.body);
@@ -197,7 +197,7 @@ export class ScriptOperations {
         if (isVoid && attempt < ATTEMPTS_MAX && runtime.monotonicMs() < endMs) continue;
         const { handle, record, partition } = scope;
         const charge = chargeOf(transaction);
-        throw AnswerError.withHead(error, headOf(directory.state, handle, record, partition, charge));
+        throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, charge));
       }
     }
   }

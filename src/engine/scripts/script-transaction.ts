@@ -25,9 +25,9 @@ import {
   setAt,
   valueAt,
 } from '../../resource/index.ts';
-import { type Runtime, Turns } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { type QuerySource } from '../../scan/index.ts';
-import { type HostAnswer, type HostRequest, outOfTime, ThreadWaits } from '../../script/index.ts';
+import { type HostRequest, type HostResult, outOfTime, ThreadWaits } from '../../script/index.ts';
 import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { IndexingChoice, Preconditions } from '../engine.ts';
@@ -112,10 +112,10 @@ export class ScriptTransaction {
   }
 
   /** Carries out what a script asked for, in order; see ScriptHost. */
-  async answer(requests: readonly HostRequest[], endMs: number): Promise<HostAnswer[]> {
+  async answer(requests: readonly HostRequest[], endMs: number): Promise<HostResult[]> {
     const { runtime } = this.#options;
     const end = { bytes: this.#readBytes + TURN.bytes, ms: runtime.monotonicMs() + TURN.ms };
-    const answers: HostAnswer[] = [];
+    const answers: HostResult[] = [];
     for (const request of requests) {
       if (this.#isOver(endMs)) throw outOfTime();
       this.#scope.partition.demandOpen();
@@ -168,7 +168,7 @@ export class ScriptTransaction {
     return pairs;
   }
 
-  #perform(request: HostRequest): HostAnswer {
+  #perform(request: HostRequest): HostResult {
     switch (request.op) {
       case 'create':
       case 'upsert':
@@ -241,7 +241,7 @@ export class ScriptTransaction {
     return resource;
   }
 
-  async #query(request: HostRequest, endMs: number): Promise<HostAnswer> {
+  async #query(request: HostRequest, endMs: number): Promise<HostResult> {
     const { runtime, openSource, seal } = this.#options;
     const { handle, partition, epkRange } = this.#scope;
     this.#checkOwnLink(request.link);
@@ -256,7 +256,7 @@ export class ScriptTransaction {
       withUnindexed: request.op === 'list',
     });
     const terms = { endMs, waits: this.waits };
-    const turn = new Turns(runtime).begin();
+    const turn = new CooperativeScheduler(runtime).begin();
     try {
       const page = await executePage(compiled, {
         parameters: spec.parameters,

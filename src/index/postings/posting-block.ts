@@ -13,13 +13,13 @@
  */
 import { assert } from '../../base/index.ts';
 import {
-  type BytePlace,
-  type ByteRoom,
+  type ByteCursor,
   hasRemovals,
   NUMBER_BYTES_MAX,
   readNumbers,
   readVarint,
   reserve,
+  type ScratchBuffer,
   type SignedNumber,
   writeNumbers,
   writeVarint,
@@ -70,8 +70,8 @@ const ENTRY_HEAD_BYTES_MAX = 20;
 
 export class BlockBuilder {
   /** They begin small: the run of a quiet partition has a few postings. */
-  readonly #room: ByteRoom = { bytes: Buffer.allocUnsafe(1_024), length: 0 };
-  readonly #list: ByteRoom = { bytes: Buffer.allocUnsafe(256), length: 0 };
+  readonly #room: ScratchBuffer = { bytes: Buffer.allocUnsafe(1_024), length: 0 };
+  readonly #list: ScratchBuffer = { bytes: Buffer.allocUnsafe(256), length: 0 };
   #groups: number[] = [];
   #entries = 0;
   readonly #lastTerm = termRoom();
@@ -146,7 +146,7 @@ export class BlockBuilder {
 }
 
 /** Most lists have a few bytes: a loop is through before the runtime's copy has begun. */
-function append(room: ByteRoom, { bytes, length }: ByteRoom): void {
+function append(room: ScratchBuffer, { bytes, length }: ScratchBuffer): void {
   const target = room.bytes;
   const start = room.length;
   for (let i = 0; i < length; i++) target[start + i] = bytes[i] as number;
@@ -171,7 +171,7 @@ export class EntryReader {
   /** The first `count` are the entry's. */
   readonly numbers: SignedNumber[] = [];
   count = 0;
-  #place: BytePlace = { bytes: scratch, at: 0 };
+  #place: ByteCursor = { bytes: scratch, at: 0 };
   #end = 0;
 
   /** It stands before the first entry. */
@@ -252,7 +252,7 @@ export class PostingBlock {
   readGroup(group: number): EntryGroup {
     const bytes = this.#bytes;
     const end = this.#groupStart(group + 1);
-    const place: BytePlace = { bytes, at: this.#groupStart(group) };
+    const place: ByteCursor = { bytes, at: this.#groupStart(group) };
     const terms: TermText[] = [];
     const listPlaces: number[] = [];
     while (place.at < end) {
@@ -292,7 +292,7 @@ export class PostingBlock {
 
   /** The list of an entry that `readGroup` told of. */
   readList(at: number): SignedNumber[] {
-    const place: BytePlace = { bytes: this.#bytes, at };
+    const place: ByteCursor = { bytes: this.#bytes, at };
     const head = readVarint(place);
     const count = Math.floor(head / 2);
     if (count > 1) readVarint(place);
@@ -300,7 +300,7 @@ export class PostingBlock {
   }
 }
 
-function skipList(place: BytePlace): void {
+function skipList(place: ByteCursor): void {
   const head = readVarint(place);
   if (head >= 4) {
     const length = readVarint(place);

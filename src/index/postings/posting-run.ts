@@ -6,11 +6,11 @@
 import { assert } from '../../base/index.ts';
 import { BlockBuilder, type TermBytes, type TermText, termText } from './posting-block.ts';
 import {
-  type BytePlace,
-  type ByteRoom,
+  type ByteCursor,
   numberIn,
   readVarint,
   reserve,
+  type ScratchBuffer,
   type SignedNumber,
   writeVarint,
 } from './signed-numbers.ts';
@@ -105,7 +105,7 @@ export function soleFence(sum: number): Fences {
 }
 
 export function encodeFences({ terms, numbers, sums }: Fences): Buffer {
-  const room: ByteRoom = { bytes: Buffer.allocUnsafeSlow(4_096), length: 0 };
+  const room: ScratchBuffer = { bytes: Buffer.allocUnsafeSlow(4_096), length: 0 };
   reserve(room, 10);
   writeVarint(room, terms.length);
   let last: TermText = '';
@@ -126,7 +126,7 @@ export function encodeFences({ terms, numbers, sums }: Fences): Buffer {
 }
 
 export function decodeFences(bytes: Buffer): Fences {
-  const place: BytePlace = { bytes, at: 0 };
+  const place: ByteCursor = { bytes, at: 0 };
   const count = readVarint(place);
   const terms: TermText[] = [];
   const numbers: number[] = [];
@@ -147,13 +147,13 @@ export function decodeFences(bytes: Buffer): Fences {
 }
 
 /** A place among postings: before the number of that term. */
-export interface PostingPlace {
+export interface PostingPosition {
   readonly term: TermText;
   readonly number: number;
 }
 
 /** How many blocks begin before the place, or at it too if `inclusive`. */
-export function blocksBefore({ terms, numbers }: Fences, place: PostingPlace, inclusive: boolean): number {
+export function blocksBefore({ terms, numbers }: Fences, place: PostingPosition, inclusive: boolean): number {
   let low = 0;
   let high = terms.length;
   while (low < high) {

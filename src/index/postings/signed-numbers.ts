@@ -23,13 +23,13 @@ const ORIGINS = 1024;
 export const NUMBER_BYTES_MAX = 11;
 
 /** Bytes that grow at their end. */
-export interface ByteRoom {
+export interface ScratchBuffer {
   bytes: Buffer;
   length: number;
 }
 
 /** Makes sure that `count` more bytes fit. */
-export function reserve(room: ByteRoom, count: number): void {
+export function reserve(room: ScratchBuffer, count: number): void {
   if (room.length + count <= room.bytes.length) return;
   const grown = Buffer.allocUnsafeSlow(Math.max(room.bytes.length * 2, room.length + count));
   room.bytes.copy(grown, 0, 0, room.length);
@@ -37,7 +37,7 @@ export function reserve(room: ByteRoom, count: number): void {
 }
 
 /** Appends an unsigned LEB128 varint below 2^53; the caller has reserved the room. */
-export function writeVarint(room: ByteRoom, value: number): void {
+export function writeVarint(room: ScratchBuffer, value: number): void {
   const { bytes } = room;
   let at = room.length;
   let rest = value;
@@ -55,12 +55,12 @@ export function writeVarint(room: ByteRoom, value: number): void {
 }
 
 /** A place in bytes that moves forward as they are read. */
-export interface BytePlace {
+export interface ByteCursor {
   readonly bytes: Uint8Array;
   at: number;
 }
 
-export function readVarint(place: BytePlace): number {
+export function readVarint(place: ByteCursor): number {
   const { bytes } = place;
   let byte = bytes[place.at++] as number;
   if (byte < 0x80) return byte;
@@ -85,7 +85,7 @@ export function hasRemovals(list: readonly SignedNumber[], from = 0, to = list.l
 
 /** Appends `list[from..to)`, which is not empty. */
 export function writeNumbers(
-  room: ByteRoom,
+  room: ScratchBuffer,
   list: readonly SignedNumber[],
   { from, to, withRemovals }: { from: number; to: number; withRemovals: boolean },
 ): void {
@@ -109,7 +109,7 @@ export function writeNumbers(
 
 /** Reads `count` numbers that `writeNumbers` wrote, into the beginning of `list`. */
 export function readNumbers(
-  place: BytePlace,
+  place: ByteCursor,
   count: number,
   withRemovals: boolean,
   list: SignedNumber[] = new Array(count),

@@ -9,7 +9,7 @@ const CACHE_BYTES = 32 << 10;
 function version(n: number, lsn: number): HeldItem {
   const body = Buffer.alloc(200, `${n}:${lsn} `);
   const visible = { dot: { origin: 1, n: lsn }, time: lsn, incarnation: n, priority: undefined, body };
-  return { key: `AA/${n}`, state: { siblings: [visible], dead: [] }, visible, lsn };
+  return { key: `AA/${n}`, state: { siblings: [visible], tombstones: [] }, visible, lsn };
 }
 
 const textOf = (item: HeldItem | undefined) => item?.visible?.body.toString();
@@ -32,7 +32,7 @@ test('lists and batches keep what was so then, while its memory is used again', 
           for (const given of batch) {
             check(given);
             stored.set(given.item.key, given.item.peek());
-            dirty.fed(given.item);
+            dirty.flushed(given.item);
           }
           batch = batch.length === 0 ? dirty.feed().map(asOfNow) : [];
         } else {
@@ -55,7 +55,7 @@ test('versions that were replaced or fed give their memory back', () => {
     const batch = lsn % 3 === 0 ? dirty.feed() : [];
     if (lsn % 7 === 0) dirty.list();
     dirty.replace(undefined, version(lsn % 2, lsn));
-    for (const item of batch) dirty.fed(item);
+    for (const item of batch) dirty.flushed(item);
   }
   expect([2_048, 4_096]).toContain(cache.waiting.bytes);
 });
@@ -65,8 +65,8 @@ test('what the cache had of an item does not outlast its being made anew', () =>
   const dirty = new DirtyItems(cache);
   const item = version(0, 1);
   // The filter of stored keys knows nothing of one that is gone, so nobody finds this.
-  cache.set({ ...item, state: { siblings: [], dead: [] }, visible: undefined });
+  cache.set({ ...item, state: { siblings: [], tombstones: [] }, visible: undefined });
   dirty.replace(undefined, item);
-  for (const given of dirty.feed()) dirty.fed(given);
+  for (const given of dirty.feed()) dirty.flushed(given);
   expect(cache.get(item.key)).toBeUndefined();
 });

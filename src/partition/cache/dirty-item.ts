@@ -147,7 +147,7 @@ export class DirtyItems {
   }
 
   /** The store now holds one that `feed` gave. When that is the item's newest state, it is dirty no more. */
-  fed(given: DirtyItem): void {
+  flushed(given: DirtyItem): void {
     const { key } = given;
     const newest = this.#items.get(key);
     assert(newest?.feeding === given, 'an item is dirty until it is fed');
@@ -163,7 +163,7 @@ export class DirtyItems {
   }
 
   #enter(key: ItemKey, item: HeldItem, stored: HeldItem | undefined): DirtyItem {
-    // After collection the store has the document already, and the feeder knows it by its identity.
+    // After collection the store has the document already, and the flusher knows it by its identity.
     const packed = item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
     const dirty = new DirtyItem(key, packed ?? item, stored, this.#lists);
     this.#items.set(key, dirty);

@@ -14,7 +14,7 @@ function put(n: number, bytes: number, lsn: number): StoredPut {
 
 function held(n: number, bytes = 100, lsn = 1, marks: Partial<StoredPut> = {}): HeldItem {
   const visible = { ...put(n, bytes, lsn), ...marks };
-  return { key: key(n), state: { siblings: [visible], dead: [] }, visible, lsn };
+  return { key: key(n), state: { siblings: [visible], tombstones: [] }, visible, lsn };
 }
 
 /** Three times: packed, read from its slab, and read as it is kept from then on. */
@@ -43,11 +43,15 @@ test('what is packed comes back as it was', () => {
 test('what is more than one settled write is kept as it is', () => {
   const cache = new ItemCache(1 << 20).forPartition();
   const item = held(1);
-  const deleted = { key: key(2), state: { siblings: [], dead: [] }, visible: undefined, lsn: 4 };
+  const deleted = { key: key(2), state: { siblings: [], tombstones: [] }, visible: undefined, lsn: 4 };
   const sibling = { ...put(3, 10, 8), dot: { origin: 4, n: 1 } };
-  const contested = { ...held(3), state: { siblings: [...held(3).state.siblings, sibling], dead: [] } };
+  const contested = { ...held(3), state: { siblings: [...held(3).state.siblings, sibling], tombstones: [] } };
   const suppressed = { ...held(4), visible: undefined };
-  const grave = { ...item, key: key(5), state: { ...item.state, dead: [{ incarnation: 9, deletes: [] }] } };
+  const grave = {
+    ...item,
+    key: key(5),
+    state: { ...item.state, tombstones: [{ incarnation: 9, deletes: [] }] },
+  };
   for (const each of [deleted, contested, suppressed, grave]) {
     cache.pack(each.key, each);
     expect(cache.get(each.key)).toBe(each);

@@ -68,7 +68,7 @@ export class PackedItem {
 
   #read(key: ItemKey, record: Buffer): HeldItem {
     const put = readPut(new ByteReader(record), this.incarnation);
-    return { key, state: { siblings: [put], dead: [] }, visible: put, lsn: this.lsn };
+    return { key, state: { siblings: [put], tombstones: [] }, visible: put, lsn: this.lsn };
   }
 }
 

@@ -123,10 +123,10 @@ export class PartitionItems {
   }
 
   /** The store now holds `item` as it was given. */
-  fed(item: DirtyItem): void {
+  flushed(item: DirtyItem): void {
     this.#isStoreEmpty = false;
     this.#storedKeys.add(item.key);
-    this.dirty.fed(item);
+    this.dirty.flushed(item);
   }
 
   /** Ends what goes on in the background. */

@@ -12,7 +12,7 @@ import type { Store } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import { decodeEntry, type EntryHead, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { holds } from '../host/descent.ts';
+import { holds } from '../host/split-lineage.ts';
 import type { Partition } from '../partition.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { glance, isAhead } from './newest-versions.ts';

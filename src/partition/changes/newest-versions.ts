@@ -13,7 +13,7 @@ import type { Store } from '../../store/index.ts';
 import { candidateOf, type HeldItem } from '../cache/item-cache.ts';
 import { type EntryHead, itemKeysIn } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { holds } from '../host/descent.ts';
+import { holds } from '../host/split-lineage.ts';
 import type { Partition } from '../partition.ts';
 import { loadItem } from '../read/item-loader.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';

@@ -10,7 +10,7 @@ interface Checkpoint {
 }
 
 /** Places in a log, the last one included. */
-export interface Stretch {
+export interface LsnRange {
   readonly first: Lsn;
   readonly last: Lsn;
 }
@@ -68,7 +68,7 @@ export class Positions {
   }
 
   /** Where a write can stand that the log has by `end`. */
-  stretchOf({ origin, n }: Dot, end: Checkpoint): Stretch {
+  stretchOf({ origin, n }: Dot, end: Checkpoint): LsnRange {
     const count = this.#countWhile(({ vector }) => vector.get(origin) < n);
     const before = this.#checkpoints[count - 1];
     const after = this.#checkpoints[count] ?? end;
@@ -92,9 +92,9 @@ export class Positions {
     return low;
   }
 
-  /** Checkpoints after `lsn`, for the feeder to store. */
+  /** Checkpoints after `lsn`, for the flusher to store. */
   after(lsn: Lsn): readonly Checkpoint[] {
-    // From the end, which is where the feeder is.
+    // From the end, which is where the flusher is.
     const last = this.#checkpoints.findLastIndex((checkpoint) => checkpoint.lsn <= lsn);
     return this.#checkpoints.slice(last + 1);
   }

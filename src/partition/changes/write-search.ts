@@ -2,7 +2,7 @@ import type { Dot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { peekEntry } from '../codec/entry.ts';
 import type { Partition } from '../partition.ts';
-import type { Stretch } from './positions.ts';
+import type { LsnRange } from './positions.ts';
 
 type Searched = Pick<Partition, 'read' | 'durableLsn' | 'vector' | 'positions'>;
 
@@ -28,7 +28,7 @@ export async function lsnOf(partition: Searched, dot: Dot): Promise<Lsn | undefi
   return stretch.first;
 }
 
-function middleOf({ first, last }: Stretch): Lsn {
+function middleOf({ first, last }: LsnRange): Lsn {
   return first + ((last - first) >>> 1);
 }
 
@@ -37,8 +37,8 @@ async function look(
   partition: Searched,
   { origin, n }: Dot,
   start: Lsn,
-  { first, last }: Stretch,
-): Promise<Stretch | undefined> {
+  { first, last }: LsnRange,
+): Promise<LsnRange | undefined> {
   let lsn = start;
   for (let bytesMax = PROBE_BYTES; lsn <= last; bytesMax = Math.min(2 * bytesMax, PROBE_BYTES_MAX)) {
     const entries = await partition.read(lsn, bytesMax);

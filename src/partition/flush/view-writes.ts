@@ -52,7 +52,7 @@ export function writeViews(
   writeState(partition, before, after, batch);
   const old = before?.visible;
   const now = after.visible;
-  // Also when it shows the same as before: buildExpiryIndex leaves every dirty item to the feeder.
+  // Also when it shows the same as before: buildExpiryIndex leaves every dirty item to the flusher.
   if (indexing.keepsExpiry) writeExpiry(partition, old, now, batch);
   if (old === now) return;
   const { postings } = indexing;

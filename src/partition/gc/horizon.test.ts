@@ -53,7 +53,7 @@ test('it comes back from the store as it was', () => {
   const forgetful = new CollectionHorizon(undefined);
   const next = horizon(at([1, 5], [1023, 2 ** 40]), 1, 1023);
   forgetful.reach(next);
-  forgetful.fed(next);
+  forgetful.flushed(next);
   expect(forgetful.unfed).toBeUndefined();
   const loaded = new CollectionHorizon(encodeHorizon(next));
   expect(loaded.unfed).toBeUndefined();

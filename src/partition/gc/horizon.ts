@@ -31,12 +31,12 @@ const FORMAT = 1;
 export class CollectionHorizon {
   #at: Horizon | undefined;
   /** What the store has. */
-  #fed: Horizon | undefined;
+  #flushed: Horizon | undefined;
   #heard: Horizon | undefined;
 
   constructor(stored: Buffer | undefined, heard?: Buffer) {
     this.#at = stored && decodeHorizon(stored);
-    this.#fed = this.#at;
+    this.#flushed = this.#at;
     this.#heard = heard && decodeHorizon(heard);
   }
 
@@ -61,11 +61,11 @@ export class CollectionHorizon {
 
   /** What the store does not have yet. */
   get unfed(): Horizon | undefined {
-    return this.#at === this.#fed ? undefined : this.#at;
+    return this.#at === this.#flushed ? undefined : this.#at;
   }
 
-  fed(horizon: Horizon): void {
-    this.#fed = horizon;
+  flushed(horizon: Horizon): void {
+    this.#flushed = horizon;
   }
 
   /**

@@ -30,7 +30,7 @@ export function leftoversOf(item: HeldItem): Leftovers | undefined {
   const conflicts = conflictsOf(state, isLosing);
   return {
     siblings: state.siblings.length - (visible === undefined ? 0 : 1),
-    tombstones: state.dead.length,
+    tombstones: state.tombstones.length,
     conflicts: conflicts.length,
     undecided: conflicts.filter(({ isReferred }) => isReferred !== true).length,
     isSuppressed: isLosing,
@@ -40,10 +40,11 @@ export function leftoversOf(item: HeldItem): Leftovers | undefined {
 
 /** One of the deletes of the only mark, when nothing else is left over. */
 function onlyDelete(state: ItemState): Dot | undefined {
-  const { siblings, dead, pending } = state;
-  if (dead.length !== 1 || siblings.length > 1 || pending !== undefined || hasConflictBook(state)) return;
+  const { siblings, tombstones, pending } = state;
+  if (tombstones.length !== 1 || siblings.length > 1 || pending !== undefined || hasConflictBook(state))
+    return;
   if (state.withdrawn !== undefined || state.contested !== undefined) return;
-  return siblings[0]?.patch?.context === undefined ? dead[0]?.deletes[0] : undefined;
+  return siblings[0]?.patch?.context === undefined ? tombstones[0]?.deletes[0] : undefined;
 }
 
 const FORMAT = 1;

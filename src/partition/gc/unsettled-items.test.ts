@@ -15,8 +15,8 @@ const KEYS = [itemKey('05', 'one'), itemKey('05', 'two')] as const;
 const NONE = { siblings: 0, tombstones: 0, conflicts: 0, undecided: 0 };
 
 function deleted(key: HeldItem['key']): HeldItem {
-  const dead = [{ incarnation: 1, deletes: [{ origin: 1, n: 1 }] }];
-  return { key, state: { ...EMPTY_ITEM, dead }, visible: undefined, lsn: 1 };
+  const tombstones = [{ incarnation: 1, deletes: [{ origin: 1, n: 1 }] }];
+  return { key, state: { ...EMPTY_ITEM, tombstones }, visible: undefined, lsn: 1 };
 }
 
 test('what was deleted is counted, and nobody who asks for conflicts meets it', () => {

@@ -4,11 +4,13 @@ import type { Log, PartitionNumber } from '../../log/index.ts';
 import type { UniqueKeys } from '../../resource/index.ts';
 import type { Runtime, SpareTime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
-import type { CollectorOptions } from '../gc/collector.ts';
+import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
 import type { ExpiryOptions } from '../ttl/expiry.ts';
-import type { Descent } from './descent.ts';
+import type { SplitLineage } from './split-lineage.ts';
 
-export interface PartitionHostOptions extends Pick<CollectorOptions, 'mayExpire'>, Partial<ExpiryOptions> {
+export interface PartitionHostOptions
+  extends Pick<GarbageCollectorOptions, 'mayExpire'>,
+    Partial<ExpiryOptions> {
   readonly runtime: Runtime;
   /** For hosts that share an event loop. Default: one of its own. */
   readonly spareTime?: SpareTime | undefined;
@@ -41,15 +43,15 @@ export interface PartitionRules {
   readonly defaultTtl?: number | undefined;
   readonly uniqueKeys?: UniqueKeys | undefined;
   /** Undefined for a partition that its container was made with. */
-  readonly descent?: Descent | undefined;
+  readonly descent?: SplitLineage | undefined;
   /** Whether entries say what they replaced. */
   readonly keepsHistory?: boolean;
 }
 
 /** A partition that is to take over a part of another one. */
-export interface Heir {
+export interface SplitChild {
   readonly number: PartitionNumber;
   readonly origin: Origin;
   readonly indexer: Indexer;
-  readonly rules: PartitionRules & { readonly descent: Descent };
+  readonly rules: PartitionRules & { readonly descent: SplitLineage };
 }

@@ -9,7 +9,7 @@ import { MemoryStoreState, type Store } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { conversionPercent } from '../indexing/index-conversion.ts';
 import type { Intent } from '../write/intent.ts';
-import type { Heir } from './host-options.ts';
+import type { SplitChild } from './host-options.ts';
 import { clearViews, storedPartitions } from './stored-partitions.ts';
 
 const real = createNodeRuntime();
@@ -97,7 +97,7 @@ function holdNextBatch(store: Store) {
   return { reached: reached.promise, go: go.resolve };
 }
 
-const heirs = (defaultTtl?: number): Heir[] =>
+const heirs = (defaultTtl?: number): SplitChild[] =>
   [
     { min: '', max: '80' },
     { min: '80', max: 'FF' },
@@ -212,8 +212,8 @@ test('a transaction that reads while its partition is dropped breaks no invarian
 test('an heir that still grows when it is to succeed applies each entry once', async () => {
   const { host, partition, store, log } = await PartitionNode.open({ number: 1 });
   await partition.write(key('a'), () => put('a'));
-  const [before] = heirs(10) as [Heir];
-  const [after] = heirs() as [Heir];
+  const [before] = heirs(10) as [SplitChild];
+  const [after] = heirs() as [SplitChild];
   await host.grow(before);
   // The rule ends, and the removal of its mark waits for the disk.
   const synced = signal();
@@ -246,7 +246,7 @@ test('an heir that was split before it served here leaves no views behind', asyn
     host: { runtime: { ...real, after } },
   });
   await fill({ host, partition }, 3);
-  const [skipped, other] = heirs() as [Heir, Heir];
+  const [skipped, other] = heirs() as [SplitChild, SplitChild];
   await host.grow(skipped);
   await host.drain();
   expect(await storedPartitions(store)).toEqual([1, 2]);

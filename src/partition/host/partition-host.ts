@@ -4,7 +4,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import { type Cancel, SpareTime, Turns } from '../../runtime/index.ts';
+import { type Cancel, CooperativeScheduler, SpareTime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
 import { ItemCache } from '../cache/item-cache.ts';
 import { type ItemVersions, readVersions } from '../changes/all-versions.ts';
@@ -12,17 +12,17 @@ import type { ChangesRequest } from '../changes/change-scan.ts';
 import { type ChangedItems, readNewest } from '../changes/newest-versions.ts';
 import { decodePosition } from '../codec/record.ts';
 import { expiryMarkKey, positionKey, stateKey } from '../codec/store-key.ts';
-import { ViewFeeder } from '../flush/view-feeder.ts';
-import { Collector } from '../gc/collector.ts';
+import { Flusher } from '../flush/flusher.ts';
+import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
 import { needsConversion } from '../indexing/index-conversion.ts';
 import { VectorMemory } from '../indexing/vector-views.ts';
 import { Partition } from '../partition.ts';
-import { openSource, type SourceMeans, type SourceView } from '../read/partition-source.ts';
+import { openSource, type SourceDependencies, type SourceView } from '../read/partition-source.ts';
 import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
 import { buildExpiryIndex, hasExpiryIndex } from '../ttl/expiry-index.ts';
 import { PartitionLog } from '../write/partition-log.ts';
-import type { Heir, PartitionHostOptions, PartitionRules } from './host-options.ts';
+import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import { clearViews, storedPartitions } from './stored-partitions.ts';
 
 interface Growing {
@@ -52,15 +52,15 @@ const BLOCK_CACHE_SHARE = 4;
 /** Some 180,000 vectors of 256 dimensions, or 35,000 of 1,536, with their graphs. */
 const VECTOR_BYTES_MAX = 256 * 1024 * 1024;
 
-/** All physical partitions of one region's node: they share its log, store, cache and feeder. */
+/** All physical partitions of one region's node: they share its log, store, cache and flusher. */
 export class PartitionHost implements PartitionTable {
   readonly #options: PartitionHostOptions;
   readonly #cache: ItemCache;
-  readonly #means: SourceMeans;
+  readonly #dependencies: SourceDependencies;
   readonly #vectorMemory: VectorMemory;
   readonly #compactor: IndexCompactor;
-  readonly #feeder: ViewFeeder;
-  readonly #collector: Collector;
+  readonly #flusher: Flusher;
+  readonly #collector: GarbageCollector;
   readonly #partitions = new Map<PartitionNumber, Partition>();
   /** Those that are to take over from others, and do not serve yet. */
   readonly #growing = new Map<PartitionNumber, Promise<Growing>>();
@@ -75,23 +75,23 @@ export class PartitionHost implements PartitionTable {
   constructor(options: PartitionHostOptions) {
     this.#options = options;
     this.#cache = new ItemCache(options.cacheBytesMax);
-    this.#means = {
+    this.#dependencies = {
       blocks: new WeightedCache(options.cacheBytesMax / BLOCK_CACHE_SHARE),
-      turn: new Turns(options.runtime).begin(),
+      turn: new CooperativeScheduler(options.runtime).begin(),
     };
-    this.#collector = new Collector({
+    this.#collector = new GarbageCollector({
       ...options,
-      turn: this.#means.turn,
-      room: () => this.#feeder.room(BACKGROUND_SHARE),
+      turn: this.#dependencies.turn,
+      backpressure: () => this.#flusher.backpressure(BACKGROUND_SHARE),
     });
     this.#vectorMemory = new VectorMemory(options.vectorBytesMax ?? VECTOR_BYTES_MAX);
     const { spareTime = new SpareTime(options.runtime) } = options;
     this.#compactor = new IndexCompactor({
       ...options,
       spareTime,
-      onMerged: (partition) => this.#feeder.markBehind(partition),
+      onMerged: (partition) => this.#flusher.markBehind(partition),
     });
-    this.#feeder = new ViewFeeder({
+    this.#flusher = new Flusher({
       ...options,
       spareTime,
       batchItems: options.batchItems ?? BATCH_ITEMS,
@@ -121,7 +121,7 @@ export class PartitionHost implements PartitionTable {
     await round;
     this.#growing.delete(number);
     log.settle();
-    await catchUp(growing, async () => this.#feeder.room());
+    await catchUp(growing, async () => this.#flusher.backpressure());
     this.#enter(partition);
     await this.setDefaultTtl(partition, rules.defaultTtl);
     return partition;
@@ -147,9 +147,9 @@ export class PartitionHost implements PartitionTable {
       indexer,
       uniqueKeys,
       vectorViews: { runtime, memory: this.#vectorMemory },
-      onDirty: (...change) => this.#feeder.markDirty(...change),
-      room: () => this.#feeder.room(),
-      turn: this.#means.turn,
+      onDirty: (...change) => this.#flusher.markDirty(...change),
+      backpressure: () => this.#flusher.backpressure(),
+      turn: this.#dependencies.turn,
       admitWrite: this.#options.admitWrite,
       expiryMs: this.#options.expiryMs ?? (() => runtime.nowMs()),
       endsByEntry: this.#options.endsByEntry,
@@ -158,9 +158,9 @@ export class PartitionHost implements PartitionTable {
     partition.keepsHistory = keepsHistory;
     // Whatever recovery feeds has to be in the order of deadlines too.
     partition.expiry.isIndexed = hasExpiryIndex(store, number);
-    if (log.head() > partition.fed.lsn + 1) {
+    if (log.head() > partition.flushed.lsn + 1) {
       throw new LogDamagedError(
-        `partition ${number}: the log starts at ${log.head()}, the store ends at ${partition.fed.lsn}`,
+        `partition ${number}: the log starts at ${log.head()}, the store ends at ${partition.flushed.lsn}`,
       );
     }
     await partition.load();
@@ -175,9 +175,9 @@ export class PartitionHost implements PartitionTable {
     const { number } = partition;
     this.#partitions.set(number, partition);
     for (const listener of this.#openedListeners) listener(number, parent);
-    if (needsConversion(partition)) this.#feeder.markConverting(partition);
+    if (needsConversion(partition)) this.#flusher.markConverting(partition);
     // Also one without items says how far it has come: else it would go through all of its log at each start.
-    if (parent !== undefined) this.#feeder.markBehind(partition);
+    if (parent !== undefined) this.#flusher.markBehind(partition);
   }
 
   /**
@@ -196,7 +196,7 @@ export class PartitionHost implements PartitionTable {
    * Makes the views of a partition that is to take over a part of one that serves, from what that one has
    * written so far, while others have their turn. To be repeated, or to be followed by `succeed`.
    */
-  async grow(heir: Heir): Promise<void> {
+  async grow(heir: SplitChild): Promise<void> {
     const { number, origin, indexer, rules } = heir;
     assert(!this.#partitions.has(number), 'what serves has grown up');
     let growing = this.#growing.get(number);
@@ -210,8 +210,8 @@ export class PartitionHost implements PartitionTable {
     partition.keepsHistory = rules.keepsHistory ?? false;
     await this.setDefaultTtl(partition, rules.defaultTtl);
     const pause = async () => {
-      await this.#means.turn();
-      await this.#feeder.room(BACKGROUND_SHARE);
+      await this.#dependencies.turn();
+      await this.#flusher.backpressure(BACKGROUND_SHARE);
     };
     try {
       await catchUp(grown, pause, GROWING_CHUNK_BYTES);
@@ -226,7 +226,7 @@ export class PartitionHost implements PartitionTable {
    * is made after they serve. What waits for the partition, and what is written to it from here on, is
    * refused with `PartitionKeyRangeGone`: it has not happened, and can be tried again with the heirs.
    */
-  async succeed(parent: PartitionNumber, heirs: readonly Heir[]): Promise<void> {
+  async succeed(parent: PartitionNumber, heirs: readonly SplitChild[]): Promise<void> {
     const before = this.#partitions.get(parent);
     assert(before !== undefined, 'only what is open is succeeded');
     const moved = new DatabaseError('PartitionKeyRangeGone', 'The partition was split.');
@@ -252,7 +252,7 @@ export class PartitionHost implements PartitionTable {
   }
 
   /** A region that hears of two splits at once has grown partitions for the first that will never serve. */
-  async #retireSkipped(heirs: readonly Heir[], reason: DatabaseError): Promise<void> {
+  async #retireSkipped(heirs: readonly SplitChild[], reason: DatabaseError): Promise<void> {
     for (const number of heirs.flatMap(({ rules }) => rules.descent?.ancestors ?? [])) {
       const growing = this.#growing.get(number);
       if (growing === undefined) continue;
@@ -280,7 +280,7 @@ export class PartitionHost implements PartitionTable {
   async #forgetViews(partition: Partition): Promise<void> {
     partition.cache.clear();
     // A batch under way may still hold keys of it; later ones will not.
-    await this.#feeder.batchEnd();
+    await this.#flusher.batchEnd();
     await this.#compactor.leave(partition);
     await clearViews(this.#options.store, partition.number);
   }
@@ -320,7 +320,7 @@ export class PartitionHost implements PartitionTable {
     this.#growing.delete(number);
     const wasOpen = this.#partitions.delete(number);
     partition.end(reason);
-    this.#feeder.forget(partition);
+    this.#flusher.forget(partition);
     if (wasOpen) for (const listener of this.#droppedListeners) listener(number);
   }
 
@@ -335,7 +335,7 @@ export class PartitionHost implements PartitionTable {
   setIndexer(partition: Partition, indexer: Indexer): void {
     if (partition.indexer === indexer || partition.isEnded) return;
     partition.indexer = indexer;
-    if (needsConversion(partition)) this.#feeder.markConverting(partition);
+    if (needsConversion(partition)) this.#flusher.markConverting(partition);
   }
 
   /**
@@ -354,7 +354,7 @@ export class PartitionHost implements PartitionTable {
       expiry.isIndexed = false;
       await store.write([{ key: expiryMarkKey(partition.number), value: undefined }]);
     } else if (expiry.defaultTtl !== undefined && !expiry.isIndexed) {
-      const build = { partition, store, batchEnd: () => this.#feeder.batchEnd() };
+      const build = { partition, store, batchEnd: () => this.#flusher.batchEnd() };
       expiry.building = buildExpiryIndex(build)
         .catch(this.#failUnlessStopped)
         .finally(() => {
@@ -385,13 +385,13 @@ export class PartitionHost implements PartitionTable {
   }
 
   /** Resolves when the store has caught up enough for another write; undefined when it has. */
-  room(): Promise<void> | undefined {
-    return this.#feeder.room();
+  backpressure(): Promise<void> | undefined {
+    return this.#flusher.backpressure();
   }
 
   /** Not to be written to; see `SourceView`. */
   openSource(partition: Partition, view: SourceView = {}): Promise<QuerySource> {
-    return openSource(partition, this.#options.store, this.#means, view);
+    return openSource(partition, this.#options.store, this.#dependencies, view);
   }
 
   /** See all-versions.ts. */
@@ -419,14 +419,14 @@ export class PartitionHost implements PartitionTable {
 
   /** Resolves when the store has everything that was acknowledged before the call. */
   drain(): Promise<void> {
-    return this.#feeder.drain();
+    return this.#flusher.drain();
   }
 
   /** Bytes held in memory for items: cached, waiting for the store, and their vectors. */
   memory(): { readonly cachedBytes: number; readonly dirtyBytes: number; readonly vectorBytes: number } {
     return {
       cachedBytes: this.#cache.bytes,
-      dirtyBytes: this.#feeder.dirtyBytes,
+      dirtyBytes: this.#flusher.dirtyBytes,
       vectorBytes: this.#vectorMemory.bytes,
     };
   }
@@ -448,9 +448,9 @@ export class PartitionHost implements PartitionTable {
 
   /** Feeds the store what is left; the log and the store stay open, they are the caller's. */
   async close(): Promise<void> {
-    await this.#feeder.drain();
+    await this.#flusher.drain();
     this.#endAll();
-    await this.#feeder.stop();
+    await this.#flusher.stop();
     await this.#compactor.stop();
     this.#removeLogListener();
   }
@@ -469,7 +469,7 @@ export class PartitionHost implements PartitionTable {
   async abandon(): Promise<void> {
     this.#endAll();
     this.#removeLogListener();
-    await this.#feeder.stop();
+    await this.#flusher.stop();
     await this.#compactor.stop();
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Merges the runs of indexes in the background. Each batch of the feeder leaves a run, and a query looks
+ * Merges the runs of indexes in the background. Each batch of the flusher leaves a run, and a query looks
  * into all of them, so runs of a size are merged when there are several: then there are few, and an item is
  * rewritten once for each tier, the number of which grows with the logarithm of the container.
  *
- * A merger is written under an id that no manifest names, a piece at a time; it counts from the feeder's next
- * batch on, whose manifest names it in place of what it was made from.
+ * A merger is written under an id that no manifest names, a piece at a time; it counts from the flusher's
+ * next batch on, whose manifest names it in place of what it was made from.
  */
 import { assert } from '../../base/index.ts';
 import { encodeFences, RunBuilder, RunMerger } from '../../index/index.ts';

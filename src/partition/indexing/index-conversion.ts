@@ -1,6 +1,6 @@
 /**
  * A change of a container's indexing policy changes which terms items have. The index is converted in place,
- * item by item in the order of their numbers, a part with each batch of the feeder: the terms that an item
+ * item by item in the order of their numbers, a part with each batch of the flusher: the terms that an item
  * loses are taken away, those that it gains are added. Up to where that has come is written in the same
  * batch, so at every moment it is known by which rules any stored item has its terms.
  *

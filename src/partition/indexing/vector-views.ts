@@ -15,7 +15,7 @@ import { readVector, VectorIndex } from '../../index/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import type { VectorEmbedding } from '../../resource/index.ts';
-import { type Runtime, Turns } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { Nearest, NearestRequest, QuerySource } from '../../scan/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
 
@@ -164,7 +164,7 @@ class VectorView {
   readonly #embedding: VectorEmbedding;
   readonly #changes: ChangeHistory;
   readonly #options: VectorViewsOptions;
-  readonly #turns: Turns;
+  readonly #turns: CooperativeScheduler;
   #index: VectorIndex | undefined;
   /** The moment whose items the index has. */
   #position: Lsn = 0;
@@ -179,7 +179,7 @@ class VectorView {
     this.#embedding = embedding;
     this.#changes = changes;
     this.#options = options;
-    this.#turns = new Turns(options.runtime);
+    this.#turns = new CooperativeScheduler(options.runtime);
   }
 
   get bytes(): number {

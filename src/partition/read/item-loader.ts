@@ -18,7 +18,7 @@ export function loadItem(store: Reader, partition: PartitionNumber, key: ItemKey
   const state = decodeState(record);
   if (typeof state === 'number') {
     const visible = loadDocument(store, partition, state);
-    return { key, state: { siblings: [visible], dead: [] }, visible, lsn: 0 };
+    return { key, state: { siblings: [visible], tombstones: [] }, visible, lsn: 0 };
   }
   if (isSuppressedState(record)) return { key, state, visible: undefined, lsn: 0 };
   const [best, ...losers] = state.siblings;

@@ -32,8 +32,8 @@ export function holdersOf(partition: Partition, { key, loser }: OpenConflict): r
 export function hasGivenWay(partition: Partition, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
   if (partition.unique === undefined || item === undefined || loser.isTombstone === true) return false;
-  const { siblings, dead } = item.state;
-  if (dead.some(({ incarnation }) => incarnation === loser.incarnation)) return false;
+  const { siblings, tombstones } = item.state;
+  if (tombstones.some(({ incarnation }) => incarnation === loser.incarnation)) return false;
   // What gave way and was ended is carried as a create. So is the loser of two creates, of whose item no
   // trace may be left: in doubt it gave way, since procedures drop a write whose item they are told is gone.
   return isSuppressed(item) || (loser.isCreate && siblings.length === 0);
@@ -49,9 +49,9 @@ export function contestedItems({ unique }: Partition, { key, loser }: OpenConfli
 export function contendersOf(partition: Partition, conflict: OpenConflict): readonly Dot[] {
   const dots = [conflict.loser.dot];
   for (const key of contestedItems(partition, conflict)) {
-    const { siblings = [], buried = [], dead = [] } = partition.lookup(key)?.state ?? {};
+    const { siblings = [], buried = [], tombstones = [] } = partition.lookup(key)?.state ?? {};
     for (const { dot } of [...siblings, ...buried]) dots.push(dot);
-    for (const { incarnation, deletes } of dead) {
+    for (const { incarnation, deletes } of tombstones) {
       if (incarnation === conflict.loser.incarnation) dots.push(...deletes);
     }
   }

@@ -69,7 +69,7 @@ export interface SourceView {
 }
 
 /** What sources share. */
-export interface SourceMeans {
+export interface SourceDependencies {
   readonly blocks: BlockCache;
   /** Lets other work of the process run. */
   readonly turn: () => Promise<void>;
@@ -82,7 +82,7 @@ export interface SourceMeans {
 export async function openSource(
   partition: Partition,
   store: Store,
-  means: SourceMeans,
+  dependencies: SourceDependencies,
   view: SourceView,
 ): Promise<QuerySource> {
   if (partition.expiry.building !== undefined) await partition.expiry.building;
@@ -90,7 +90,7 @@ export async function openSource(
   // The views of one that has ended may go at any time, and its order of deadlines may be unfinished.
   partition.demandOpen();
   // All of one moment, though there is more in it than others should have to wait for.
-  const source = new PartitionSource(partition, store, means, view);
+  const source = new PartitionSource(partition, store, dependencies, view);
   const unstored = partition.dirty.list();
   const shown = view.withExpired === true ? (put?: StoredPut) => put : partition.expiry.asOfNow();
   const { indexer } = partition;
@@ -136,7 +136,7 @@ class PartitionSource implements QuerySource {
   #loaded = 0;
   readonly #withUnindexed: boolean;
 
-  constructor(partition: Partition, store: Store, { blocks, turn }: SourceMeans, view: SourceView) {
+  constructor(partition: Partition, store: Store, { blocks, turn }: SourceDependencies, view: SourceView) {
     this.#withUnindexed = view.withUnindexed === true;
     this.#number = partition.number;
     this.#blocks = blocks;
@@ -218,7 +218,7 @@ class PartitionSource implements QuerySource {
   scanIndex(scan: IndexScope & { reverse?: boolean; after?: Posting }): PostingCursor {
     const reverse = scan.reverse === true;
     const range = termRange(scan);
-    const after = placeAfter(scan);
+    const after = positionAfter(scan);
     const added = () => this.#postings.scan({ ...range, after, reverse });
     const parts = this.#reader.scan({ ...range, reverse, ...(after === undefined ? {} : { after }) });
     const postings = new StoredPostings(parts, this.#passing);
@@ -228,7 +228,7 @@ class PartitionSource implements QuerySource {
 
   scanIndexNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
     const range = termRange(scan);
-    const after = placeAfter(scan);
+    const after = positionAfter(scan);
     const parts = this.#reader.scan(after === undefined ? range : { ...range, after });
     const stored = new StoredNumbers(parts, this.#passing);
     if (this.#dirty.size === 0) return stored;
@@ -395,7 +395,7 @@ function termRange({ pathId, range }: IndexScope) {
   return { path, from: path + textOf(range.from), to: path + textOf(range.to) };
 }
 
-function placeAfter({ pathId, after }: IndexScope & { after?: Posting }): TermPosting | undefined {
+function positionAfter({ pathId, after }: IndexScope & { after?: Posting }): TermPosting | undefined {
   return after && { term: textOf(pathId) + textOf(after.value), number: after.number };
 }
 

@@ -97,8 +97,8 @@ async function perform(world: Expiring, one: Step): Promise<void> {
       return;
     case 'feed': {
       // Also while it is under way.
-      const fed = host.drain();
-      if (one[1]) await fed;
+      const flushed = host.drain();
+      if (one[1]) await flushed;
       return;
     }
     case 'collect':

@@ -100,7 +100,7 @@ export class DueItems {
   }
 
   /** The store now holds the item. */
-  fed(item: DirtyItem): void {
+  flushed(item: DirtyItem): void {
     if (this.#asOf === undefined && this.#changed === undefined) return;
     const before = item.stored?.visible;
     const after = item.peek().visible;

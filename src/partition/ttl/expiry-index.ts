@@ -10,7 +10,7 @@ const CHUNK = 500;
 export interface ExpiryBuild {
   readonly partition: Partition;
   readonly store: Store;
-  /** Resolves when no batch of the feeder is under way that began before the call. */
+  /** Resolves when no batch of the flusher is under way that began before the call. */
   readonly batchEnd: () => Promise<void>;
 }
 
@@ -21,7 +21,7 @@ export function hasExpiryIndex(store: Store, partition: number): boolean {
 
 /**
  * Puts the items that the store already has in order of their deadlines; those that are written meanwhile are
- * the feeder's. Resolves when all are there.
+ * the flusher's. Resolves when all are there.
  */
 export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBuild): Promise<void> {
   const { number } = partition;
@@ -36,7 +36,7 @@ export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBui
     const found = await readDocuments(store, number, after);
     const batch = store.batch();
     for (const { key, put } of found) {
-      // What has changed since is the feeder's; what changes from here on it writes after this.
+      // What has changed since is the flusher's; what changes from here on it writes after this.
       const visible = partition.lookup(key)?.visible;
       const isSame = visible !== undefined && etagOf(visible) === etagOf(put) && !partition.dirty.has(key);
       if (isSame) writeExpiry(number, undefined, put, batch);

@@ -77,12 +77,12 @@ export class ExpiryRule {
   }
 }
 
-interface Place {
+interface ExpiryPosition {
   readonly isOwn: boolean;
   readonly ms: number;
 }
 
-function placeOf({ time, ttl }: StoredPut): Place | undefined {
+function placeOf({ time, ttl }: StoredPut): ExpiryPosition | undefined {
   if (ttl === NEVER) return undefined;
   return ttl === undefined
     ? { isOwn: false, ms: unixMs(time) }

@@ -2,7 +2,7 @@ import { ORIGIN_MAX, type Origin, type VersionVector } from '../../causality/ind
 import type { Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation } from '../../merge/index.ts';
 import type { Position } from '../codec/record.ts';
-import type { Descent } from '../host/descent.ts';
+import type { SplitLineage } from '../host/split-lineage.ts';
 
 /**
  * Incarnations are insertion sequence times this, plus the origin: unique in the world, rising with
@@ -26,7 +26,11 @@ export class AppliedPosition implements Position {
   /** The last of the sequence that was given out. Not stored: transactions end with the process. */
   #taken = 0;
 
-  constructor(start: Position, origin: Origin, descent: Pick<Descent, 'ancestors' | 'share'> | undefined) {
+  constructor(
+    start: Position,
+    origin: Origin,
+    descent: Pick<SplitLineage, 'ancestors' | 'share'> | undefined,
+  ) {
     this.lsn = start.lsn;
     this.vector = start.vector.clone();
     this.time = start.time;

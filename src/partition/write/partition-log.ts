@@ -2,7 +2,7 @@ import { assert } from '../../base/index.ts';
 import type { Log, Lsn, PartitionNumber } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { withoutOthers } from '../codec/entry.ts';
-import { holds } from '../host/descent.ts';
+import { holds } from '../host/split-lineage.ts';
 
 /**
  * The log of one partition: for one that came from a split, the whole log of its parent, and its own behind

@@ -20,7 +20,7 @@ import type { KeyWatch, KeyWatches } from './key-watches.ts';
 import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 
 /** Where a transaction would stand in the log if it were committed now. */
-export interface Standpoint {
+export interface CommitPoint {
   /** Of the last entry before it. */
   readonly lsn: Lsn;
   /** The rule by which items are shown, as of then: see ExpiryRule. */
@@ -53,15 +53,15 @@ export interface TransactionHost {
   /** What readers see of an item now. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
-  standpoint(): Standpoint;
+  commitPoint(): CommitPoint;
   /** The number of a new item, which is its own from now on: a script may write its rid into others. */
   takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
   readonly watches: Pick<KeyWatches, 'begin'>;
   /** Undefined when the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
-  /** Makes the drafts one entry at `standpoint`, which is still the present one. */
-  commitDrafts(drafts: readonly ItemDraft[], standpoint: Standpoint): Promise<Lsn>;
+  /** Makes the drafts one entry at `commitPoint`, which is still the present one. */
+  commitDrafts(drafts: readonly ItemDraft[], commitPoint: CommitPoint): Promise<Lsn>;
 }
 
 /** What a transaction's own writes change in what queries find. */
@@ -100,7 +100,7 @@ export class Transaction {
   readonly #touched = new Map<ItemKey, Touched>();
   /** Unique values of what it has written. */
   readonly #ownValues = new Map<UniqueValue, ItemKey>();
-  #standpoint: Standpoint;
+  #commitPoint: CommitPoint;
   /** Of the items that it has written, as they are in it. */
   #writtenBytes = 0;
   #watch: KeyWatch | undefined;
@@ -111,7 +111,7 @@ export class Transaction {
   constructor(host: TransactionHost, epk: EffectivePartitionKey) {
     this.#host = host;
     this.epk = epk;
-    this.#standpoint = host.standpoint();
+    this.#commitPoint = host.commitPoint();
   }
 
   /** The item as this transaction sees it, its own writes included. */
@@ -206,7 +206,7 @@ export class Transaction {
   }
 
   #render({ initial }: Touched, created: Incarnation | undefined, intent: PutIntent): StoredPut {
-    const { stamp } = this.#standpoint;
+    const { stamp } = this.#commitPoint;
     const incarnation = created ?? initial?.incarnation;
     assert(incarnation !== undefined, 'an item that is not created was there');
     const body = intent.render({ ...stamp, incarnation });
@@ -256,11 +256,11 @@ export class Transaction {
    */
   commit({ hasWaited = false } = {}): Promise<TransactionOutcome> {
     this.#end();
-    const now = this.#host.standpoint();
+    const now = this.#host.commitPoint();
     const changedAt = hasWaited || !this.#isAt(now) ? this.#changedAt(now) : undefined;
     if (changedAt !== undefined) return this.#refuse(changedAt);
     if (!this.#isAt(now)) {
-      this.#standpoint = now;
+      this.#commitPoint = now;
       if (!this.#renderAgain()) return this.#refuse(now.lsn);
     }
     const drafts: ItemDraft[] = [];
@@ -270,8 +270,8 @@ export class Transaction {
       drafts.push({ key, before, endsOld, put: intent && shown, edits, verdict });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
-    if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#standpoint.lsn, puts }));
-    return this.#host.commitDrafts(drafts, this.#standpoint).then((lsn) => ({ lsn, puts }));
+    if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#commitPoint.lsn, puts }));
+    return this.#host.commitDrafts(drafts, this.#commitPoint).then((lsn) => ({ lsn, puts }));
   }
 
   /**
@@ -279,11 +279,11 @@ export class Transaction {
    * is no more to be trusted than written.
    */
   get isOutdated(): boolean {
-    return this.#changedAt(this.#host.standpoint()) !== undefined;
+    return this.#changedAt(this.#host.commitPoint()) !== undefined;
   }
 
   /** Where something that was read has changed since; undefined when nothing has. */
-  #changedAt(now: Standpoint): Lsn | undefined {
+  #changedAt(now: CommitPoint): Lsn | undefined {
     if (this.#watch?.isChanged === true) return now.lsn;
     for (const [key, { initial }] of this.#touched) {
       const present = this.#host.lookup(key);
@@ -294,11 +294,11 @@ export class Transaction {
     return undefined;
   }
 
-  #isAt({ lsn, defaultTtl }: Standpoint): boolean {
-    return lsn === this.#standpoint.lsn && defaultTtl === this.#standpoint.defaultTtl;
+  #isAt({ lsn, defaultTtl }: CommitPoint): boolean {
+    return lsn === this.#commitPoint.lsn && defaultTtl === this.#commitPoint.defaultTtl;
   }
 
-  /** All writes anew at the present standpoint; false when others have taken their unique values since. */
+  /** All writes anew at the present commitPoint; false when others have taken their unique values since. */
   #renderAgain(): boolean {
     for (const [key, touched] of this.#touched) {
       if (touched.intent === undefined) continue;

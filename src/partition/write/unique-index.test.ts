@@ -330,7 +330,9 @@ async function perform(world: World, one: Step): Promise<void> {
   }
 }
 
-/** Refused exactly when somebody else shows one of the values; then shown, and nobody else comes back by it. */
+/**
+ * Refused exactly when somebody else shows one of the values; then shown, and nobody else comes back by it.
+ */
 async function checkedPut(node: Node, name: string, wanted: Values, more: { ttl?: number }): Promise<void> {
   const fresh = uniqueTexts(KEYS, JSON.parse(JSON.stringify(shape(wanted))) as Record<string, never>);
   const holder = IDS.find((other) => {

@@ -104,7 +104,7 @@ export class UniqueIndex {
   }
 
   /** The store has these. */
-  fed(changes: ClaimChanges): void {
+  flushed(changes: ClaimChanges): void {
     for (const [value, keys] of changes) if (this.#changes.get(value) === keys) this.#changes.delete(value);
   }
 }

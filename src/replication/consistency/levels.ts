@@ -5,7 +5,8 @@
  *                     hold a read lease still, has a write durably (commit-positions.ts, quorum.ts); others
  *                     read while they hold a lease, and show nothing that is not committed everywhere.
  *   BoundedStaleness  each write region refuses writes that would leave another one more than K operations or
- *                     T seconds behind; the others read while a lease says that this is kept (arrears.ts).
+ *                     T seconds behind; the others read while a lease says that this is kept
+ * (replication-lag.ts).
  *   the others        nothing.
  *
  * The account's state, the other regions' positions and the time are handed in; what leaves here are the
@@ -18,11 +19,16 @@ import type { PartitionTable } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { leftOf } from '../pull/lost-writes.ts';
 import { Reports } from '../pull/reports.ts';
-import { type AgeListener, Arrears, type ArrearsOptions, type Backlog } from './arrears.ts';
 import { CommitPositions, type CommitWait } from './commit-positions.ts';
 import { type Lease, LeaseHolder } from './lease-holder.ts';
 import { boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
 import { Quorum, type QuorumView } from './quorum.ts';
+import {
+  type AgeListener,
+  type Backlog,
+  ReplicationLag,
+  type ReplicationLagOptions,
+} from './replication-lag.ts';
 
 /** What the account demands of its regions. */
 export interface LevelDemand {
@@ -42,7 +48,7 @@ export interface LevelDemand {
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
 }
 
-export interface LevelsOptions extends Pick<ArrearsOptions, 'heardBefore'> {
+export interface LevelsOptions extends Pick<ReplicationLagOptions, 'heardBefore'> {
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
   readonly self: Origin;
   readonly table: PartitionTable;
@@ -71,7 +77,7 @@ export class Levels {
   readonly #commits = new Map<PartitionNumber, CommitPositions>();
   /** Partitions in which something waits to be committed. */
   readonly #pending = new Set<PartitionNumber>();
-  readonly #arrears: Arrears;
+  readonly #replicationLag: ReplicationLag;
   /** What was there before this life began to count: it may be committed, and nobody can tell. */
   readonly #floors = new Map<PartitionNumber, VersionVector>();
   readonly #committedListeners = new Set<(partition: PartitionNumber) => void>();
@@ -81,7 +87,7 @@ export class Levels {
   constructor(options: LevelsOptions) {
     this.#options = options;
     this.#quorum = new Quorum(options.self);
-    this.#arrears = new Arrears({
+    this.#replicationLag = new ReplicationLag({
       ...options,
       reports: this.reports,
       nowMs: () => this.#nowMs(),
@@ -181,7 +187,7 @@ export class Levels {
     const vector = this.#options.table.get(number)?.vector;
     if (vector === undefined) return;
     if (parent !== undefined) this.reports.inherit(number, parent);
-    this.#arrears.opened(number, vector.get(this.#options.self), parent);
+    this.#replicationLag.opened(number, vector.get(this.#options.self), parent);
     if (this.#demand.kind !== 'strong') return;
     const positions = parent === undefined ? undefined : this.#commits.get(parent)?.moveOn();
     if (positions === undefined) this.#track(number);
@@ -210,7 +216,7 @@ export class Levels {
     for (const number of numbers) {
       const vector = this.#options.table.get(number)?.vector;
       if (vector === undefined) continue;
-      if (hasOthers) this.#arrears.durable(number, vector.get(this.#options.self));
+      if (hasOthers) this.#replicationLag.durable(number, vector.get(this.#options.self));
       if (this.#demand.kind === 'strong') this.#noteDurable(number);
     }
   }
@@ -226,7 +232,7 @@ export class Levels {
 
   dropped(number: PartitionNumber): void {
     this.reports.forget(number);
-    this.#arrears.dropped(number);
+    this.#replicationLag.dropped(number);
     this.#commits.get(number)?.release();
     this.#commits.delete(number);
     this.#pending.delete(number);
@@ -241,21 +247,21 @@ export class Levels {
    * have, and for how many of them that holds.
    */
   reported(partition: PartitionNumber, origin: Origin, vector: VersionVector, onSeen: AgeListener): boolean {
-    const before = this.#arrears.acknowledged(partition, origin);
+    const before = this.#replicationLag.acknowledged(partition, origin);
     if (!this.reports.learn(partition, origin, vector, this.#nowMs())) return false;
     const after = vector.get(this.#options.self);
     if (after > before) {
-      this.#arrears.ages(partition, before, after, onSeen);
+      this.#replicationLag.ages(partition, before, after, onSeen);
       // Also those that have yet to join: how old is what they lack counts from the day they do.
-      this.#arrears.prune(partition, this.#demand.everybody);
+      this.#replicationLag.prune(partition, this.#demand.everybody);
     }
     if (this.#demand.kind === 'strong') this.#recompute(partition);
     return true;
   }
 
-  /** See Arrears. */
+  /** See ReplicationLag. */
   lacking(origin: Origin, tell: AgeListener): void {
-    this.#arrears.lacking(origin, tell);
+    this.#replicationLag.lacking(origin, tell);
   }
 
   /** What each other member is known to have is forgotten: the membership changed. */
@@ -323,8 +329,8 @@ export class Levels {
     if (this.#demand.kind === 'strong') return this.#quorum.ask(origin, this.#nowMs(), this.#view);
     if (this.#demand.kind === 'none') return 0;
     // It has only just become a member, or the bound was lowered.
-    if (this.#arrears.mostOperations(origin) > this.#demand.operationsMax) return 0;
-    return boundedLeaseMs(this.#arrears.oldestMs(origin), this.#demand.lagMsMax);
+    if (this.#replicationLag.mostOperations(origin) > this.#demand.operationsMax) return 0;
+    return boundedLeaseMs(this.#replicationLag.oldestMs(origin), this.#demand.lagMsMax);
   }
 
   readonly #view: QuorumView = {
@@ -447,7 +453,7 @@ export class Levels {
     const { members, operationsMax, lagMsMax } = this.#demand;
     for (const origin of members) {
       if (origin === this.#options.self) continue;
-      const backlog = this.#arrears.backlog(partition, origin, head);
+      const backlog = this.#replicationLag.backlog(partition, origin, head);
       if (backlog.operations >= operationsMax || backlog.ms >= lagMsMax) return backlog;
     }
     return undefined;

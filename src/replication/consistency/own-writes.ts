@@ -78,12 +78,12 @@ export class OwnWrites {
    */
   ageAfter(acknowledged: number, nowMs: number): number {
     if (acknowledged < this.#since) return Number.POSITIVE_INFINITY;
-    const mark = this.#marks[this.#placeAfter(acknowledged)];
+    const mark = this.#marks[this.#positionAfter(acknowledged)];
     return mark === undefined ? 0 : Math.max(0, nowMs - mark.atMs);
   }
 
   /** Of the first mark with a write after `acknowledged`: every write of a BoundedStaleness account asks. */
-  #placeAfter(acknowledged: number): number {
+  #positionAfter(acknowledged: number): number {
     let [from, to] = [0, this.#marks.length];
     while (from < to) {
       const middle = (from + to) >>> 1;
@@ -100,14 +100,14 @@ export class OwnWrites {
 
   /** Forgets what everybody has. */
   prune(acknowledgedByAll: number): void {
-    const done = this.#placeAfter(acknowledgedByAll);
+    const done = this.#positionAfter(acknowledgedByAll);
     this.#unmarked = this.#marks[done - 1]?.n ?? this.#unmarked;
     if (done > 0) this.#marks.splice(0, done);
   }
 
   /** Tells of the writes after `before` and up to `until`, oldest first, how many became durable when. */
   each(before: number, until: number, tell: (atMs: number, count: number) => void): void {
-    let place = this.#placeAfter(before);
+    let place = this.#positionAfter(before);
     let told = Math.max(before, this.#marks[place - 1]?.n ?? this.#unmarked);
     for (let mark = this.#marks[place]; mark !== undefined && told < until; mark = this.#marks[++place]) {
       const upTo = Math.min(until, mark.n);

@@ -33,11 +33,11 @@ class ScriptedSource {
   async listen(
     network: Network,
     machine: SimulatedMachine,
-    onMessage: (message: Message, answer: Answer) => void,
+    onMessage: (message: Message, answer: Reply) => void,
   ) {
     await network.listen('B', (channel) => {
       this.sessionsAtMs.push(machine.trueMs);
-      const answer = new Answer(channel);
+      const answer = new Reply(channel);
       channel.onFrame((frame) => {
         const message = decodeMessage(frame);
         this.heard.push(message);
@@ -47,7 +47,7 @@ class ScriptedSource {
   }
 }
 
-class Answer {
+class Reply {
   readonly channel: Channel;
   #control = 0;
   #entries = 0;
@@ -66,7 +66,7 @@ class Answer {
 }
 
 /** Region A with one partition that is durable at once, and the source it pulls from. */
-async function world(onMessage: (message: Message, answer: Answer) => void) {
+async function world(onMessage: (message: Message, answer: Reply) => void) {
   const runtime = new SimulatedRuntime({ random: new SeededRandom(1), trace: new Trace() });
   const machine = runtime.forRegion('A');
   const network = createLocalNetwork(machine);
@@ -133,7 +133,7 @@ const missing = entry(3);
 const building = entry(2, new VersionVector([[3, 1]]));
 
 /** Keeps C's write back unless the session began with asking for it. */
-function stubborn(message: Message, answer: Answer): void {
+function stubborn(message: Message, answer: Reply): void {
   if (message.kind === 'ask') answer.say({ ...ANSWER, entryFrames: 1 });
   if (message.kind !== 'hello') return;
   answer.say(welcome);
@@ -174,9 +174,9 @@ test('a source that refuses is asked again, ever more seldom', async () => {
 });
 
 test.each([
-  ['no frame at all', (answer: Answer) => answer.channel.send(Buffer.from('GET / HTTP/1.1'))],
-  ['no entry', (answer: Answer) => answer.give(Buffer.from('GET / HTTP/1.1'))],
-  ['an entry cut short', (answer: Answer) => answer.give(missing.subarray(0, 5))],
+  ['no frame at all', (answer: Reply) => answer.channel.send(Buffer.from('GET / HTTP/1.1'))],
+  ['no entry', (answer: Reply) => answer.give(Buffer.from('GET / HTTP/1.1'))],
+  ['an entry cut short', (answer: Reply) => answer.give(missing.subarray(0, 5))],
 ])('%s ends the session and harms nobody', async (_, send) => {
   const { run, source, replication, failures } = await world((message, answer) => {
     if (message.kind !== 'hello') return;

@@ -16,7 +16,7 @@ export interface Member {
 }
 
 /** A source's answer to a question; see the wire. */
-export type Answer = Extract<PullEvent, { kind: 'answer' }>;
+export type Reply = Extract<PullEvent, { kind: 'answer' }>;
 
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
@@ -46,7 +46,7 @@ export interface PullLinkOptions {
   readonly onKnown: (rows: readonly PositionRow[]) => void;
   /** What this region says of itself when it asks. */
   readonly question: () => Question;
-  readonly onAnswer: (answer: Answer) => void;
+  readonly onAnswer: (answer: Reply) => void;
   readonly onCommitted: (rows: readonly PositionRow[]) => void;
   /** Whether a lease is wanted, which has to be asked for more often than the rest needs. */
   readonly needsLease: () => boolean;

@@ -364,8 +364,8 @@ export class SourceSession {
   tick(nowMs: number): void {
     this.#ticks++;
     // The first word may come a whole round trip after the channel was accepted.
-    const patience = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
-    if (++this.#silentTicks > patience) throw new ProtocolError('the puller fell silent');
+    const ticksMax = this.#peer === undefined ? WELCOME_TICKS : SILENCE_TICKS;
+    if (++this.#silentTicks > ticksMax) throw new ProtocolError('the puller fell silent');
     this.#control.tick();
     if (this.#peer === undefined) return;
     if (this.#ticks % ROWS_TICKS === 0) this.#sendRows(nowMs);

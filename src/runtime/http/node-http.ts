@@ -8,7 +8,7 @@ import {
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
-import { AnswerWriter, isBodiless, KEEP_ALIVE_MS } from './http-answer-writer.ts';
+import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 import { PlainConnections } from './plain-connections.ts';
 
 /**
@@ -245,7 +245,7 @@ class NodeHttpListener {
     }
     const refusal = this.#refusal(REFUSALS[error.code ?? ''] ?? 400);
     const body = Buffer.from(refusal.body ?? '');
-    socket.end(new AnswerWriter().write(refusal, body.length, true, body), 'latin1');
+    socket.end(new ResponseWriter().write(refusal, body.length, true, body), 'latin1');
     // Other refused connections are ended by this time-out at the latest; it does not come twice.
     if (refusal.status === 408) socket.destroySoon();
   }

@@ -8,8 +8,8 @@
  */
 import type { Socket } from 'node:net';
 import type { HttpHandler, HttpRequest, HttpResponse } from './http.ts';
-import { AnswerWriter, isBodiless, KEEP_ALIVE_MS } from './http-answer-writer.ts';
 import { HeadReader, type RequestHead } from './http-head-reader.ts';
+import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 
 /** One timer for all: a socket's own is set anew at each read and write. */
 const SWEEP_MS = 5_000;
@@ -26,21 +26,21 @@ export interface PlainConnectionsOptions {
 }
 
 /** What the connections of a listener share. */
-interface Commons extends PlainConnectionsOptions {
-  readonly writer: AnswerWriter;
+interface ListenerState extends PlainConnectionsOptions {
+  readonly writer: ResponseWriter;
   readonly open: Set<PlainConnection>;
   /** Runs a task when all sockets that have something were read. */
   readonly afterReads: (task: () => void) => void;
 }
 
 export class PlainConnections {
-  readonly #commons: Commons;
+  readonly #commons: ListenerState;
   readonly #sweeps: NodeJS.Timeout;
   #tasks: (() => void)[] = [];
 
   constructor(options: PlainConnectionsOptions) {
     const open = new Set<PlainConnection>();
-    this.#commons = { ...options, writer: new AnswerWriter(), open, afterReads: this.#afterReads };
+    this.#commons = { ...options, writer: new ResponseWriter(), open, afterReads: this.#afterReads };
     this.#sweeps = setInterval(() => {
       for (const connection of open) connection.sweep();
     }, SWEEP_MS).unref();
@@ -78,7 +78,7 @@ export class PlainConnections {
 
 class PlainConnection {
   readonly #socket: Socket;
-  readonly #commons: Commons;
+  readonly #commons: ListenerState;
   readonly #isSecure: boolean;
   readonly #reader = new HeadReader();
   /** A request whose body is still on its way, with all its bytes so far. */
@@ -88,7 +88,7 @@ class PlainConnection {
   /** Since the last request began, or was answered. */
   #sweeps = 0;
 
-  constructor(socket: Socket, commons: Commons) {
+  constructor(socket: Socket, commons: ListenerState) {
     this.#socket = socket;
     this.#commons = commons;
     this.#isSecure = 'encrypted' in socket;

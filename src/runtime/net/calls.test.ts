@@ -1,7 +1,7 @@
 import { serialize } from 'node:v8';
 import { expect, test } from 'vitest';
 import { createNodeRuntime } from '../node-runtime.ts';
-import { answerCalls, Caller, NoAnswerError } from './calls.ts';
+import { answerCalls, Caller, NoResponseError } from './calls.ts';
 import { createLocalNetwork } from './local-network.ts';
 import type { Channel } from './network.ts';
 
@@ -48,7 +48,7 @@ test.each([
   const [asking, silent] = await ends();
   silent.onFrame(() => silent.send(frame));
   const call = new Caller(runtime, asking, () => undefined).call('question', 10_000);
-  await expect(call).rejects.toBeInstanceOf(NoAnswerError);
+  await expect(call).rejects.toBeInstanceOf(NoResponseError);
 });
 
 test('closing fails the calls that wait, and those that come later, at once', async () => {
@@ -60,5 +60,5 @@ test('closing fails the calls that wait, and those that come later, at once', as
   call();
   caller.close();
   call();
-  await expect.poll(() => failures).toEqual([expect.any(NoAnswerError), expect.any(NoAnswerError)]);
+  await expect.poll(() => failures).toEqual([expect.any(NoResponseError), expect.any(NoResponseError)]);
 });

@@ -11,13 +11,13 @@ interface Question {
   readonly question: unknown;
 }
 
-interface Answer {
+interface Reply {
   readonly id: number;
   readonly answer: unknown;
 }
 
 /** No answer came: the channel closed, or the time was up. The other side may have acted or not. */
-export class NoAnswerError extends Error {
+export class NoResponseError extends Error {
   override name = 'NoAnswerError';
 }
 
@@ -37,7 +37,7 @@ export class Caller {
       onClosed();
     };
     channel.onFrame((frame) => {
-      const message = read<Answer>(frame);
+      const message = read<Reply>(frame);
       if (message !== undefined) this.#pending.get(message.id)?.settle(message.answer);
       else {
         channel.close();
@@ -47,9 +47,9 @@ export class Caller {
     channel.onClose(closed);
   }
 
-  /** @throws NoAnswerError after `timeoutMs`, or when the channel closes. */
+  /** @throws NoResponseError after `timeoutMs`, or when the channel closes. */
   call(question: unknown, timeoutMs: number): Promise<unknown> {
-    if (this.#isClosed) return Promise.reject(new NoAnswerError('the channel is closed'));
+    if (this.#isClosed) return Promise.reject(new NoResponseError('the channel is closed'));
     this.#lastId += 1;
     const id = this.#lastId;
     return new Promise((resolve, reject) => {
@@ -65,7 +65,7 @@ export class Caller {
         },
         fail: () => {
           end();
-          reject(new NoAnswerError(`no answer within ${timeoutMs} ms`));
+          reject(new NoResponseError(`no answer within ${timeoutMs} ms`));
         },
       });
       this.#channel.send(serialize({ id, question } satisfies Question));
@@ -98,13 +98,13 @@ export function answerCalls(
       return;
     }
     const { id, question } = message;
-    void answer(question).then((given) => channel.send(serialize({ id, answer: given } satisfies Answer)));
+    void answer(question).then((given) => channel.send(serialize({ id, answer: given } satisfies Reply)));
   });
   channel.onClose(onClosed);
 }
 
 /** Undefined for what is no message: whoever sends that gets no answer, and nothing else comes of it. */
-function read<T extends Question | Answer>(frame: Buffer): T | undefined {
+function read<T extends Question | Reply>(frame: Buffer): T | undefined {
   try {
     const message: unknown = deserialize(frame);
     const isMessage = typeof message === 'object' && message !== null && 'id' in message;

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { isWriterLost, type RegionSight } from './automatic-failover.ts';
+import { isWriterLost, type RegionHealth } from './automatic-failover.ts';
 
-const up = (name: string, ...hears: string[]): RegionSight => ({ name, isServing: true, hears });
-const down = (name: string): RegionSight => ({ name, isServing: false, hears: [] });
+const up = (name: string, ...hears: string[]): RegionHealth => ({ name, isServing: true, hears });
+const down = (name: string): RegionHealth => ({ name, isServing: false, hears: [] });
 
-test.each<[string, boolean, RegionSight[]]>([
+test.each<[string, boolean, RegionHealth[]]>([
   ['all is well', false, [up('A', 'B', 'C'), up('B', 'A', 'C'), up('C', 'A', 'B')]],
   ['it does not serve', true, [down('A'), up('B', 'C'), up('C', 'B')]],
   ['nobody could take its place', false, [down('A'), down('B')]],

@@ -7,7 +7,7 @@ import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts'
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
 /** What is known of a region at one moment. */
-export interface RegionSight {
+export interface RegionHealth {
   readonly name: string;
   readonly isServing: boolean;
   /** Names of the regions that it hears. */
@@ -22,10 +22,10 @@ export const DETECTION_MS = 10_000;
  * Whether the first of the regions is lost: it does not serve, or those others that hear each other hear
  * nothing of it. Of two regions that do not hear each other nobody can say which one is cut off. Pure.
  */
-export function isWriterLost([writer, ...others]: readonly RegionSight[]): boolean {
+export function isWriterLost([writer, ...others]: readonly RegionHealth[]): boolean {
   if (writer === undefined || !others.some(({ isServing }) => isServing)) return false;
   if (!writer.isServing) return true;
-  const hear = (one: RegionSight, other: RegionSight) =>
+  const hear = (one: RegionHealth, other: RegionHealth) =>
     one.hears.includes(other.name) || other.hears.includes(one.name);
   const well = others.filter(({ isServing }) => isServing);
   const together = well.filter((one) => well.some((other) => other !== one && hear(one, other)));
@@ -96,10 +96,10 @@ export class AutomaticFailover {
     return isWriterLost(sights) ? sights[0]?.name : undefined;
   }
 
-  #sights(): Promise<RegionSight[]> {
+  #sights(): Promise<RegionHealth[]> {
     const { directory, status, metrics } = this.#options;
     return Promise.all(
-      servingRegions(directory.state).map(async ({ name }): Promise<RegionSight> => {
+      servingRegions(directory.state).map(async ({ name }): Promise<RegionHealth> => {
         const [told, counted] = await Promise.all([status(name), metrics(name)]);
         const heard = counted?.peers.filter(({ isConnected }) => isConnected) ?? [];
         return { name, isServing: told?.isServing === true, hears: heard.map(({ region }) => region) };

@@ -3,11 +3,11 @@ import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts'
 import type { StartOptions } from '../../config/index.ts';
 import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
 import type { LocalRegionOptions } from '../region/local-region.ts';
-import type { RegionAddresses } from '../region/region-face.ts';
-import type { ClockError } from './fault-book.ts';
+import type { RegionAddresses } from '../region/region-interface.ts';
+import type { ClockError } from './fault-registry.ts';
 
 /** One line of JSON on the child's standard input. */
-export interface RegionBirth {
+export interface RegionProcessConfig {
   readonly region: string;
   readonly paths: LocalRegionOptions['paths'];
   /** Where the parent serves the directory, and where it waits for the child's control channel. */
@@ -25,7 +25,7 @@ export interface RegionBirth {
   readonly latency: StartOptions['latency'];
 }
 
-export type ControlQuestion =
+export type ControlRequest =
   /** Opens the region, which may take long. */
   | { readonly kind: 'open'; readonly faults: readonly ListedLinkFault[]; readonly clock: ClockError }
   /** Takes the region's port. */
@@ -33,7 +33,7 @@ export type ControlQuestion =
   /** Lets clients in. */
   | { readonly kind: 'admit' }
   /** Where everybody listens now: for the other regions, and for clients. */
-  | { readonly kind: 'places'; readonly places: readonly RegionPlace[] }
+  | { readonly kind: 'places'; readonly places: readonly RegionLocation[] }
   | { readonly kind: 'add-fault'; readonly id: string; readonly fault: LinkFault }
   | { readonly kind: 'remove-fault'; readonly id: string }
   | { readonly kind: 'clock'; readonly error: ClockError }
@@ -42,14 +42,14 @@ export type ControlQuestion =
   | { readonly kind: 'collect' }
   | { readonly kind: 'close' };
 
-export interface RegionPlace {
+export interface RegionLocation {
   readonly region: string;
   readonly port: number;
   readonly addresses: RegionAddresses;
 }
 
-export type ControlAnswer =
-  | { readonly kind: 'place'; readonly place: RegionPlace }
+export type ControlResult =
+  | { readonly kind: 'place'; readonly place: RegionLocation }
   | { readonly kind: 'status'; readonly status: RegionStatus }
   | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
   | { readonly kind: 'done' }

@@ -18,7 +18,7 @@ import type { RegionStatus } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/catching-up.ts';
-import { Turns } from './turns.ts';
+import { SerialQueue } from './serial-queue.ts';
 
 /** How things are done to regions, wherever they run. */
 export interface RegionHosts {
@@ -59,7 +59,7 @@ const REMOVAL_MS = 30_000;
 export class RegionChanges {
   readonly #options: RegionChangesOptions;
   /** One change at a time. */
-  readonly #turns = new Turns();
+  readonly #turns = new SerialQueue();
   #isStopped = false;
 
   constructor(options: RegionChangesOptions) {
@@ -289,10 +289,10 @@ export class RegionChanges {
    * Whether all of `into` come to have what `region` wrote, which must have heard that it writes no more;
    * when time is up one of them is enough.
    */
-  async #isDrained(region: string, into: () => readonly string[], patienceMs: number): Promise<boolean> {
+  async #isDrained(region: string, into: () => readonly string[], timeoutMs: number): Promise<boolean> {
     const { runtime, directory, hosts } = this.#options;
     const { revision } = directory.state;
-    const deadlineMs = runtime.monotonicMs() + patienceMs;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
     for (;;) {
       const source = await hosts.status(region);
       const isOver = runtime.monotonicMs() >= deadlineMs;
@@ -312,10 +312,10 @@ export class RegionChanges {
   async #hasAllOf(
     region: string,
     others: () => Promise<readonly RegionStatus[]>,
-    patienceMs: number,
+    timeoutMs: number,
   ): Promise<boolean> {
     const { runtime, hosts } = this.#options;
-    const deadlineMs = runtime.monotonicMs() + patienceMs;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
     for (;;) {
       const goals = await others();
       const own = await hosts.status(region);

@@ -22,42 +22,48 @@ import { endpointsFor } from '../listeners/endpoints.ts';
 import { BODY_BYTES_MAX } from '../listeners/limits.ts';
 import { LocalRegion } from '../region/local-region.ts';
 import { regionDamage } from '../region/region-damage.ts';
-import type { ControlAnswer, ControlQuestion, PortFailure, RegionBirth, RegionPlace } from './control.ts';
+import type {
+  ControlRequest,
+  ControlResult,
+  PortFailure,
+  RegionLocation,
+  RegionProcessConfig,
+} from './control.ts';
 import { latencyOf } from './latency.ts';
 
 export async function runRegionProcess(): Promise<void> {
   // Signals of the terminal reach the whole group; the parent tells us when to stop.
   process.on('SIGINT', () => undefined);
   process.on('SIGTERM', () => undefined);
-  const birth = JSON.parse(await readFirstInputLine()) as RegionBirth;
+  const processConfig = JSON.parse(await readFirstInputLine()) as RegionProcessConfig;
   onParentGone(() => process.exit(0));
-  const child = new RegionProcess(birth);
+  const child = new RegionProcess(processConfig);
   await child.begin();
 }
 
 class RegionProcess {
-  readonly #birth: RegionBirth;
+  readonly #processConfig: RegionProcessConfig;
   readonly #clocks = createAdjustableClocks(createNodeRuntime());
   readonly #runtime = this.#clocks.runtime;
   readonly #tcp: Network;
   readonly #links: LinkConditions;
-  #places: readonly RegionPlace[] = [];
+  #places: readonly RegionLocation[] = [];
   #region: LocalRegion | undefined;
   #listener: HttpListener | undefined;
 
-  constructor(birth: RegionBirth) {
-    this.#birth = birth;
-    this.#tcp = createTcpNetwork(birth.networkSecret);
-    this.#links = new LinkConditions({ runtime: this.#runtime, latencyMs: latencyOf(birth.latency) });
+  constructor(processConfig: RegionProcessConfig) {
+    this.#processConfig = processConfig;
+    this.#tcp = createTcpNetwork(processConfig.networkSecret);
+    this.#links = new LinkConditions({ runtime: this.#runtime, latencyMs: latencyOf(processConfig.latency) });
   }
 
   async begin(): Promise<void> {
-    const control = await this.#tcp.connect(this.#birth.controlAddress);
+    const control = await this.#tcp.connect(this.#processConfig.controlAddress);
     answerCalls(
       control,
       (question) =>
-        this.#answer(question as ControlQuestion).catch((error: unknown): ControlAnswer => {
-          const damage = regionDamage(this.#birth.region, error);
+        this.#answer(question as ControlRequest).catch((error: unknown): ControlResult => {
+          const damage = regionDamage(this.#processConfig.region, error);
           if (damage !== undefined) return { kind: 'damaged', finding: damage.finding };
           return { kind: 'failed', message: describe(error), cause: portFailure(error) };
         }),
@@ -65,7 +71,7 @@ class RegionProcess {
     );
   }
 
-  async #answer(question: ControlQuestion): Promise<ControlAnswer> {
+  async #answer(question: ControlRequest): Promise<ControlResult> {
     switch (question.kind) {
       case 'open':
         for (const { id, fault } of question.faults) this.#links.add(fault, id);
@@ -109,7 +115,7 @@ class RegionProcess {
   }
 
   async #open(): Promise<void> {
-    const { region, paths, directoryAddress, host, keys, operationTimeoutMs } = this.#birth;
+    const { region, paths, directoryAddress, host, keys, operationTimeoutMs } = this.#processConfig;
     const directory = await connectDirectory({
       runtime: this.#runtime,
       channel: await this.#tcp.connect(directoryAddress),
@@ -145,8 +151,8 @@ class RegionProcess {
     this.#region = local;
   }
 
-  async #listen(): Promise<RegionPlace> {
-    const { region, host, port, tls } = this.#birth;
+  async #listen(): Promise<RegionLocation> {
+    const { region, host, port, tls } = this.#processConfig;
     const local = this.#region;
     assert(local !== undefined, 'a region is opened before it listens');
     const { handle, refuse } = local;

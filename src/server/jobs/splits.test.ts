@@ -1,44 +1,49 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { PATH, RegionPlanet } from '../../../test/kit/region-planet.ts';
+import { PATH, RegionDeployment } from '../../../test/kit/region-deployment.ts';
 import type { ContainerRecord } from '../../account/index.ts';
 import { PartitionHost } from '../../partition/index.ts';
 import { RANGE_BYTES_MAX, Splits } from './splits.ts';
 
-let planet: RegionPlanet | undefined;
+let deployment: RegionDeployment | undefined;
 
 afterEach(async () => {
-  const failures = planet?.failures;
-  await planet?.close();
+  const failures = deployment?.failures;
+  await deployment?.close();
   expect(failures).toEqual([]);
 });
 
-async function open(options: Parameters<typeof RegionPlanet.open>[0] = {}): Promise<RegionPlanet> {
-  planet = await RegionPlanet.open(options);
-  return planet;
+async function open(options: Parameters<typeof RegionDeployment.open>[0] = {}): Promise<RegionDeployment> {
+  deployment = await RegionDeployment.open(options);
+  return deployment;
 }
 
-function container({ directory }: RegionPlanet): ContainerRecord {
+function container({ directory }: RegionDeployment): ContainerRecord {
   const [record] = Object.values(directory.state.containers);
   if (record === undefined) throw new RangeError('there is one container');
   return record;
 }
 
-const rangesOf = (world: RegionPlanet) => container(world).partitions.map(({ id }) => id);
+const rangesOf = (world: RegionDeployment) => container(world).partitions.map(({ id }) => id);
 
-function beginSplit(world: RegionPlanet, rangeId: string): Promise<unknown> {
+function beginSplit(world: RegionDeployment, rangeId: string): Promise<unknown> {
   return world.until(
     world.directory.execute({ kind: 'beginSplit', containerRid: container(world).rid, rangeId }),
   );
 }
 
-async function fill(world: RegionPlanet, region: string, ids: readonly string[], text = ''): Promise<void> {
+async function fill(
+  world: RegionDeployment,
+  region: string,
+  ids: readonly string[],
+  text = '',
+): Promise<void> {
   for (const id of ids) {
     const body = Buffer.from(JSON.stringify({ id, pk: id, text }));
     await world.until(world.items(region).upsert({ path: PATH, partitionKey: [id], body }));
   }
 }
 
-async function missing(world: RegionPlanet, region: string, ids: readonly string[]): Promise<string[]> {
+async function missing(world: RegionDeployment, region: string, ids: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const id of ids) {
     const reading = async () => world.items(region).read({ path: PATH, partitionKey: [id], id });

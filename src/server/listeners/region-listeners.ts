@@ -3,7 +3,7 @@ import { createRefusal } from '../../api/sql/index.ts';
 import type { HttpHandler, HttpListener, HttpRefusal, HttpResponse, Runtime } from '../../runtime/index.ts';
 
 /** How a region answers at its endpoint. */
-export interface Answering {
+export interface RegionHandlers {
   readonly handle: HttpHandler;
   readonly refuse: (status: HttpRefusal) => HttpResponse;
 }
@@ -12,14 +12,14 @@ export interface RegionListenersOptions {
   readonly runtime: Runtime;
   /** The region's own port, 0 for any free one. */
   readonly portOf: (region: string) => number;
-  readonly listen: (port: number, answering: Answering) => Promise<HttpListener>;
+  readonly listen: (port: number, answering: RegionHandlers) => Promise<HttpListener>;
 }
 
 interface Endpoint {
   region: string;
   readonly listener: HttpListener;
   readonly wanted: number;
-  answering: Answering;
+  answering: RegionHandlers;
   isRetired: boolean;
 }
 
@@ -36,7 +36,7 @@ export class RegionListeners {
   }
 
   /** Nothing when the region has its endpoint already. */
-  async open(region: string, answering: Answering): Promise<void> {
+  async open(region: string, answering: RegionHandlers): Promise<void> {
     const own = this.#endpoints.find((endpoint) => endpoint.region === region);
     if (own !== undefined) {
       own.answering = answering;

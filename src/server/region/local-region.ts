@@ -34,12 +34,12 @@ import type {
 } from '../../runtime/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../../store/index.ts';
-import { Turns } from '../deployment/turns.ts';
+import { SerialQueue } from '../deployment/serial-queue.ts';
 import { LogScrub } from '../jobs/log-scrub.ts';
 import { openRegion } from './region.ts';
 import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
-import type { Region, RegionAddresses } from './region-face.ts';
 import { wipeRegion } from './region-files.ts';
+import type { Region, RegionAddresses } from './region-interface.ts';
 
 export interface LocalRegionOptions {
   readonly runtime: Runtime;
@@ -98,7 +98,7 @@ const AGAIN_MS = 60_000;
 export class LocalRegion {
   readonly name: string;
   readonly #options: LocalRegionOptions;
-  readonly #turns = new Turns();
+  readonly #turns = new SerialQueue();
   #open: Open | undefined;
   #life = 0;
   #damage: string | undefined;

@@ -40,14 +40,14 @@ import type {
   RegionAddresses,
   RegionMemory,
   RegionOptions,
-} from './region-face.ts';
-import { StabilityBook } from './stability-book.ts';
+} from './region-interface.ts';
+import { StabilityTable } from './stability-table.ts';
 
 const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
 const COLLECT_EVERY_MS = 1000;
-const SESSION_PATIENCE_MS = 1000;
+const SESSION_TIMEOUT_MS = 1000;
 const FORWARD_TIMEOUT_MS = 2000;
-const ROOM_PATIENCE_MS = 5000;
+const BACKPRESSURE_TIMEOUT_MS = 5000;
 const OPERATION_TIMEOUT_MS = 5000;
 /** Long enough for a round trip round the globe. */
 const BOUND_RETRY_MS = 250;
@@ -69,7 +69,7 @@ class RegionNode implements Region {
   readonly #splits: Splits;
   readonly #merges: Merges;
   readonly #expiryRounds: ExpiryRounds;
-  readonly #book: StabilityBook;
+  readonly #book: StabilityTable;
   readonly #levels: Levels;
   readonly #clock: RegionClock;
   readonly #hybridClock: HybridClock;
@@ -144,9 +144,9 @@ class RegionNode implements Region {
       onFailed: (reason) => {
         if (!this.#isStopped) onFailed(reason);
       },
-      sessionPatienceMs: SESSION_PATIENCE_MS,
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
       clockCheck: () => this.#clock.checking,
-      roomPatienceMs: ROOM_PATIENCE_MS,
+      backpressureTimeoutMs: BACKPRESSURE_TIMEOUT_MS,
     });
     this.#expiryRounds = new ExpiryRounds({
       ...options,
@@ -157,7 +157,7 @@ class RegionNode implements Region {
     this.#splits = this.#createSplits();
     const vectorOf = (number: number) => this.#host.get(number)?.vector;
     this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
-    this.#book = new StabilityBook(this.origin, directory.state);
+    this.#book = new StabilityTable(this.origin, directory.state);
     this.#neighbours = neighboursOf(directory.state, region);
   }
 
@@ -440,7 +440,7 @@ class RegionNode implements Region {
       pkRangeId,
       vector: [...partition.vector.entries()],
       lsn: partition.durableLsn,
-      applied: partition.fed.lsn,
+      applied: partition.flushed.lsn,
       bytes: partition.applied.itemBytes,
       siblings,
       tombstones,

@@ -72,7 +72,7 @@ function ungrouped(reference: string, location: Location): QueryFault {
 }
 
 /** Where an expression stands, which decides what names and aggregates mean in it. */
-type Place = 'row' | 'group' | 'aggregate';
+type ExpressionContext = 'row' | 'group' | 'aggregate';
 
 /** What one SELECT with its clauses names; subqueries see the scopes around them. */
 interface Scope {
@@ -81,7 +81,7 @@ interface Scope {
   readonly aggregates: AggregateCall[];
   /** Slots of group keys by their text, and the sizes that keys have: see `sizeOf`. */
   keys: { readonly slots: Map<string, number>; readonly sizes: Set<number> } | undefined;
-  place: Place;
+  place: ExpressionContext;
   /** The aggregate whose operand is compiled, or was compiled last. */
   aggregateSpan: Location | undefined;
   /** A name of a scope further out was used. */
@@ -378,7 +378,7 @@ export class Binder {
     return slot;
   }
 
-  #at<T>(place: Place, compile: () => T): T {
+  #at<T>(place: ExpressionContext, compile: () => T): T {
     const scope = this.#scope;
     const outer = scope.place;
     scope.place = place;

@@ -1,4 +1,4 @@
-import { compareForOrder, type SortedPlace, type Value } from '../../scan/index.ts';
+import { compareForOrder, type SortPosition, type Value } from '../../scan/index.ts';
 import { orderError } from '../syntax/syntax-error.ts';
 import type { Evaluator } from './binder.ts';
 import type { DocumentPath } from './document-path.ts';
@@ -35,7 +35,7 @@ export function compareKeys(a: readonly Value[], b: readonly Value[], order: rea
 
 /** Items that come next in the order; unless `isAll`, others come after them. */
 export interface SortedRest {
-  readonly items: readonly SortedPlace[];
+  readonly items: readonly SortPosition[];
   readonly isAll: boolean;
   /** About what they take in memory, where that was worked out. */
   readonly bytes?: number;

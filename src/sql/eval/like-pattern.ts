@@ -52,7 +52,7 @@ function isInSet(source: string, open: number, close: number, unit: number): boo
 }
 
 /** How far a match has come: `at` is a place in the text, `step` one in the pattern. */
-interface MatchPlace {
+interface MatchPosition {
   at: number;
   step: number;
   runStep: number;
@@ -69,7 +69,7 @@ const CHARACTERS_PER_STEP = 32_768;
  * could be led into trying all combinations of runs.
  */
 function matchFrom(
-  place: MatchPlace,
+  place: MatchPosition,
   { source, escapeUnit }: LikePattern,
   text: string,
   most: number,
@@ -107,13 +107,13 @@ function matchFrom(
 
 /** Whether the whole text matches. */
 export function matchesLike(pattern: LikePattern, text: string): boolean {
-  const place: MatchPlace = { at: 0, step: 0, runStep: -1, runAt: 0 };
+  const place: MatchPosition = { at: 0, step: 0, runStep: -1, runAt: 0 };
   return matchFrom(place, pattern, text, Number.POSITIVE_INFINITY) === true;
 }
 
 /** The same in pieces. */
 export function* likeSteps(pattern: LikePattern, text: string): Steps<boolean> {
-  const place: MatchPlace = { at: 0, step: 0, runStep: -1, runAt: 0 };
+  const place: MatchPosition = { at: 0, step: 0, runStep: -1, runAt: 0 };
   for (;;) {
     const matches = matchFrom(place, pattern, text, CHARACTERS_PER_STEP);
     if (matches !== undefined) return matches;

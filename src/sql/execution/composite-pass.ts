@@ -9,10 +9,10 @@ import {
   ITEMS_BYTES_MAX,
   isConsumed,
   KEYS_BYTES_MAX,
-  type Place,
+  type ResumePosition,
   type SortedItem,
   textBytes,
-} from './sorted-place.ts';
+} from './resume-position.ts';
 
 /** Items loaded before asking whether enough of them are rows, and the share that must be. */
 const SAMPLE_SIZE = 512;
@@ -27,7 +27,7 @@ interface CompositePass {
   /** Every entry in the range belongs to an item that satisfies the condition. */
   readonly isExact: boolean;
   /** The items wanted come behind it. */
-  readonly last: Place | undefined;
+  readonly last: ResumePosition | undefined;
   readonly want: number;
 }
 
@@ -91,7 +91,11 @@ export async function readCompositePass(
   }
 }
 
-function openCursor(source: QuerySource, scan: CompositeScan, last: Place | undefined): PostingCursor {
+function openCursor(
+  source: QuerySource,
+  scan: CompositeScan,
+  last: ResumePosition | undefined,
+): PostingCursor {
   const { index, isReverse: reverse, range } = scan;
   const request = { pathId: index.id, range, reverse };
   if (last === undefined) return source.scanIndex(request);

@@ -26,7 +26,7 @@ import { compileQuery } from '../binder/compiled-query.ts';
 import { NO_ENVIRONMENT } from '../eval/environment.ts';
 import { CarryOvers } from './carry-over.ts';
 import { evaluateOverResources } from './resource-query.ts';
-import { KEYS_BYTES_MAX } from './sorted-place.ts';
+import { KEYS_BYTES_MAX } from './resume-position.ts';
 
 const pairs = new IndexedPairs();
 

@@ -22,7 +22,7 @@ import type { Accumulator } from '../eval/aggregates.ts';
 import type { Expression } from '../syntax/syntax.ts';
 
 /** Makes an accumulator what all rows would make it. */
-export type Answer = (accumulator: Accumulator) => void;
+export type Reply = (accumulator: Accumulator) => void;
 
 export interface AggregateScope {
   readonly source: QuerySource;
@@ -42,7 +42,7 @@ const CHUNK = 1_024;
 export async function aggregateFromIndex(
   { source, access, meter }: AggregateScope,
   call: AggregateCall,
-): Promise<Answer | undefined> {
+): Promise<Reply | undefined> {
   const { name } = call.aggregate;
   if (name === 'SUM' && access.kind === 'everything') {
     const lengths = textLengths(call.expression);
@@ -79,7 +79,7 @@ async function findExtreme(
   scope: IndexScope,
   range: IndexRange,
   isMaximum: boolean,
-): Promise<Answer | undefined> {
+): Promise<Reply | undefined> {
   const unordered = intersectRanges(range, UNORDERED);
   if (!isEmptyRange(unordered) && (await source.count({ ...scope, range: unordered })) > 0) {
     return (accumulator) => accumulator.add([]);
@@ -112,7 +112,7 @@ async function sumOf(
   source: QuerySource,
   { id, segments }: IndexedPath,
   meter: PostingMeter,
-): Promise<Answer | undefined> {
+): Promise<Reply | undefined> {
   if (!source.indexer.coverage(segments).indexed) return undefined;
   const cursor = source.scanValues({ pathId: id, range: definedRange() });
   let sum = 0;

@@ -5,7 +5,7 @@
  */
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
 import { placesOf } from '../../index/index.ts';
-import type { SortedPlace, Value } from '../../scan/index.ts';
+import type { SortPosition, Value } from '../../scan/index.ts';
 import type { Continuation, EarlierItem, OrderPosition } from './continuation.ts';
 import type { Execution } from './execution.ts';
 
@@ -15,12 +15,12 @@ export const KNOWN_MAX = 6;
 export async function knownItems(
   execution: Execution,
   { after, order }: Continuation,
-): Promise<SortedPlace[]> {
+): Promise<SortPosition[]> {
   if (order === undefined) return [];
   const { compiled, frame } = execution;
   const given: readonly EarlierItem[] = [{ number: after, mark: order.rank }, ...(order.before ?? [])];
   const items = await execution.load(given.map(({ number }) => number));
-  const known: SortedPlace[] = [];
+  const known: SortPosition[] = [];
   for (const [i, { number, mark }] of given.entries()) {
     const item = items[i];
     if (item === undefined) continue;
@@ -35,7 +35,7 @@ export async function knownItems(
 }
 
 /** By what they are known again: the last one, and those before it. */
-export function marksOf(known: readonly SortedPlace[]): Required<Omit<OrderPosition, 'value'>> {
+export function marksOf(known: readonly SortPosition[]): Required<Omit<OrderPosition, 'value'>> {
   const [last, ...others] = known.slice(-KNOWN_MAX).reverse();
   assert(last !== undefined, 'a page that gave something gave an item last');
   return {

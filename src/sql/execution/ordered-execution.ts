@@ -11,7 +11,7 @@ import {
   type OrderedEntries,
   type OrderedEntry,
   SortedEntries,
-  type SortedPlace,
+  type SortPosition,
   sortKeyed,
 } from '../../scan/index.ts';
 import { hasOneRowEach } from '../planner/one-row-each.ts';
@@ -21,7 +21,7 @@ import type { QueryPage } from './execute-options.ts';
 import type { Execution } from './execution.ts';
 import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
 import { QueryMemory } from './query-memory.ts';
-import { KEYS_BYTES_MAX, textBytes } from './sorted-place.ts';
+import { KEYS_BYTES_MAX, textBytes } from './resume-position.ts';
 
 /** Items that are worth reading all, each page anew, and sorting, before the index of the order is tried. */
 const SORT_MAX = 1_024;
@@ -105,7 +105,7 @@ interface Position {
   /** Of the entry consumed last; undefined when none was. */
   value: Buffer | undefined;
   /** The last items whose entries do not tell all, in order. */
-  known: SortedPlace[];
+  known: SortPosition[];
   readonly isReplayed: IsConsumed | undefined;
 }
 

@@ -9,7 +9,7 @@ import {
   chooseCandidates,
   gatherCandidates,
   isCutString,
-  type SortedPlace,
+  type SortPosition,
   type SourceItem,
 } from '../../scan/index.ts';
 import { packPlaces, type SortedRest, unpackPlaces } from '../binder/order-key.ts';
@@ -25,10 +25,10 @@ import {
   ITEMS_BYTES_MAX,
   isConsumed,
   KEYS_BYTES_MAX,
-  type Place,
+  type ResumePosition,
   type SortedItem,
   textBytes,
-} from './sorted-place.ts';
+} from './resume-position.ts';
 
 /** Items kept in a pass, at least and at most. */
 const KEPT_MIN = 1_024;
@@ -99,15 +99,15 @@ function withoutTexts({ items, isAll }: SortedRest): SortedRest {
 function placeOf(
   { compiled }: Execution,
   { after, order }: Continuation,
-  known: SortedPlace | undefined,
-): Place | undefined {
+  known: SortPosition | undefined,
+): ResumePosition | undefined {
   if (known !== undefined) return { number: known.number, keys: known.keys, places: placesOf(known.keys) };
   const places = order && unpackPlaces(order.value, compiled.order.length);
   return places && { number: after, places, keys: undefined };
 }
 
 /** What a continuation says of the last one of these. A place cuts long strings: then it names others too. */
-function positionOf(known: readonly SortedPlace[]): OrderPosition {
+function positionOf(known: readonly SortPosition[]): OrderPosition {
   const places = placesOf(known.at(-1)?.keys ?? []);
   const { rank, before } = marksOf(known);
   const position = { value: packPlaces(places), rank };
@@ -118,7 +118,7 @@ function positionOf(known: readonly SortedPlace[]): OrderPosition {
 async function readPass(
   execution: Execution,
   access: Access,
-  last: Place | undefined,
+  last: ResumePosition | undefined,
   keptMax: number,
 ): Promise<SortedRest> {
   const { source, epkRange, meter, compiled, frame } = execution;
@@ -181,7 +181,7 @@ async function readPass(
 async function offerAll(
   execution: Execution,
   sorted: readonly SortedItem[],
-  replayTo: Place | undefined,
+  replayTo: ResumePosition | undefined,
 ): Promise<number> {
   const known = { isExact: true, isConfined: true };
   /** Items that were not kept; the next one stands at `place`. */

@@ -2,7 +2,7 @@
  * The patterns of the language are those of PCRE, which searches by trying one way after the other; some
  * patterns make it try exponentially many. They run here on an engine whose work grows with the length of the
  * text only (RE2's), which spells a few things differently and cannot do others at all. This is the
- * translation; what it cannot do is tried after all, within bounds (`tried-search.ts`).
+ * translation; what it cannot do is tried after all, within bounds (`backtracking-matcher.ts`).
  */
 
 import { DatabaseError } from '../../errors/index.ts';

@@ -2,6 +2,7 @@ import { RE2JS, RE2JSException } from 're2js';
 import { detached, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { EFFORT_AT_ONCE } from '../eval/long-work.ts';
+import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import {
   ARRAY_LENGTH_MAX,
   type BuiltInFunction,
@@ -14,8 +15,7 @@ import { estimatedSize } from './pattern-size.ts';
 import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
 import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { RegexSearch } from './regex-search.ts';
-import { compileTried, type TriedPattern } from './tried-program.ts';
-import { TriedSearch } from './tried-search.ts';
+import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
 /** Longer ones take too long to be read. */
 const PATTERN_LENGTH_MAX = 4_096;
@@ -37,7 +37,7 @@ const MODIFIERS: Readonly<Record<string, number>> = {
 };
 
 /** A pattern made ready. */
-type Regex = RE2JS | TriedPattern;
+type Regex = RE2JS | BacktrackingPattern;
 
 /**
  * Undefined when pattern or modifiers are not valid.
@@ -76,9 +76,9 @@ function compileTranslated(pattern: string, source: string, flags: number): RE2J
 }
 
 /** What no automaton can search for. */
-function compileBeyond(pattern: string, modifiers: string, isTest: boolean): TriedPattern | undefined {
+function compileBeyond(pattern: string, modifiers: string, isTest: boolean): BacktrackingPattern | undefined {
   try {
-    return compileTried(pattern, modifiers, isTest);
+    return compileBacktracking(pattern, modifiers, isTest);
   } catch (error) {
     if (error instanceof UnknownConstruct) throw refusePattern(pattern, `it has ${error.message}`);
     if (error instanceof InvalidPattern) return undefined;
@@ -186,8 +186,8 @@ function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
   return isAutomaton(regex) && effortOf(regex, text, group) <= EFFORT_AT_ONCE;
 }
 
-function searchFor(regex: Regex, text: string, group = 0): RegexSearch | TriedSearch {
-  return isAutomaton(regex) ? new RegexSearch(regex, text, group) : new TriedSearch(regex, text);
+function searchFor(regex: Regex, text: string, group = 0): RegexSearch | BacktrackingMatcher {
+  return isAutomaton(regex) ? new RegexSearch(regex, text, group) : new BacktrackingMatcher(regex, text);
 }
 
 function* test(regex: Regex, text: string): Steps<Value> {

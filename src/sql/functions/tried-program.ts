@@ -1,6 +1,6 @@
 /**
- * Patterns that no automaton can search for, as programs for `TriedSearch`: instructions that are tried one
- * way after the other.
+ * Patterns that no automaton can search for, as programs for `BacktrackingMatcher`: instructions that are
+ * tried one way after the other.
  */
 import { type LookNode, type PatternNode, parsePattern, UnknownConstruct } from './pattern-tree.ts';
 
@@ -50,7 +50,7 @@ export type Instruction =
 export const NOWHERE = 0;
 
 /** A pattern made ready to be searched for. */
-export interface TriedPattern {
+export interface BacktrackingPattern {
   readonly source: string;
   readonly program: readonly Instruction[];
   readonly registerCount: number;
@@ -63,7 +63,7 @@ export interface TriedPattern {
  * `isTest`: nobody will ask what groups took.
  * @throws InvalidPattern for what is no pattern; UnknownConstruct, whose message says what is not known.
  */
-export function compileTried(pattern: string, modifiers: string, isTest = false): TriedPattern {
+export function compileBacktracking(pattern: string, modifiers: string, isTest = false): BacktrackingPattern {
   const { root, groupCount } = parsePattern(pattern, modifiers);
   const assembler = new Assembler(2 * (groupCount + 1), !isTest || has(root, 'reference'));
   assembler.addRoot(root);

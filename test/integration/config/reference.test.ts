@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { flagOf, type Option, type OptionTable, variableOf } from '../../../src/config/option.ts';
 import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, RANGE_OPTIONS } from '../../../src/config/options.ts';
 
-/** docs/configuration.md says more than `--help`, in its own words; what can be compared has to be the same. */
+/**
+ * docs/configuration.md says more than `--help`, in its own words; what can be compared has to be the same.
+ */
 
 const PAGE = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
 

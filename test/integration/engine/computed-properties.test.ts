@@ -1,18 +1,18 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
-import { EnginePlanet, type EngineRegion } from '../../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let region: EngineRegion;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open({ regions: ['A'] });
-  region = planet.region(0);
+  deployment = await EngineDeployment.open({ regions: ['A'] });
+  region = deployment.region(0);
   await region.engine.resources.createDatabase({ id: 'd' }, undefined);
 });
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 function definition(computedProperties: readonly JsonObject[]): JsonObject {
   const partitionKey = { paths: ['/pk'], kind: 'Hash', version: 2 };

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { EnginePlanet } from '../../kit/engine-planet.ts';
+import { EngineDeployment } from '../../kit/engine-deployment.ts';
 
 test('a container deleted while its writes are being fed takes nothing else down', async () => {
-  const planet = await EnginePlanet.open({ syncMs: 5 });
-  const a = planet.region(0);
+  const deployment = await EngineDeployment.open({ syncMs: 5 });
+  const a = deployment.region(0);
   await a.engine.resources.createDatabase({ id: 'd' }, undefined);
   const body = (id: string) => ({ id, partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } });
   const write = (container: string, id: string) =>
@@ -24,5 +24,5 @@ test('a container deleted while its writes are being fed takes nothing else down
   await write('stay', 'i');
   await a.host.drain();
   expect(a.host.memory().dirtyBytes).toBe(0);
-  await planet.close();
+  await deployment.close();
 });

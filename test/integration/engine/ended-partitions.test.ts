@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { ContainerRecord } from '../../../src/account/index.ts';
 import { LogDamagedError } from '../../../src/log/index.ts';
 import type { Partition } from '../../../src/partition/index.ts';
-import { EnginePlanet } from '../../kit/engine-planet.ts';
+import { EngineDeployment } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const COUNT = `function () {
@@ -18,7 +18,7 @@ const READ = `function () {
   });
 }`;
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 /** Takes place before the first answer that a script gets. */
 let meanwhile: (() => Promise<void>) | undefined;
 
@@ -28,21 +28,21 @@ beforeEach(async () => {
     meanwhile = undefined;
     return work?.();
   };
-  planet = await EnginePlanet.open({ regions: ['A'], multipleWriteRegions: false, beforeAnswer });
-  await planet.makeContainer();
+  deployment = await EngineDeployment.open({ regions: ['A'], multipleWriteRegions: false, beforeAnswer });
+  await deployment.makeContainer();
   await region().engine.scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'count', body: COUNT });
 });
 
 afterEach(async () => {
   const { failures } = region();
-  await planet.close();
+  await deployment.close();
   expect(failures).toEqual([]);
 });
 
-const region = () => planet.region(0);
+const region = () => deployment.region(0);
 
 function container(): ContainerRecord {
-  const [record] = Object.values(planet.directory.state.containers);
+  const [record] = Object.values(deployment.directory.state.containers);
   if (record === undefined) throw new RangeError('there is one container');
   return record;
 }
@@ -65,8 +65,8 @@ async function fill(count: number): Promise<void> {
 
 async function split(): Promise<void> {
   const range = { containerRid: container().rid, rangeId: '0' };
-  await planet.directory.execute({ kind: 'beginSplit', ...range });
-  await planet.directory.execute({ kind: 'finishSplit', ...range });
+  await deployment.directory.execute({ kind: 'beginSplit', ...range });
+  await deployment.directory.execute({ kind: 'finishSplit', ...range });
   await region().parts.open(container());
 }
 
@@ -102,7 +102,12 @@ test('a script is run again when a split cuts the build of the order of deadline
   meanwhile = async () => {
     const parent = whole();
     const definition = { ...container().definition, defaultTtl: 1_000 };
-    await planet.directory.execute({ kind: 'replaceContainer', rid: container().rid, definition, timeMs: 1 });
+    await deployment.directory.execute({
+      kind: 'replaceContainer',
+      rid: container().rid,
+      definition,
+      timeMs: 1,
+    });
     await split();
     // As a build leaves it that the split has ended: the rule holds, and the store has no mark.
     parent.expiry.defaultTtl = 1_000;

@@ -1,24 +1,27 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
-/** Clients keep tokens in headers and ask for 1 KB at most: also where long values are sorted and keys are long. */
+/**
+ * Clients keep tokens in headers and ask for 1 KB at most: also where long values are sorted and keys are
+ * long.
+ */
 
 const PATH = { database: 'd', container: 'c' };
 const PROPERTIES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
 const LONG = '😀'.repeat(900);
 const KEY = ['t'.repeat(600), 'u'.repeat(600), 's'.repeat(600)];
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let region: EngineRegion;
 
 beforeAll(async () => {
-  planet = await EnginePlanet.open({ regions: ['A'] });
-  region = planet.region(0);
+  deployment = await EngineDeployment.open({ regions: ['A'] });
+  region = deployment.region(0);
   const compositeIndexes = [
     PROPERTIES.map((name) => ({ path: `/${name}` })),
     [{ path: '/a' }, { path: '/b' }],
   ];
-  await planet.makeContainer(
+  await deployment.makeContainer(
     {
       partitionKey: { paths: ['/t', '/u', '/s'], kind: 'MultiHash', version: 2 },
       indexingPolicy: { includedPaths: [{ path: '/*' }], compositeIndexes },
@@ -33,7 +36,7 @@ beforeAll(async () => {
     await region.items.create({ path: PATH, partitionKey: KEY, body: Buffer.from(JSON.stringify(item)) });
   }
 });
-afterAll(() => planet.close());
+afterAll(() => deployment.close());
 
 const ORDER = PROPERTIES.map((name) => `c.${name}`).join(', ');
 

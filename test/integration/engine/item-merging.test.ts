@@ -1,23 +1,23 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/base/index.ts';
 import type { ItemTarget } from '../../../src/engine/engine.ts';
-import { EnginePlanet, type EngineRegion } from '../../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const TARGET: ItemTarget = { path: { database: 'd', container: 'c' }, id: 'i', partitionKey: ['p'] };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let a: EngineRegion;
 let b: EngineRegion;
 
 async function open(policy: JsonObject = {}): Promise<void> {
-  planet = await EnginePlanet.open();
-  a = planet.region(0);
-  b = planet.region(1);
-  await planet.makeContainer(policy);
+  deployment = await EngineDeployment.open();
+  a = deployment.region(0);
+  b = deployment.region(1);
+  await deployment.makeContainer(policy);
 }
 
 beforeEach(() => open());
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 async function create(item: JsonObject): Promise<void> {
   const body = Buffer.from(JSON.stringify({ id: 'i', pk: 'p', ...item }));
@@ -63,7 +63,7 @@ describe('patches of one item in two regions', () => {
   });
 
   test.each([400, 600])('that make a ttl which is none leave the item to be patched: %i', async (by) => {
-    await planet.close();
+    await deployment.close();
     await open({ defaultTtl: 50 });
     await create({ n: 0, ttl: 1000 });
     await Promise.all([patch(a, incr('/ttl', -600)), patch(b, incr('/ttl', -by))]);
@@ -71,7 +71,7 @@ describe('patches of one item in two regions', () => {
     await patch(a, incr('/n', 1));
     await expect(patch(a, incr('/ttl', -5))).rejects.toMatchObject({ code: 'BadRequest' });
     expect(await meet()).toMatchObject({ n: 1, ttl: 400 - by });
-    planet.skewMs += 51_000;
+    deployment.skewMs += 51_000;
     expect(() => b.items.read(TARGET), 'the default of the container holds').toThrow('does not exist');
   });
 
@@ -140,7 +140,7 @@ describe('patches of one item in two regions', () => {
 });
 
 test('a patch of the number that decides conflicts wins or loses with it', async () => {
-  await planet.close();
+  await deployment.close();
   await open({ conflictResolutionPolicy: { mode: 'LastWriterWins', conflictResolutionPath: '/rank' } });
   await create({ rank: 1, x: 0 });
   await patch(a, set('/rank', 9), set('/x', 'a'));

@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { EnginePlanet, type EngineRegion } from '../../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const BODY = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } };
 const ITEMS = 60;
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let region: EngineRegion;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  region = planet.region(0);
+  deployment = await EngineDeployment.open();
+  region = deployment.region(0);
   await region.engine.resources.createDatabase({ id: 'd' }, undefined);
   const policy = { includedPaths: [{ path: '/b/?' }], excludedPaths: [{ path: '/*' }] };
   await region.engine.resources.createContainer(
@@ -23,7 +23,7 @@ beforeEach(async () => {
     await region.items.create({ path: PATH, partitionKey: ['p'], body });
   }
 });
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 async function ids(query: string): Promise<string[]> {
   const spec = { query, parameters: [] };

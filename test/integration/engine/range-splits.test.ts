@@ -1,24 +1,24 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ContainerRecord } from '../../../src/account/index.ts';
 import { VersionVector } from '../../../src/causality/index.ts';
-import { placeAfter } from '../../../src/engine/change-feed/change-place.ts';
+import { positionAfter } from '../../../src/engine/change-feed/change-position.ts';
 import { encodeChangeToken } from '../../../src/engine/change-feed/change-token.ts';
 import { TokenSeal } from '../../../src/engine/requests/token-seal.ts';
-import { EnginePlanet } from '../../kit/engine-planet.ts';
+import { EngineDeployment } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  await planet.makeContainer();
+  deployment = await EngineDeployment.open();
+  await deployment.makeContainer();
 });
 
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 function container(): ContainerRecord {
-  const [record] = Object.values(planet.directory.state.containers);
+  const [record] = Object.values(deployment.directory.state.containers);
   if (record === undefined) throw new RangeError('there is one container');
   return record;
 }
@@ -26,12 +26,12 @@ function container(): ContainerRecord {
 /** Begins the split of a range; what is returned finishes it in all regions. */
 async function beginSplit(rangeId: string): Promise<() => Promise<void>> {
   const { rid: containerRid } = container();
-  await planet.directory.execute({ kind: 'beginSplit', containerRid, rangeId });
-  for (const region of planet.regions)
+  await deployment.directory.execute({ kind: 'beginSplit', containerRid, rangeId });
+  for (const region of deployment.regions)
     expect(await region.parts.prepareSplits(container())).toEqual([rangeId]);
   return async () => {
-    await planet.directory.execute({ kind: 'finishSplit', containerRid, rangeId });
-    for (const region of planet.regions) await region.parts.open(container());
+    await deployment.directory.execute({ kind: 'finishSplit', containerRid, rangeId });
+    for (const region of deployment.regions) await region.parts.open(container());
   };
 }
 
@@ -42,11 +42,11 @@ async function split(rangeId: string): Promise<void> {
 
 function write(id: string, more: Record<string, unknown> = {}, place = 0) {
   const body = Buffer.from(JSON.stringify({ id, pk: id, ...more }));
-  return planet.region(place).items.upsert({ path: PATH, partitionKey: [id], body });
+  return deployment.region(place).items.upsert({ path: PATH, partitionKey: [id], body });
 }
 
 async function read(id: string, place = 0): Promise<Record<string, unknown>> {
-  const answer = await planet.region(place).items.read({ path: PATH, partitionKey: [id], id });
+  const answer = await deployment.region(place).items.read({ path: PATH, partitionKey: [id], id });
   return JSON.parse(String(answer.body)) as Record<string, unknown>;
 }
 
@@ -60,14 +60,14 @@ describe('a range that is split', () => {
       before.set(id, await read(id));
     }
     await split('0');
-    const ranges = planet.region(0).engine.resources.listPartitionKeyRanges(PATH);
+    const ranges = deployment.region(0).engine.resources.listPartitionKeyRanges(PATH);
     expect(ranges.map(({ id, parents }) => ({ id, parents }))).toEqual([
       { id: '1', parents: ['0'] },
       { id: '2', parents: ['0'] },
     ]);
     for (const [id, item] of before) expect(await read(id)).toEqual(item);
     const counts = container().partitions.map(
-      ({ number }) => planet.region(0).host.get(number)?.applied.itemCount,
+      ({ number }) => deployment.region(0).host.get(number)?.applied.itemCount,
     );
     expect(Math.min(...counts.map(Number))).toBeGreaterThan(10);
     expect(counts.reduce((sum, count) => Number(sum) + Number(count), 0)).toBe(50);
@@ -107,11 +107,11 @@ describe('a range that is split', () => {
   });
 
   test.each(['latest', 'all'] as const)('readers of changes (%s) go on in those', async (mode) => {
-    const { resources } = planet.region(0).engine;
+    const { resources } = deployment.region(0).engine;
     const policy = { changeFeedPolicy: { retentionDuration: 5 } };
     await resources.replaceContainer(PATH, { ...resources.readContainer(PATH), ...policy });
-    for (const region of planet.regions) await region.parts.open(container());
-    const { items } = planet.region(0);
+    for (const region of deployment.regions) await region.parts.open(container());
+    const { items } = deployment.region(0);
     const look = async (etag: string | undefined, rangeId?: string) => {
       const start = etag === undefined ? ({ kind: 'now' } as const) : ({ kind: 'etag', etag } as const);
       const range = rangeId === undefined ? {} : { rangeId };
@@ -137,7 +137,7 @@ describe('a range that is split', () => {
 
   test('lets those in its place keep all versions, where that was asked for in the middle of the split', async () => {
     await beginSplit('0');
-    const { items, engine, parts } = planet.region(0);
+    const { items, engine, parts } = deployment.region(0);
     const definition = engine.resources.readContainer(PATH);
     const policy = { changeFeedPolicy: { retentionDuration: 5 } };
     await engine.resources.replaceContainer(PATH, { ...definition, ...policy });
@@ -145,23 +145,23 @@ describe('a range that is split', () => {
     const request = { path: PATH, mode: 'all' } as const;
     const { etag } = await items.changes({ ...request, start: { kind: 'now' } });
     const { rid: containerRid } = container();
-    await planet.directory.execute({ kind: 'finishSplit', containerRid, rangeId: '0' });
+    await deployment.directory.execute({ kind: 'finishSplit', containerRid, rangeId: '0' });
     await write('first');
     const { rows } = await items.changes({ ...request, start: { kind: 'etag', etag } });
     expect(rows.map((row) => JSON.parse(String(row)).metadata.operationType)).toEqual(['create']);
   });
 
   test('readers of changes who heard of it elsewhere wait until this region has', async () => {
-    await planet.close();
-    planet = await EnginePlanet.open({ sessionPatienceMs: 2_000 });
-    await planet.makeContainer();
+    await deployment.close();
+    deployment = await EngineDeployment.open({ sessionTimeoutMs: 2_000 });
+    await deployment.makeContainer();
     for (const id of names(20)) await write(id);
-    const places = ['1', '2'].map((rangeId) => placeAfter(new VersionVector(), { rangeId }));
+    const places = ['1', '2'].map((rangeId) => positionAfter(new VersionVector(), { rangeId }));
     const identity = { container: container().rid, mode: 'latest' } as const;
-    const seal = new TokenSeal(planet.directory.state.tokenSecret);
-    const etag = encodeChangeToken(seal, identity, { madeMs: planet.runtime.nowMs(), places });
+    const seal = new TokenSeal(deployment.directory.state.tokenSecret);
+    const etag = encodeChangeToken(seal, identity, { madeMs: deployment.runtime.nowMs(), places });
     const follow = () =>
-      planet.region(0).items.changes({ path: PATH, mode: 'latest', start: { kind: 'etag', etag } });
+      deployment.region(0).items.changes({ path: PATH, mode: 'latest', start: { kind: 'etag', etag } });
     await expect(follow()).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     const finish = await beginSplit('0');
     const answer = follow();
@@ -173,12 +173,12 @@ describe('a range that is split', () => {
     for (const id of names(20)) await write(id);
     await split('0');
     await beginSplit('2');
-    const { log, host } = planet.region(0);
+    const { log, host } = deployment.region(0);
     const dropping = vi.spyOn(log, 'drop');
     const left: number[][] = [];
     dropping.mockImplementation(async () => void left.push([...host.numbers()]));
-    await planet.region(0).engine.resources.deleteContainer(PATH);
-    await planet.region(0).settleDrops();
+    await deployment.region(0).engine.resources.deleteContainer(PATH);
+    await deployment.region(0).settleDrops();
     expect(left).toEqual(Array(5).fill([]));
     dropping.mockRestore();
   });
@@ -186,28 +186,28 @@ describe('a range that is split', () => {
   test('is gone for those who name it', async () => {
     await split('0');
     const spec = { query: 'SELECT * FROM c', parameters: [] };
-    await expect(planet.region(0).items.query({ path: PATH, rangeId: '0', spec })).rejects.toMatchObject({
+    await expect(deployment.region(0).items.query({ path: PATH, rangeId: '0', spec })).rejects.toMatchObject({
       code: 'PartitionKeyRangeGone',
     });
   });
 
   test('lets what another region wrote to it later come to those in its place', async () => {
     await write('both', {}, 0);
-    await planet.region(1).pull(planet.region(0));
+    await deployment.region(1).pull(deployment.region(0));
     const { rid: containerRid } = container();
-    await planet.directory.execute({ kind: 'beginSplit', containerRid, rangeId: '0' });
+    await deployment.directory.execute({ kind: 'beginSplit', containerRid, rangeId: '0' });
     const [number] = container().partitions.map((record) => record.number);
-    const old = planet.region(1).host.get(Number(number));
-    await planet.region(0).parts.prepareSplits(container());
+    const old = deployment.region(1).host.get(Number(number));
+    await deployment.region(0).parts.prepareSplits(container());
     // Region 1 has not heard of it yet, and goes on.
     for (const id of names(20, 'late')) await write(id, {}, 1);
-    await planet.directory.execute({ kind: 'finishSplit', containerRid, rangeId: '0' });
-    await planet.region(0).parts.open(container());
+    await deployment.directory.execute({ kind: 'finishSplit', containerRid, rangeId: '0' });
+    await deployment.region(0).parts.open(container());
     for (const id of names(20, 'new')) await write(id, {}, 0);
-    expect(planet.region(1).host.get(Number(number))).toBe(old);
-    await planet.region(1).parts.open(container());
-    await planet.region(0).pull(planet.region(1));
-    await planet.region(1).pull(planet.region(0));
+    expect(deployment.region(1).host.get(Number(number))).toBe(old);
+    await deployment.region(1).parts.open(container());
+    await deployment.region(0).pull(deployment.region(1));
+    await deployment.region(1).pull(deployment.region(0));
     for (const id of [...names(20, 'late'), ...names(20, 'new'), 'both']) {
       expect(await read(id, 0)).toEqual(await read(id, 1));
     }
@@ -221,12 +221,12 @@ test('a client that is not told of the split finds the nearest vectors in its ol
     },
     indexingPolicy: { vectorIndexes: [{ path: '/v', type: 'quantizedFlat' }] },
   };
-  const { resources } = planet.region(0).engine;
+  const { resources } = deployment.region(0).engine;
   await resources.deleteContainer(PATH);
-  await planet.region(0).settleDrops();
+  await deployment.region(0).settleDrops();
   const body = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 }, ...policies };
   await resources.createContainer('d', body, undefined);
-  for (const region of planet.regions) await region.parts.open(container());
+  for (const region of deployment.regions) await region.parts.open(container());
   for (const [at, id] of names(40).entries()) await write(id, { v: [at % 8, at / 8] });
   const spec = {
     query:
@@ -235,7 +235,7 @@ test('a client that is not told of the split finds the nearest vectors in its ol
   };
   const find = async () => {
     const request = { path: PATH, rangeId: '0', spec, followsSplits: true };
-    return (await planet.region(0).items.query(request)).rows.map(String);
+    return (await deployment.region(0).items.query(request)).rows.map(String);
   };
   const expected = await find();
   expect(expected).toHaveLength(7);
@@ -263,7 +263,7 @@ describe('queries that were begun before a split', () => {
       ...(rangeId === undefined ? {} : { rangeId }),
     };
     const spec = { query, parameters: [] };
-    const answer = await planet.region(0).items.query({ path: PATH, spec, itemCountMax: 4, ...more });
+    const answer = await deployment.region(0).items.query({ path: PATH, spec, itemCountMax: 4, ...more });
     return { rows: answer.rows.map((row) => JSON.parse(String(row)) as unknown), next: answer.continuation };
   }
 
@@ -323,12 +323,12 @@ describe('queries that were begun before a split', () => {
 });
 
 test('a query over groups of all ranges goes on in the same order when one of them was split', async () => {
-  await planet.close();
-  planet = await EnginePlanet.open();
-  await planet.makeContainer({}, 25_000);
+  await deployment.close();
+  deployment = await EngineDeployment.open();
+  await deployment.makeContainer({}, 25_000);
   for (const id of names(60)) await write(id, { kind: `${id.at(-1)}` });
   const spec = { query: 'SELECT VALUE s.id FROM (SELECT DISTINCT c.id FROM c) AS s', parameters: [] };
-  const { items } = planet.region(0);
+  const { items } = deployment.region(0);
   const whole = await items.query({ path: PATH, spec });
   const found: string[] = [];
   let continuation: string | undefined;

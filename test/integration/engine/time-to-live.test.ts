@@ -2,31 +2,31 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/base/index.ts';
 import type { ItemTarget } from '../../../src/engine/engine.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
-import { EnginePlanet, type EngineRegion } from '../../kit/engine-planet.ts';
+import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const KEY = { paths: ['/pk'], kind: 'Hash', version: 2 };
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let a: EngineRegion;
 let b: EngineRegion;
 
 async function open(defaultTtl?: number): Promise<void> {
-  planet = await EnginePlanet.open();
-  a = planet.region(0);
-  b = planet.region(1);
-  await planet.makeContainer(defaultTtl === undefined ? {} : { defaultTtl });
+  deployment = await EngineDeployment.open();
+  a = deployment.region(0);
+  b = deployment.region(1);
+  await deployment.makeContainer(defaultTtl === undefined ? {} : { defaultTtl });
 }
 
 /** Both regions take over what the account says of the container. */
 async function follow(): Promise<void> {
-  for (const record of Object.values(planet.directory.state.containers)) {
+  for (const record of Object.values(deployment.directory.state.containers)) {
     for (const region of [a, b]) await region.parts.open(record);
   }
 }
 
 beforeEach(() => open(10));
-afterEach(() => planet.close());
+afterEach(() => deployment.close());
 
 const target = (id: string): ItemTarget => ({ path: PATH, id, partitionKey: ['p'] });
 const text = (id: string, more: JsonObject) => Buffer.from(JSON.stringify({ id, pk: 'p', ...more }));
@@ -53,7 +53,7 @@ async function ids(region: EngineRegion = a): Promise<string[]> {
 }
 
 function pass(seconds: number): void {
-  planet.skewMs += seconds * 1000;
+  deployment.skewMs += seconds * 1000;
 }
 
 /** Everybody has everything, and knows it. */
@@ -162,7 +162,7 @@ describe('taking expired items away', () => {
     expect(kept()).toEqual([1]);
     await collect(a);
     expect(kept()).toEqual([0]);
-    planet.skewMs -= 15_000;
+    deployment.skewMs -= 15_000;
     await b.items.replace(target('i'), text('i', { v: 2 }));
     await settle();
     expect(await ids(a)).toEqual(['i']);
@@ -174,10 +174,10 @@ describe('deleting a partition key', () => {
   test.each([{}, { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/mail'] }] } }])(
     'ends expired items too, so that no longer default brings them back: %j',
     async (policy) => {
-      await planet.close();
-      planet = await EnginePlanet.open();
-      [a, b] = [planet.region(0), planet.region(1)];
-      await planet.makeContainer({ defaultTtl: 10, ...policy });
+      await deployment.close();
+      deployment = await EngineDeployment.open();
+      [a, b] = [deployment.region(0), deployment.region(1)];
+      await deployment.makeContainer({ defaultTtl: 10, ...policy });
       await create('stored', { mail: 1 });
       await a.items.create({ path: PATH, partitionKey: ['q'], body: text('other', { pk: 'q' }) });
       await a.host.drain();
@@ -200,7 +200,7 @@ describe('deleting a partition key', () => {
 
 describe('a container', () => {
   test('that gets the rule applies it to what it has, and gives it up again', async () => {
-    await planet.close();
+    await deployment.close();
     await open();
     for (let place = 0; place < 30; place++) await create(`i${place}`, { ttl: place % 3 === 0 ? 5 : 'text' });
     await a.host.drain();

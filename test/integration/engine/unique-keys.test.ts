@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
-import type { BatchOperation, ItemAnswer } from '../../../src/engine/engine.ts';
-import { EnginePlanet, type EngineRegion } from '../../kit/engine-planet.ts';
+import type { BatchOperation, ItemResult } from '../../../src/engine/engine.ts';
+import { EngineDeployment, type EngineRegion } from '../../kit/engine-deployment.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const UNIQUE = { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/mail'] }, { paths: ['/first', '/last'] }] } };
@@ -11,18 +11,18 @@ const VIOLATION = expect.objectContaining({
 });
 const NOT_FOUND = expect.objectContaining({ code: 'NotFound' });
 
-let planet: EnginePlanet;
+let deployment: EngineDeployment;
 let west: EngineRegion;
 let east: EngineRegion;
 
 beforeEach(async () => {
-  planet = await EnginePlanet.open();
-  [west, east] = [planet.region(0), planet.region(1)];
+  deployment = await EngineDeployment.open();
+  [west, east] = [deployment.region(0), deployment.region(1)];
 });
 
 afterEach(async () => {
   expect([...west.failures, ...east.failures]).toEqual([]);
-  await planet.close();
+  await deployment.close();
 });
 
 /** An item whose names differ from all others' unless given. */
@@ -47,7 +47,7 @@ const batch = async (region: EngineRegion, ...operations: BatchOperation[]) => {
 };
 
 async function read(region: EngineRegion, id: string): Promise<JsonObject> {
-  const answer = (await region.items.read(target(id))) as ItemAnswer;
+  const answer = (await region.items.read(target(id))) as ItemResult;
   return JSON.parse(String(answer.body)) as JsonObject;
 }
 
@@ -69,7 +69,7 @@ async function meet(): Promise<void> {
 }
 
 describe('one region', () => {
-  beforeEach(() => planet.makeContainer(UNIQUE));
+  beforeEach(() => deployment.makeContainer(UNIQUE));
 
   test('shows the policy, keeps it when it is not named, and refuses another', async () => {
     const { resources } = west.engine;
@@ -174,11 +174,11 @@ describe('one region', () => {
 
 describe('an item that expired', () => {
   test('holds no value, and gives it to one that comes later', async () => {
-    await planet.makeContainer({ ...UNIQUE, defaultTtl: -1 });
+    await deployment.makeContainer({ ...UNIQUE, defaultTtl: -1 });
     await create(west, person('a', { mail: 'm', ttl: 10 }));
     await meet();
     await expect(create(east, person('b', { mail: 'm' }))).rejects.toThrow(VIOLATION);
-    planet.skewMs += 11_000;
+    deployment.skewMs += 11_000;
     await create(east, person('b', { mail: 'm' }));
     await meet();
     for (const region of [west, east]) expect(await found(region)).toEqual(['b']);
@@ -187,9 +187,9 @@ describe('an item that expired', () => {
 
 describe('two regions that took one value', () => {
   test('show the later item, and count no other', async () => {
-    await planet.makeContainer(UNIQUE);
+    await deployment.makeContainer(UNIQUE);
     await create(west, person('a', { mail: 'm' }));
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await create(east, person('b', { mail: 'm' }));
     await meet();
     for (const region of [west, east]) {
@@ -208,18 +208,18 @@ describe('two regions that took one value', () => {
 
   test('go by the number at the path where there is one', async () => {
     const conflictResolutionPolicy = { mode: 'LastWriterWins', conflictResolutionPath: '/rank' };
-    await planet.makeContainer({ ...UNIQUE, conflictResolutionPolicy });
+    await deployment.makeContainer({ ...UNIQUE, conflictResolutionPolicy });
     await create(west, person('a', { mail: 'm', rank: 2 }));
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await create(east, person('b', { mail: 'm', rank: 1 }));
     await meet();
     for (const region of [west, east]) expect(await found(region)).toEqual(['a']);
   });
 
   test('keep the loser in the conflicts feed until it is deleted there', async () => {
-    await planet.makeContainer({ ...UNIQUE, conflictResolutionPolicy: { mode: 'Custom' } });
+    await deployment.makeContainer({ ...UNIQUE, conflictResolutionPolicy: { mode: 'Custom' } });
     const { etag } = await create(west, person('a', { mail: 'm' }));
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await create(east, person('b', { mail: 'm' }));
     await meet();
     const feeds = () => Promise.all([west, east].map((region) => region.engine.conflicts.list(PATH)));
@@ -243,13 +243,13 @@ describe('two regions that took one value', () => {
   });
 
   test('keep the losers of one transaction apart', async () => {
-    await planet.makeContainer({ ...UNIQUE, conflictResolutionPolicy: { mode: 'Custom' } });
+    await deployment.makeContainer({ ...UNIQUE, conflictResolutionPolicy: { mode: 'Custom' } });
     const both = (one: string, other: string): BatchOperation[] => [
       { kind: 'create', body: bytes(person(one, { mail: 'm' })) },
       { kind: 'create', body: bytes(person(other, { mail: 'n' })) },
     ];
     await batch(west, ...both('a', 'b'));
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await batch(east, ...both('c', 'd'));
     await meet();
     const entries = await east.engine.conflicts.list(PATH);
@@ -262,7 +262,7 @@ describe('two regions that took one value', () => {
 
   test('have the hub call the merge procedure with the items that have the values', async () => {
     const conflictResolutionProcedure = 'dbs/d/colls/c/sprocs/merge';
-    await planet.makeContainer({
+    await deployment.makeContainer({
       ...UNIQUE,
       conflictResolutionPolicy: { mode: 'Custom', conflictResolutionProcedure },
     });
@@ -274,7 +274,7 @@ describe('two regions that took one value', () => {
     }`;
     await west.engine.scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'merge', body });
     await create(west, person('a', { mail: 'm' }));
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await create(east, person('b', { mail: 'm' }));
     await meet();
     await vi.waitFor(async () => expect(await found(west)).toEqual(['a', 'b']), {
@@ -290,11 +290,11 @@ describe('two regions that took one value', () => {
   });
 
   test('let two patches make a clash that neither was', async () => {
-    await planet.makeContainer(UNIQUE);
+    await deployment.makeContainer(UNIQUE);
     await create(west, person('a', { first: 'x', last: 'y', mail: 1 }));
     await create(west, person('b', { first: 'u', last: 'v', mail: 2 }));
     await meet();
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await patch(west, 'b', [{ op: 'set', path: '/first', value: 'x' }]);
     await patch(east, 'b', [{ op: 'set', path: '/last', value: 'y' }]);
     await meet();
@@ -314,14 +314,14 @@ describe('a merge procedure is told that the item is gone', () => {
 
   beforeEach(async () => {
     const conflictResolutionPolicy = { mode: 'Custom', conflictResolutionProcedure: 'merge' };
-    await planet.makeContainer({ ...UNIQUE, conflictResolutionPolicy });
+    await deployment.makeContainer({ ...UNIQUE, conflictResolutionPolicy });
     await west.engine.scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'merge', body: NOTING });
   });
 
   /** West writes the first and East the second, which wins; only East knows both. */
   async function clash(loser: JsonObject, winner: JsonObject): Promise<void> {
     await upsert(west, loser);
-    planet.skewMs += 5;
+    deployment.skewMs += 5;
     await upsert(east, winner);
     await east.pull(west);
   }
@@ -357,7 +357,7 @@ test.each([
   ['without', {}],
   ['with', { defaultTtl: -1 }],
 ])('a value that is taken while a long batch pauses stays taken, %s a time to live', async (_, more) => {
-  await planet.makeContainer({ ...UNIQUE, ...more });
+  await deployment.makeContainer({ ...UNIQUE, ...more });
   await create(west, person('large', { mail: 'l', text: 'x'.repeat(2_000_000) }));
   await west.host.drain();
   const counting = bytes({ operations: [{ op: 'incr', path: '/n', value: 1 }] });

@@ -44,7 +44,7 @@ function bytesOf(term: string): TermBytes {
   return list.bytesOf(0);
 }
 
-/** One for all runs, as the feeder has it. */
+/** One for all runs, as the flusher has it. */
 const gatherer = new PostingGatherer();
 
 async function runOf(

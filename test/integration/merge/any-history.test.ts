@@ -397,9 +397,9 @@ class World {
       this.collect(region);
       this.#check(region);
       expectSame(visiblePut(region.state)?.body, visiblePut(hub.state)?.body, 'quiet regions show the same');
-      const { siblings, pending = [], dead, referred = [], withdrawn, ...book } = region.state;
+      const { siblings, pending = [], tombstones, referred = [], withdrawn, ...book } = region.state;
       const isMark = referred.every(({ conflict }) => isDeepStrictEqual(conflict, siblings[0]?.dot));
-      expectSame([dead, book, isMark], [[], {}, true], 'quiet regions forget');
+      expectSame([tombstones, book, isMark], [[], {}, true], 'quiet regions forget');
       // What may lose its unique values yet stays as it was written.
       if (this.#keeps && this.#profile.hasUniqueKeys && isMerged(region.state)) continue;
       expectSame(withdrawn, undefined, 'quiet regions forget withdrawn heads');

@@ -145,8 +145,12 @@ class World {
     for (const region of this.regions) {
       this.#collect(region);
       this.#check(region);
-      const { siblings, dead, pending = [] } = region.state;
-      expectSame([siblings.length < 2, dead.length], [true, 0], 'quiet regions forget all but the winner');
+      const { siblings, tombstones, pending = [] } = region.state;
+      expectSame(
+        [siblings.length < 2, tombstones.length],
+        [true, 0],
+        'quiet regions forget all but the winner',
+      );
       expectSame(siblings[0]?.patch?.context, undefined, 'quiet regions forget what a patch had seen');
       const isRest = pending.every((one) => one.kind === 'count' && one.increments.length === 0);
       expectSame(isRest, true, 'quiet regions forget edits');
@@ -375,12 +379,12 @@ const PLANTED: Record<string, Partial<Rules>> = {
   'the winner is decided on arrival': {
     apply: (state, operation) => {
       const next = applyOperation(state, operation);
-      return { siblings: next.siblings.slice(0, 1), dead: next.dead };
+      return { siblings: next.siblings.slice(0, 1), tombstones: next.tombstones };
     },
   },
   'losers are dropped before they are stable': {
     collect: (state, isStable) =>
-      collect({ siblings: state.siblings.slice(0, 1), dead: state.dead }, isStable),
+      collect({ siblings: state.siblings.slice(0, 1), tombstones: state.tombstones }, isStable),
   },
   'a delete does not name incarnations': {
     apply: (state, operation) =>
@@ -389,15 +393,15 @@ const PLANTED: Record<string, Partial<Rules>> = {
   'a put of a dead incarnation is ignored altogether': {
     apply: (state, operation) => {
       const isDead =
-        operation.kind === 'put' && state.dead.some((one) => one.incarnation === operation.incarnation);
+        operation.kind === 'put' && state.tombstones.some((one) => one.incarnation === operation.incarnation);
       return isDead ? state : applyOperation(state, operation);
     },
   },
   'marks of the dead are dropped by age': {
     collect: (state, isStable, now) => {
       const isOld = (dot: Dot) => isStable(dot) || now > 15;
-      return collect({ siblings: [], dead: state.dead }, isOld) === undefined
-        ? collect({ siblings: state.siblings, dead: [] }, isStable)
+      return collect({ siblings: [], tombstones: state.tombstones }, isOld) === undefined
+        ? collect({ siblings: state.siblings, tombstones: [] }, isStable)
         : collect(state, isStable);
     },
   },
@@ -422,7 +426,8 @@ const PLANTED: Record<string, Partial<Rules>> = {
     },
   },
   'edits are forgotten before they are stable': {
-    collect: (state, isStable) => collect({ siblings: state.siblings, dead: state.dead }, isStable),
+    collect: (state, isStable) =>
+      collect({ siblings: state.siblings, tombstones: state.tombstones }, isStable),
   },
   'merged patches become one write before they are stable': {
     collect: (state, isStable) => {
@@ -430,7 +435,7 @@ const PLANTED: Record<string, Partial<Rules>> = {
       if (visible?.patch?.merged === undefined) return collect(state, isStable);
       return {
         siblings: [{ ...visible, patch: { ...visible.patch, context: undefined } }],
-        dead: state.dead,
+        tombstones: state.tombstones,
       };
     },
   },

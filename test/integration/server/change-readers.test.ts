@@ -1,52 +1,53 @@
 import { afterEach, expect, test } from 'vitest';
-import { PATH, RegionPlanet } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
 afterEach(async () => {
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
 });
 
 /** Goes on from `etag` in a region; from the beginning without one. */
 async function follow(region: string, etag?: string, itemCountMax = 100) {
   const start = etag === undefined ? ({ kind: 'beginning' } as const) : ({ kind: 'etag', etag } as const);
   const request = { path: PATH, mode: 'latest', start, itemCountMax } as const;
-  const answer = await planet.until(planet.items(region).changes(request));
+  const answer = await deployment.until(deployment.items(region).changes(request));
   const items = answer.rows.map((row) => JSON.parse(String(row)) as { id: string; value: string });
   return { etag: answer.etag, shown: items.map(({ id, value }) => `${id} ${value}`) };
 }
 
-const write = (region: string, id: string, value: string) => planet.until(planet.write(region, id, value));
+const write = (region: string, id: string, value: string) =>
+  deployment.until(deployment.write(region, id, value));
 
 test('a reader who went back for a lost region is shown nothing older by one that is behind', async () => {
-  planet = await RegionPlanet.open({ multipleWriteRegions: true });
+  deployment = await RegionDeployment.open({ multipleWriteRegions: true });
   const begun = await follow('A');
   await write('A', 'first', '1');
   await write('A', 'item', 'old');
-  await planet.run(1_000);
-  planet.isolate('C');
+  await deployment.run(1_000);
+  deployment.isolate('C');
   await write('A', 'item', 'new');
-  await planet.run(1_000);
-  planet.isolate('B');
+  await deployment.run(1_000);
+  deployment.isolate('B');
   await write('B', 'other', 'lost');
   const told = await follow('B', begun.etag);
   expect(told.shown).toEqual(['first 1', 'item new', 'other lost']);
 
-  planet.crash('B');
-  await planet.wipe('B');
-  planet.heal();
-  planet.cut('B', 'C');
+  deployment.crash('B');
+  await deployment.wipe('B');
+  deployment.heal();
+  deployment.cut('B', 'C');
   // C says where it is, and does not hear yet what it lacks.
-  planet.network.clog('A', 'C');
-  await planet.start('B', { awaitsAdmission: true });
-  await planet.run(3_000);
+  deployment.network.clog('A', 'C');
+  await deployment.start('B', { awaitsAdmission: true });
+  await deployment.run(3_000);
   const back = await follow('A', told.etag, 1);
   expect(back.shown).toEqual(['first 1']);
-  expect(await planet.until(planet.read('C', 'item'))).toBe('old');
+  expect(await deployment.until(deployment.read('C', 'item'))).toBe('old');
   const behind = await follow('C', back.etag);
   expect(behind.shown).toEqual([]);
-  planet.heal();
-  await planet.run(5_000);
+  deployment.heal();
+  await deployment.run(5_000);
   expect((await follow('C', behind.etag)).shown).toEqual(['item new']);
 });

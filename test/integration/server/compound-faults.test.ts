@@ -1,78 +1,78 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
 /* What the levels promise when a second thing goes wrong before the first is over. A writes at first. */
 
 const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 } as const;
 const BOUNDED = { level: 'BoundedStaleness', stalenessOperations: 3, stalenessSeconds: 5 } as const;
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
-const write = (region: string, value: number) => planet.until(planet.write(region, 'x', value));
-const read = (region: string) => planet.until(planet.read(region, 'x'));
-const takeOffline = (region: string) => planet.until(planet.changes.takeOffline(region));
-const replaceDisk = (region: string) => planet.until(planet.replaceDisk(region));
+const write = (region: string, value: number) => deployment.until(deployment.write(region, 'x', value));
+const read = (region: string) => deployment.until(deployment.read(region, 'x'));
+const takeOffline = (region: string) => deployment.until(deployment.changes.takeOffline(region));
+const replaceDisk = (region: string) => deployment.until(deployment.replaceDisk(region));
 
 /** With 1 in every region. */
-async function begin(options: RegionPlanetOptions): Promise<void> {
-  planet = await RegionPlanet.open(options);
+async function begin(options: RegionDeploymentOptions): Promise<void> {
+  deployment = await RegionDeployment.open(options);
   await write('A', 1);
-  await planet.run(2_000);
+  await deployment.run(2_000);
 }
 
 async function restart(region: string): Promise<void> {
-  await planet.start(region);
-  await planet.run(8_000);
+  await deployment.start(region);
+  await deployment.run(8_000);
 }
 
 afterEach(async () => {
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
 });
 
 describe('a region with an empty disk', () => {
   test('does not learn from a laggard alone what Strong has answered', async () => {
     await begin({ consistency: STRONG });
-    planet.crash('C');
-    await planet.run(8_000);
+    deployment.crash('C');
+    await deployment.run(8_000);
     await write('A', 2);
-    planet.crash('B');
+    deployment.crash('B');
     await takeOffline('B');
     await replaceDisk('A');
     await restart('C');
-    expect(planet.isAdmitted('A'), 'only B has the second write').toBe(false);
+    expect(deployment.isAdmitted('A'), 'only B has the second write').toBe(false);
     await restart('B');
     expect(await read('A')).toBe(2);
   });
 
   test('waits for a member of the quorum set that was never admitted itself', async () => {
     await begin({ consistency: STRONG });
-    planet.isolate('B');
+    deployment.isolate('B');
     await takeOffline('B');
-    planet.crash('C');
-    await planet.wipe('C');
-    await planet.start('C', { awaitsAdmission: true });
-    await planet.run(8_000);
+    deployment.crash('C');
+    await deployment.wipe('C');
+    await deployment.start('C', { awaitsAdmission: true });
+    await deployment.run(8_000);
     await write('A', 2);
-    planet.crash('C');
-    planet.crash('A');
-    planet.heal();
+    deployment.crash('C');
+    deployment.crash('A');
+    deployment.heal();
     await replaceDisk('A');
-    expect(planet.isAdmitted('A'), 'only C has the second write').toBe(false);
+    expect(deployment.isAdmitted('A'), 'only C has the second write').toBe(false);
     await restart('C');
     expect(await read('A')).toBe(2);
   });
 
   test('writes nothing at Strong that an unanswered delete of its last life would end', async () => {
     await begin({ consistency: STRONG });
-    planet.isolate('B');
-    void planet.items('A').delete({ path: PATH, id: 'x', partitionKey: ['p'] });
-    await planet.run(100);
-    planet.crash('C');
-    planet.crash('A');
-    planet.heal();
+    deployment.isolate('B');
+    void deployment.items('A').delete({ path: PATH, id: 'x', partitionKey: ['p'] });
+    await deployment.run(100);
+    deployment.crash('C');
+    deployment.crash('A');
+    deployment.heal();
     await replaceDisk('A');
-    expect(planet.isAdmitted('A'), 'only C has the delete').toBe(false);
+    expect(deployment.isAdmitted('A'), 'only C has the delete').toBe(false);
     await restart('C');
     await write('A', 2);
     expect(await read('C')).toBe(2);
@@ -80,214 +80,220 @@ describe('a region with an empty disk', () => {
 
   test('goes on without a silent region once that is given up', async () => {
     await begin({ consistency: STRONG });
-    planet.crash('C');
+    deployment.crash('C');
     await replaceDisk('A');
     await takeOffline('C');
-    await planet.run(8_000);
+    await deployment.run(8_000);
     expect(await read('A')).toBe(1);
   });
 
   test('does not take an offline region to be within the bound', async () => {
     await begin({ consistency: BOUNDED });
-    planet.crash('C');
+    deployment.crash('C');
     await takeOffline('C');
     await write('A', 2);
-    await planet.run(10_000);
-    planet.crash('B');
+    await deployment.run(10_000);
+    deployment.crash('B');
     await replaceDisk('A');
     await restart('C');
-    expect(planet.isAdmitted('A')).toBe(false);
+    expect(deployment.isAdmitted('A')).toBe(false);
     await restart('B');
     expect(await read('A')).toBe(2);
   });
 
   test('does not wait for what only an offline region has', async () => {
     await begin({ consistency: STRONG });
-    planet.isolate('A');
-    planet.write('A', 'y', 9).catch(() => undefined);
-    await planet.run(100);
+    deployment.isolate('A');
+    deployment.write('A', 'y', 9).catch(() => undefined);
+    await deployment.run(100);
     await takeOffline('A');
-    await planet.run(4_000);
+    await deployment.run(4_000);
     await write('B', 2);
     await replaceDisk('B');
-    expect(planet.isAdmitted('B')).toBe(true);
+    expect(deployment.isAdmitted('B')).toBe(true);
     expect(await read('B')).toBe(2);
   });
 
   test('needs no second answer from a region that it has heard', async () => {
     await begin({ consistency: STRONG });
-    planet.isolate('A');
+    deployment.isolate('A');
     await replaceDisk('A');
-    planet.crash('C');
-    await planet.run(6_000);
-    planet.heal();
-    await planet.run(10_000);
-    expect(planet.isAdmitted('A')).toBe(true);
+    deployment.crash('C');
+    await deployment.run(6_000);
+    deployment.heal();
+    await deployment.run(10_000);
+    expect(deployment.isAdmitted('A')).toBe(true);
   });
 
   test('has no role to hand over before it has caught up', async () => {
     await begin({ consistency: BOUNDED });
-    planet.isolate('B');
+    deployment.isolate('B');
     await write('A', 2);
-    await planet.run(10_000);
-    planet.crash('C');
+    await deployment.run(10_000);
+    deployment.crash('C');
     await replaceDisk('A');
-    expect(await planet.refusal(planet.changes.failOver('B'))).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(deployment.changes.failOver('B'))).toBe('ServiceUnavailable');
   });
 });
 
 test('at Strong a removal that is refused leaves the region fit to take over', async () => {
   await begin({ consistency: STRONG, regions: ['A', 'B'] });
-  planet.crash('A');
-  expect(await planet.refusal(planet.changes.remove('B', { isForced: false }))).toBe('ServiceUnavailable');
+  deployment.crash('A');
+  expect(await deployment.refusal(deployment.changes.remove('B', { isForced: false }))).toBe(
+    'ServiceUnavailable',
+  );
   await takeOffline('A');
   expect(await read('B')).toBe(1);
 });
 
 test('regions meet over links whose round trip is longer than any silence they bear', async () => {
   await begin({ link: { delayMs: 1_400 } });
-  await planet.run(10_000);
+  await deployment.run(10_000);
   expect(await read('B')).toBe(1);
 });
 
 describe('the staleness bound', () => {
   test('counts the writes of the write region before', async () => {
     await begin({ consistency: BOUNDED });
-    planet.isolate('C');
+    deployment.isolate('C');
     await write('A', 2);
     await write('A', 3);
-    await planet.until(planet.changes.failOver('B'));
+    await deployment.until(deployment.changes.failOver('B'));
     await write('B', 4);
-    expect(await planet.refusal(() => planet.write('B', 'x', 5))).toBe('StalenessBoundReached');
+    expect(await deployment.refusal(() => deployment.write('B', 'x', 5))).toBe('StalenessBoundReached');
   });
 
   test('holds while a region catches up with the write region before', async () => {
     await begin({ consistency: { ...BOUNDED, stalenessOperations: 1_000 } });
-    planet.isolate('C');
-    const bulk = Array.from({ length: 60 }, (_, n) => planet.write('A', `bulk${n}`, 'z'.repeat(400_000)));
-    await planet.until(Promise.all(bulk));
+    deployment.isolate('C');
+    const bulk = Array.from({ length: 60 }, (_, n) => deployment.write('A', `bulk${n}`, 'z'.repeat(400_000)));
+    await deployment.until(Promise.all(bulk));
     await write('A', 2);
-    await planet.run(20_000);
-    await planet.until(planet.changes.failOver('B'));
-    planet.heal();
+    await deployment.run(20_000);
+    await deployment.until(deployment.changes.failOver('B'));
+    deployment.heal();
     const reads: Promise<unknown>[] = [];
     while (reads.length < 200) {
-      reads.push(planet.read('C', 'x').catch(() => 'refused'));
-      await planet.run(20);
+      reads.push(deployment.read('C', 'x').catch(() => 'refused'));
+      await deployment.run(20);
     }
-    const seen = await planet.until(Promise.all(reads));
+    const seen = await deployment.until(Promise.all(reads));
     expect(seen).not.toContain(1);
     expect(seen).toContain(2);
   });
 
   test('holds for what batches and scripts read in a write region that is cut off', async () => {
     await begin({ consistency: BOUNDED, multipleWriteRegions: true });
-    const { items, scripts } = planet.region('C').engine;
-    await planet.until(scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 's', body: '() => {}' }));
-    planet.isolate('C');
-    await planet.run(10_000);
+    const { items, scripts } = deployment.region('C').engine;
+    await deployment.until(
+      scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 's', body: '() => {}' }),
+    );
+    deployment.isolate('C');
+    await deployment.run(10_000);
     const scope = { path: PATH, partitionKey: ['p'] };
     const batch = { ...scope, operations: [{ kind: 'read', id: 'x' }] } as const;
     const triggered = { ...scope, id: 'x', triggers: { pre: ['t'], post: [] } };
-    expect(await planet.refusal(() => items.delete(triggered))).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(() => items.delete(triggered))).toBe('ServiceUnavailable');
     const execution = { ...scope, id: 's', arguments: [], isLogging: false };
-    expect(await planet.refusal(() => items.batch(batch))).toBe('ServiceUnavailable');
-    expect(await planet.refusal(() => scripts.execute(execution))).toBe('ServiceUnavailable');
-    expect(await planet.refusal(() => items.batch({ ...batch, consistency: 'Session' }))).toBeUndefined();
+    expect(await deployment.refusal(() => items.batch(batch))).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(() => scripts.execute(execution))).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(() => items.batch({ ...batch, consistency: 'Session' }))).toBeUndefined();
   });
 
   test('goes before priority when the write region is lost', async () => {
     await begin({ consistency: BOUNDED });
-    planet.isolate('B');
+    deployment.isolate('B');
     await write('A', 2);
-    await planet.run(20_000);
-    planet.crash('A');
+    await deployment.run(20_000);
+    deployment.crash('A');
     await takeOffline('A');
-    expect(await planet.refusal(planet.read('B', 'x'))).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(deployment.read('B', 'x'))).toBe('ServiceUnavailable');
     expect(await read('C')).toBe(2);
   });
 });
 
 describe('when the level is raised', () => {
   const raise = (consistency: typeof STRONG | typeof BOUNDED) =>
-    planet.until(planet.directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: true }));
+    deployment.until(
+      deployment.directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: true }),
+    );
 
   test.each([STRONG, BOUNDED])('no longer lease from before is held at $level', async (consistency) => {
     await begin({ consistency: { ...BOUNDED, stalenessSeconds: 300 } });
     await raise(consistency);
-    await planet.run(5_000);
-    planet.isolate('C');
+    await deployment.run(5_000);
+    deployment.isolate('C');
     await write('A', 2);
-    await planet.run(6_000);
-    expect(await planet.refusal(planet.read('C', 'x'))).toBe('ServiceUnavailable');
+    await deployment.run(6_000);
+    expect(await deployment.refusal(deployment.read('C', 'x'))).toBe('ServiceUnavailable');
   });
 
   test('no region is of the quorum set before it has what was answered', async () => {
     await begin({});
-    planet.isolate('A');
+    deployment.isolate('A');
     await write('A', 2);
     await raise(STRONG);
-    expect(await planet.refusal(planet.changes.takeOffline('A'))).toBe('ServiceUnavailable');
-    planet.heal();
-    await planet.run(5_000);
+    expect(await deployment.refusal(deployment.changes.takeOffline('A'))).toBe('ServiceUnavailable');
+    deployment.heal();
+    await deployment.run(5_000);
     await takeOffline('A');
     expect(await read('B')).toBe(2);
   });
 });
 
 describe('when one of several write regions is removed while it is cut off', () => {
-  const refusal = () => planet.refusal(() => planet.read('A', 'x'));
-  const remove = (isForced = false) => planet.changes.remove('C', { isForced });
+  const refusal = () => deployment.refusal(() => deployment.read('A', 'x'));
+  const remove = (isForced = false) => deployment.changes.remove('C', { isForced });
 
   beforeEach(async () => {
     await begin({ consistency: BOUNDED, multipleWriteRegions: true });
-    planet.isolate('C');
+    deployment.isolate('C');
     await write('C', 2);
     // What it lacks keeps it from serving again at once.
-    await planet.until(planet.write('A', 'y', 1));
+    await deployment.until(deployment.write('A', 'y', 1));
   });
 
   test('it holds the others to the bound until it has left', async () => {
     const removal = remove();
-    await planet.run(8_000);
+    await deployment.run(8_000);
     expect(await refusal()).toBe('ServiceUnavailable');
-    planet.heal();
-    await planet.until(removal);
-    await planet.run(1_000);
+    deployment.heal();
+    await deployment.until(removal);
+    await deployment.run(1_000);
     expect([await read('A'), await read('B')]).toEqual([2, 2]);
   });
 
   test('it goes on doing so when the removal has failed', async () => {
-    expect(await planet.refusal(remove)).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(remove)).toBe('ServiceUnavailable');
     expect(await refusal()).toBe('ServiceUnavailable');
-    planet.heal();
-    await planet.run(5_000);
+    deployment.heal();
+    await deployment.run(5_000);
     expect([await read('A'), await read('B'), await read('C')]).toEqual([2, 2, 2]);
   });
 
   test('a removal by force ends that', async () => {
-    expect(await planet.refusal(remove)).toBe('ServiceUnavailable');
-    expect(await planet.until(remove(true))).toEqual({ isDrained: false });
-    await planet.run(1_000);
+    expect(await deployment.refusal(remove)).toBe('ServiceUnavailable');
+    expect(await deployment.until(remove(true))).toEqual({ isDrained: false });
+    await deployment.run(1_000);
     expect(await read('A')).toBe(1);
   });
 
   test('so does giving it up, which loses nothing', async () => {
-    expect(await planet.refusal(remove)).toBe('ServiceUnavailable');
+    expect(await deployment.refusal(remove)).toBe('ServiceUnavailable');
     await takeOffline('C');
-    await planet.run(1_000);
+    await deployment.run(1_000);
     expect(await read('A')).toBe(1);
-    planet.heal();
-    await planet.until(planet.changes.bringOnline('C'));
-    await planet.run(5_000);
+    deployment.heal();
+    await deployment.until(deployment.changes.bringOnline('C'));
+    await deployment.run(5_000);
     expect([await read('A'), await read('B'), await read('C')]).toEqual([2, 2, 2]);
   });
 
   test('nobody waits for one that was given up before', async () => {
     await takeOffline('C');
     const removal = remove(true);
-    await planet.run(8_000);
+    await deployment.run(8_000);
     expect(await read('A')).toBe(1);
-    await planet.until(removal);
+    await deployment.until(removal);
   });
 });

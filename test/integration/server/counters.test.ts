@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/base/index.ts';
 import { seeds } from '../../kit/properties.ts';
-import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
 /* What a user expects of `incr` around other conflicts: judged by counting, and by no rule of the merge. */
 
@@ -9,33 +9,37 @@ const DELAY_MS = 50;
 const TARGET = { path: PATH, partitionKey: ['p'], id: 'c' };
 const MODES = { LastWriterWins: {}, Custom: { conflictResolutionPolicy: { mode: 'Custom' } } };
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
-async function open(options: RegionPlanetOptions): Promise<void> {
-  planet = await RegionPlanet.open({ multipleWriteRegions: true, link: { delayMs: DELAY_MS }, ...options });
+async function open(options: RegionDeploymentOptions): Promise<void> {
+  deployment = await RegionDeployment.open({
+    multipleWriteRegions: true,
+    link: { delayMs: DELAY_MS },
+    ...options,
+  });
 }
 
 afterEach(async () => {
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
 });
 
 function patch(region: string, ...operations: JsonObject[]): Promise<unknown> {
-  return planet.items(region).patch(TARGET, Buffer.from(JSON.stringify({ operations })));
+  return deployment.items(region).patch(TARGET, Buffer.from(JSON.stringify({ operations })));
 }
 
 const incr = (path: string, value = 1) => ({ op: 'incr', path, value });
 
 function inEach(regions: readonly string[], work: (region: string) => Promise<unknown>): Promise<unknown> {
-  return planet.until(Promise.all(regions.map(work)));
+  return deployment.until(Promise.all(regions.map(work)));
 }
 
 /** What all regions show once they have met. */
 async function outcome(): Promise<JsonObject> {
-  await planet.run(1_000);
+  await deployment.run(1_000);
   const shown = new Set<string>();
-  for (const name of planet.names.filter((one) => planet.isUp(one))) {
-    shown.add(String((await planet.until(Promise.resolve(planet.items(name).read(TARGET)))).body));
+  for (const name of deployment.names.filter((one) => deployment.isUp(one))) {
+    shown.add(String((await deployment.until(Promise.resolve(deployment.items(name).read(TARGET)))).body));
   }
   expect(shown.size).toBe(1);
   return JSON.parse(String([...shown][0])) as JsonObject;
@@ -45,12 +49,12 @@ describe.each(Object.entries(MODES))('in mode %s', (_, container) => {
   test('increments that have seen a conflict all count, also while its loser is kept', async () => {
     await open({ container });
     // Nothing is stable without it.
-    planet.crash('C');
-    await inEach(['A', 'B'], (name) => planet.write(name, 'c', 0));
-    await planet.run(2 * DELAY_MS);
+    deployment.crash('C');
+    await inEach(['A', 'B'], (name) => deployment.write(name, 'c', 0));
+    await deployment.run(2 * DELAY_MS);
     for (let round = 0; round < 20; round++) {
       await inEach(['A', 'B'], (name) => patch(name, incr('/value')));
-      await planet.run(2 * DELAY_MS);
+      await deployment.run(2 * DELAY_MS);
     }
     expect(await outcome()).toMatchObject({ value: 40 });
   });
@@ -59,25 +63,25 @@ describe.each(Object.entries(MODES))('in mode %s', (_, container) => {
     'regions that never pause count exactly soon after a conflict: seed %i',
     async (seed) => {
       await open({ seed, container, regions: ['A', 'B', 'C', 'D'] });
-      const { random, runtime } = planet;
-      await planet.until(planet.write('A', 'c', 0));
-      await planet.run(2 * DELAY_MS);
+      const { random, runtime } = deployment;
+      await deployment.until(deployment.write('A', 'c', 0));
+      await deployment.run(2 * DELAY_MS);
       let [path, counted, isOver] = ['/value', 0, false];
-      const counting = planet.names.map(async (name) => {
+      const counting = deployment.names.map(async (name) => {
         while (!isOver) {
           if (path === '/late') counted += 1;
           await patch(name, incr(path));
           await runtime.sleep(random.integer(1, DELAY_MS / 2), 'counting');
         }
       });
-      await planet.run(300);
-      await inEach(planet.names.slice(0, random.integer(1, 4)), (name) => planet.write(name, 'c', 0));
+      await deployment.run(300);
+      await inEach(deployment.names.slice(0, random.integer(1, 4)), (name) => deployment.write(name, 'c', 0));
       // The whole writes go out, then the last patches that had not seen them, then one of each lineage.
-      await planet.run(5 * DELAY_MS);
+      await deployment.run(5 * DELAY_MS);
       path = '/late';
-      await planet.run(500);
+      await deployment.run(500);
       isOver = true;
-      await planet.until(Promise.all(counting));
+      await deployment.until(Promise.all(counting));
       expect(await outcome()).toMatchObject({ late: counted });
     },
   );
@@ -85,29 +89,29 @@ describe.each(Object.entries(MODES))('in mode %s', (_, container) => {
 
 test('increments count together that kept an item alive which a region beyond a cut has taken away', async () => {
   await open({ container: { defaultTtl: 3 } });
-  await planet.until(planet.write('A', 'c', 0));
-  await planet.run(2_000);
-  for (const name of planet.names) planet.isolate(name);
+  await deployment.until(deployment.write('A', 'c', 0));
+  await deployment.run(2_000);
+  for (const name of deployment.names) deployment.isolate(name);
   for (let round = 0; round < 10; round++) {
     await inEach(['B', 'C'], (name) => patch(name, incr('/value')));
-    await planet.run(500);
+    await deployment.run(500);
   }
-  expect(await planet.until(planet.read('A', 'c'))).toBeUndefined();
+  expect(await deployment.until(deployment.read('A', 'c'))).toBeUndefined();
   await inEach(['B', 'C'], (name) => patch(name, { op: 'set', path: '/ttl', value: -1 }));
-  planet.heal();
-  await planet.run(10_000);
+  deployment.heal();
+  await deployment.run(10_000);
   expect(await outcome()).toMatchObject({ value: 20 });
 });
 
 test('a longer life counts beside a later patch, also when the item was taken away elsewhere', async () => {
   await open({ container: { defaultTtl: 3 } });
-  await planet.until(planet.write('A', 'c', 0));
-  await planet.run(2_000);
-  for (const name of planet.names) planet.isolate(name);
-  await planet.until(patch('B', { op: 'set', path: '/ttl', value: 3_600 }, incr('/value', 5)));
-  await planet.until(patch('C', incr('/value', 3)));
-  await planet.run(5_000);
-  planet.heal();
-  await planet.run(10_000);
+  await deployment.until(deployment.write('A', 'c', 0));
+  await deployment.run(2_000);
+  for (const name of deployment.names) deployment.isolate(name);
+  await deployment.until(patch('B', { op: 'set', path: '/ttl', value: 3_600 }, incr('/value', 5)));
+  await deployment.until(patch('C', incr('/value', 3)));
+  await deployment.run(5_000);
+  deployment.heal();
+  await deployment.run(10_000);
   expect(await outcome()).toMatchObject({ value: 8, ttl: 3_600 });
 });

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import type { FeedAnswer, Items } from '../../../src/engine/index.ts';
-import { PATH, RegionPlanet } from '../../kit/region-planet.ts';
+import type { FeedResult, Items } from '../../../src/engine/index.ts';
+import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
 /* What levels.test.ts asks of reads of one item, asked of the answers that come in pages. */
 
@@ -8,7 +8,7 @@ const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds
 
 type Scope = { readonly path: typeof PATH; readonly sessionToken?: string };
 
-const FEEDS: Readonly<Record<string, (items: Items, scope: Scope) => Promise<FeedAnswer>>> = {
+const FEEDS: Readonly<Record<string, (items: Items, scope: Scope) => Promise<FeedResult>>> = {
   'a query': (items, scope) => items.query({ ...scope, spec: { query: 'SELECT * FROM c', parameters: [] } }),
   'a query of one partition key, by the index': (items, scope) => {
     const spec = { query: 'SELECT * FROM c WHERE c["value"] > 0', parameters: [] };
@@ -19,64 +19,64 @@ const FEEDS: Readonly<Record<string, (items: Items, scope: Scope) => Promise<Fee
     items.changes({ ...scope, partitionKey: ['p'], mode: 'latest', start: { kind: 'beginning' } }),
 };
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
 afterEach(async () => {
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
 });
 
 describe.each(Object.entries(FEEDS))('%s', (_, feed) => {
   async function ids(region: string, context: { readonly sessionToken?: string } = {}): Promise<string[]> {
-    const { rows } = await feed(planet.items(region), { path: PATH, ...context });
+    const { rows } = await feed(deployment.items(region), { path: PATH, ...context });
     return rows.map((row) => (JSON.parse(String(row)) as { id: string }).id).sort();
   }
 
   test('at Strong shows no write before every region has it', async () => {
-    planet = await RegionPlanet.open({ consistency: STRONG });
-    planet.cut('A', 'C');
-    const writing = planet.write('A', 'x', 1);
-    await planet.run(500);
+    deployment = await RegionDeployment.open({ consistency: STRONG });
+    deployment.cut('A', 'C');
+    const writing = deployment.write('A', 'x', 1);
+    await deployment.run(500);
     const seen: string[][] = [];
     for (const region of ['A', 'B']) void ids(region).then((found) => seen.push(found));
-    await planet.run(200);
+    await deployment.run(200);
     expect(seen).toEqual([]);
-    expect(await planet.until(ids('C'))).toEqual([]);
-    await planet.until(writing);
-    await planet.run(500);
+    expect(await deployment.until(ids('C'))).toEqual([]);
+    await deployment.until(writing);
+    await deployment.run(500);
     expect(seen).toEqual([['x'], ['x']]);
   });
 
   test('at Strong shows what was answered, from another region if need be, or nothing at all', async () => {
-    planet = await RegionPlanet.open({ consistency: STRONG });
-    planet.cut('A', 'C');
-    await planet.until(planet.write('A', 'x', 1));
-    expect(await planet.until(ids('C'))).toEqual(['x']);
-    planet.isolate('C');
-    await planet.until(planet.write('A', 'y', 1));
-    expect(await planet.refusal(ids('C'))).toBe('ServiceUnavailable');
+    deployment = await RegionDeployment.open({ consistency: STRONG });
+    deployment.cut('A', 'C');
+    await deployment.until(deployment.write('A', 'x', 1));
+    expect(await deployment.until(ids('C'))).toEqual(['x']);
+    deployment.isolate('C');
+    await deployment.until(deployment.write('A', 'y', 1));
+    expect(await deployment.refusal(ids('C'))).toBe('ServiceUnavailable');
   });
 
   test.each([false, true])('at BoundedStaleness is never older than T (all write: %s)', async (all) => {
     const consistency = { ...STRONG, level: 'BoundedStaleness', stalenessSeconds: 10 } as const;
-    planet = await RegionPlanet.open({ consistency, multipleWriteRegions: all });
-    planet.isolate('C');
-    await planet.until(planet.write('A', 'x', 1));
-    expect(await planet.until(ids('C'))).toEqual([]);
-    await planet.run(10_000);
-    expect(await planet.refusal(ids('C'))).toBe('ServiceUnavailable');
-    planet.heal();
-    await planet.run(10_000);
-    expect(await planet.until(ids('C'))).toEqual(['x']);
+    deployment = await RegionDeployment.open({ consistency, multipleWriteRegions: all });
+    deployment.isolate('C');
+    await deployment.until(deployment.write('A', 'x', 1));
+    expect(await deployment.until(ids('C'))).toEqual([]);
+    await deployment.run(10_000);
+    expect(await deployment.refusal(ids('C'))).toBe('ServiceUnavailable');
+    deployment.heal();
+    await deployment.run(10_000);
+    expect(await deployment.until(ids('C'))).toEqual(['x']);
   });
 
   test('at Session shows what its token names, or is refused', async () => {
-    planet = await RegionPlanet.open({ multipleWriteRegions: true, link: { delayMs: 200 } });
-    const first = await planet.until(planet.write('A', 'x', 1));
-    expect(await planet.until(ids('C'))).toEqual([]);
-    expect(await planet.until(ids('C', { sessionToken: first.sessionToken }))).toEqual(['x']);
-    planet.isolate('C');
-    const { sessionToken } = await planet.until(planet.write('A', 'y', 1));
-    expect(await planet.refusal(ids('C', { sessionToken }))).toBe('ReadSessionNotAvailable');
+    deployment = await RegionDeployment.open({ multipleWriteRegions: true, link: { delayMs: 200 } });
+    const first = await deployment.until(deployment.write('A', 'x', 1));
+    expect(await deployment.until(ids('C'))).toEqual([]);
+    expect(await deployment.until(ids('C', { sessionToken: first.sessionToken }))).toEqual(['x']);
+    deployment.isolate('C');
+    const { sessionToken } = await deployment.until(deployment.write('A', 'y', 1));
+    expect(await deployment.refusal(ids('C', { sessionToken }))).toBe('ReadSessionNotAvailable');
   });
 });

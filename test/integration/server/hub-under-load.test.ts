@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
 /** Notes each loser in an item of its own, and then does what `more` says. */
 const noting = (more = '') => `function (incoming, existing, isTombstone, conflicting) {
@@ -7,54 +7,57 @@ const noting = (more = '') => `function (incoming, existing, isTombstone, confli
   ${more}
 }`;
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
 afterEach(async () => {
-  expect(planet.failures).toEqual([]);
-  await planet.close();
+  expect(deployment.failures).toEqual([]);
+  await deployment.close();
 });
 
-async function begin(body: string, options: RegionPlanetOptions = {}): Promise<void> {
+async function begin(body: string, options: RegionDeploymentOptions = {}): Promise<void> {
   const conflictResolutionPolicy = { mode: 'Custom', conflictResolutionProcedure: 'resolver' };
   const container = { conflictResolutionPolicy, ...options.container };
-  planet = await RegionPlanet.open({ multipleWriteRegions: true, ...options, container });
-  const { scripts } = planet.region('A').engine;
-  await planet.until(scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'resolver', body }));
+  deployment = await RegionDeployment.open({ multipleWriteRegions: true, ...options, container });
+  const { scripts } = deployment.region('A').engine;
+  await deployment.until(scripts.create({ ...PATH, kind: 'storedProcedure' }, { id: 'resolver', body }));
 }
 
 async function write(name: string, id: string, value: unknown): Promise<void> {
-  await planet.until(planet.write(name, id, value));
-  await planet.run(5);
+  await deployment.until(deployment.write(name, id, value));
+  await deployment.run(5);
 }
 
 const remove = (name: string, id: string) =>
-  planet.until(planet.items(name).delete({ path: PATH, id, partitionKey: ['p'] }));
+  deployment.until(deployment.items(name).delete({ path: PATH, id, partitionKey: ['p'] }));
 
-const valuesOf = (id: string) => planet.until(Promise.all(planet.names.map((name) => planet.read(name, id))));
+const valuesOf = (id: string) =>
+  deployment.until(Promise.all(deployment.names.map((name) => deployment.read(name, id))));
 
 /** The values of the losers that the procedure has decided. */
 async function decided(): Promise<unknown[]> {
   const spec = { query: 'SELECT VALUE c.lost FROM c', parameters: [] };
-  const { rows } = await planet.until(planet.items('A').query({ path: PATH, spec, itemCountMax: 1_000 }));
+  const { rows } = await deployment.until(
+    deployment.items('A').query({ path: PATH, spec, itemCountMax: 1_000 }),
+  );
   return rows.map((row) => JSON.parse(String(row)));
 }
 
-const feed = () => planet.until(planet.region('A').engine.conflicts.list(PATH));
+const feed = () => deployment.until(deployment.region('A').engine.conflicts.list(PATH));
 
-const openAtHub = () => planet.region('A').status().partitions[0]?.conflicts;
+const openAtHub = () => deployment.region('A').status().partitions[0]?.conflicts;
 
 describe('a backlog that takes many round trips', () => {
   let fillers = 0;
 
   /** Writes that have nothing to do with the conflict. */
   async function fill(name: string, count: number): Promise<void> {
-    const one = () => planet.write(name, `filler ${++fillers}`, `${fillers}`.padEnd(10_000));
-    await planet.until(Promise.all(Array.from({ length: count }, one)));
+    const one = () => deployment.write(name, `filler ${++fillers}`, `${fillers}`.padEnd(10_000));
+    await deployment.until(Promise.all(Array.from({ length: count }, one)));
   }
 
   /** `name` makes an item that beats the hub's, and deletes it much later. */
   async function regret(name: string): Promise<void> {
-    planet.isolate(name);
+    deployment.isolate(name);
     await write('A', 'i', 'stays');
     await write(name, 'i', 'regretted');
     await fill(name, 200);
@@ -62,86 +65,86 @@ describe('a backlog that takes many round trips', () => {
   }
 
   async function expectNoConflict(): Promise<void> {
-    await planet.run(20_000);
-    expect(await valuesOf('i')).toEqual(planet.names.map(() => 'stays'));
+    await deployment.run(20_000);
+    expect(await valuesOf('i')).toEqual(deployment.names.map(() => 'stays'));
     expect(await decided()).toEqual([]);
     expect(openAtHub()).toBe(0);
   }
 
-  test.each<[string, RegionPlanetOptions]>([
+  test.each<[string, RegionDeploymentOptions]>([
     ['from a neighbour', {}],
     ['over a slow link', { link: { delayMs: 700 } }],
     ['through another region', { topology: { kind: 'chain' } }],
   ])('%s: what its end deletes has beaten nothing', async (_, options) => {
     await begin(noting(), options);
     await regret('C');
-    planet.heal();
+    deployment.heal();
     await expectNoConflict();
   });
 
   test('nor has it taken a unique value', async () => {
     await begin(noting(), { container: { uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/value'] }] } } });
-    planet.isolate('B');
+    deployment.isolate('B');
     await write('A', 'i', 'stays');
     await write('B', 'other', 'stays');
     await fill('B', 200);
     await remove('B', 'other');
-    planet.heal();
+    deployment.heal();
     await expectNoConflict();
   });
 
   test('the same where the hub starts in the middle of it', async () => {
     await begin(noting());
     await regret('B');
-    planet.heal();
-    while (openAtHub() === 0) await planet.run(1);
-    await planet.run(5);
-    planet.crash('A');
-    await planet.start('A');
+    deployment.heal();
+    while (openAtHub() === 0) await deployment.run(1);
+    await deployment.run(5);
+    deployment.crash('A');
+    await deployment.start('A');
     await expectNoConflict();
   });
 
   test('and where it comes after the conflict with another region has gone', async () => {
     await begin(noting());
-    planet.isolate('C');
+    deployment.isolate('C');
     await regret('B');
     await write('C', 'i', 'regretted too');
     await fill('C', 600);
     await remove('C', 'i');
-    planet.heal();
+    deployment.heal();
     await expectNoConflict();
   });
 
   test('of its versions of an item the last one alone is a conflict', async () => {
     await begin(noting());
-    planet.isolate('B');
+    deployment.isolate('B');
     for (let version = 1; version <= 10; version++) {
       await write('B', 'i', version);
       await fill('B', 20);
     }
     await write('A', 'i', 'later');
-    planet.heal();
-    await planet.run(10_000);
+    deployment.heal();
+    await deployment.run(10_000);
     expect(await decided()).toEqual([10]);
   });
 
   test('is not waited for when its region is gone again', async () => {
     await begin(noting());
     await regret('B');
-    planet.heal();
-    planet.cut('B', 'C');
-    while (openAtHub() === 0) await planet.run(1);
-    planet.isolate('B');
-    await planet.run(6_000);
+    deployment.heal();
+    deployment.cut('B', 'C');
+    while (openAtHub() === 0) await deployment.run(1);
+    deployment.isolate('B');
+    await deployment.run(6_000);
     expect(await decided()).toEqual(['stays']);
   });
 
   test('a region that never stops writing holds up no decision', async () => {
     await begin(noting());
-    planet.isolate('B');
+    deployment.isolate('B');
     await write('B', 'i', 'earlier');
     await write('A', 'i', 'later');
-    planet.heal();
+    deployment.heal();
     for (let round = 0; round < 300; round++) await write('B', 'busy', round);
     expect(await decided()).toEqual(['earlier']);
   });
@@ -153,10 +156,10 @@ describe('a procedure that writes the item while others do', () => {
 
   async function keepWriting(name: string, gapMs: (round: number) => number, endMs: number): Promise<string> {
     let value = '';
-    for (let round = 1; planet.runtime.elapsedMs < endMs; round++) {
-      await planet.runtime.sleep(gapMs(round), 'think');
+    for (let round = 1; deployment.runtime.elapsedMs < endMs; round++) {
+      await deployment.runtime.sleep(gapMs(round), 'think');
       value = `${name} ${round}`;
-      await planet.write(name, 'i', value);
+      await deployment.write(name, 'i', value);
     }
     return value;
   }
@@ -167,8 +170,10 @@ describe('a procedure that writes the item while others do', () => {
       await begin(REWRITING, { link: { delayMs: 80 } });
       await write('B', 'i', 'B 0');
       await write('A', 'i', 'A 0');
-      const last = await planet.until(keepWriting('B', () => gapMs, planet.runtime.elapsedMs + 12_000));
-      await planet.run(2_000);
+      const last = await deployment.until(
+        keepWriting('B', () => gapMs, deployment.runtime.elapsedMs + 12_000),
+      );
+      await deployment.run(2_000);
       expect((await decided()).length).toBeLessThanOrEqual(9);
       expect((await feed()).length).toBeLessThanOrEqual(1);
       expect(await valuesOf('i')).toEqual([last, last, last]);
@@ -177,14 +182,14 @@ describe('a procedure that writes the item while others do', () => {
 
   test.each([4, 5, 6])('also after several conflicts, where runs take their time: seed %i', async (seed) => {
     await begin(REWRITING, { seed, link: { delayMs: 80, jitterMs: 20 }, scriptCallMs: 4 });
-    const chance = planet.random.split('gaps');
-    const writing = keepWriting('B', () => chance.between(20, 70), planet.runtime.elapsedMs + 10_000);
+    const chance = deployment.random.split('gaps');
+    const writing = keepWriting('B', () => chance.between(20, 70), deployment.runtime.elapsedMs + 10_000);
     for (const value of ['A 1', 'A 2', 'A 3']) {
       await write('A', 'i', value);
-      await planet.run(130);
+      await deployment.run(130);
     }
-    const last = await planet.until(writing);
-    await planet.run(2_000);
+    const last = await deployment.until(writing);
+    await deployment.run(2_000);
     expect((await decided()).length).toBeLessThanOrEqual(17);
     expect((await feed()).length).toBeLessThanOrEqual(5);
     expect(await valuesOf('i')).toEqual([last, last, last]);
@@ -197,11 +202,11 @@ describe('a procedure that writes the item while others do', () => {
     ['A and B and C', 200],
   ])('goes on deciding between %s, who write every %i ms or so', async (names, gapMs) => {
     await begin(REWRITING, { link: { delayMs: 80 }, scriptCallMs: 4 });
-    const endMs = planet.runtime.elapsedMs + gapMs * 100;
-    const chance = planet.random.split('gaps');
+    const endMs = deployment.runtime.elapsedMs + gapMs * 100;
+    const chance = deployment.random.split('gaps');
     const gap = () => chance.between(0, 2 * gapMs);
-    await planet.until(Promise.all(names.split(' and ').map((name) => keepWriting(name, gap, endMs))));
-    await planet.run(5_000);
+    await deployment.until(Promise.all(names.split(' and ').map((name) => keepWriting(name, gap, endMs))));
+    await deployment.run(5_000);
     expect((await decided()).length).toBeGreaterThan(40);
     expect((await feed()).length).toBeLessThanOrEqual(2);
     expect(openAtHub()).toBe((await feed()).length);
@@ -209,18 +214,18 @@ describe('a procedure that writes the item while others do', () => {
 
   test('decides a whole backlog, though the hub has to rest twice for changes of the account', async () => {
     await begin(REWRITING, { scriptCallMs: 40 });
-    planet.isolate('A');
+    deployment.isolate('A');
     for (let round = 0; round < 150; round++) {
       for (const name of ['B', 'C']) await write(name, 'i', `${name} ${round}`);
-      await planet.run(60);
+      await deployment.run(60);
     }
-    planet.heal();
-    while (openAtHub() === 0) await planet.run(10);
-    await planet.run(1_000);
-    await planet.until(planet.changes.add('D'));
-    await planet.run(1_500);
-    await planet.until(planet.changes.remove('D', { isForced: false }));
-    await planet.run(30_000);
+    deployment.heal();
+    while (openAtHub() === 0) await deployment.run(10);
+    await deployment.run(1_000);
+    await deployment.until(deployment.changes.add('D'));
+    await deployment.run(1_500);
+    await deployment.until(deployment.changes.remove('D', { isForced: false }));
+    await deployment.run(30_000);
     expect(await feed()).toEqual([]);
     expect(await decided()).toHaveLength(150);
   });
@@ -236,8 +241,8 @@ describe('a procedure that queries while another item of the partition key is wr
   }
 
   async function keepBusy(ms: number): Promise<void> {
-    const endMs = planet.runtime.elapsedMs + ms;
-    while (planet.runtime.elapsedMs < endMs) await write('A', 'busy', 0);
+    const endMs = deployment.runtime.elapsedMs + ms;
+    while (deployment.runtime.elapsedMs < endMs) await write('A', 'busy', 0);
   }
 
   test('leaves its conflict to people in the end, and holds up no other meanwhile', async () => {
@@ -256,7 +261,7 @@ describe('a procedure that queries while another item of the partition key is wr
     await begin(QUERYING, { scriptCallMs: 50 });
     await collide('i', 'asks');
     await keepBusy(5_000);
-    await planet.run(2_000);
+    await deployment.run(2_000);
     expect(await decided()).toEqual(['asks']);
     expect(await feed()).toEqual([]);
   });
@@ -268,13 +273,13 @@ test('a loser whose winner has expired by the time of the run comes as a tombsto
     __.createDocument(__.getSelfLink(), { pk: 'p', lost: given });
   }`;
   await begin(body, { container: { defaultTtl: -1 } });
-  planet.isolate('B');
+  deployment.isolate('B');
   await write('A', 'i', 'for ever');
   const brief = Buffer.from(JSON.stringify({ id: 'i', pk: 'p', value: 'brief', ttl: 1 }));
-  await planet.until(planet.items('B').upsert({ path: PATH, partitionKey: ['p'], body: brief }));
-  await planet.run(3_000);
-  planet.heal();
-  await planet.run(10_000);
+  await deployment.until(deployment.items('B').upsert({ path: PATH, partitionKey: ['p'], body: brief }));
+  await deployment.run(3_000);
+  deployment.heal();
+  await deployment.run(10_000);
   expect(await decided()).toEqual([['for ever', null, true, []]]);
   expect(await valuesOf('i')).toEqual([undefined, undefined, undefined]);
 });

@@ -1,47 +1,51 @@
 import { afterEach, expect, test } from 'vitest';
-import { PATH, RegionPlanet } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
 afterEach(async () => {
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
 });
 
 /** What a reader is shown who goes on from `etag`, and where it is then. */
 async function follow(region: string, etag?: string) {
   const start = etag === undefined ? ({ kind: 'beginning' } as const) : ({ kind: 'etag', etag } as const);
   const request = { path: PATH, mode: 'latest', start } as const;
-  const answer = await planet.until(planet.items(region).changes(request));
+  const answer = await deployment.until(deployment.items(region).changes(request));
   const ids = answer.rows.map((row) => (JSON.parse(String(row)) as { id: string }).id);
   return { etag: answer.etag, ids: ids.sort() };
 }
 
 async function write(region: string, ids: readonly string[]): Promise<string | undefined> {
   let sessionToken: string | undefined;
-  for (const id of ids) ({ sessionToken } = await planet.until(planet.write(region, id, id)));
-  await planet.run(1_000);
+  for (const id of ids) ({ sessionToken } = await deployment.until(deployment.write(region, id, id)));
+  await deployment.run(1_000);
   return sessionToken;
 }
 
 test.each(['A', 'A,B,C'])('an older copy of everything gives no number out twice (%s)', async (names) => {
   const regions = names.split(',');
-  planet = await RegionPlanet.open({ multipleWriteRegions: true, regions });
+  deployment = await RegionDeployment.open({ multipleWriteRegions: true, regions });
   await write('A', ['a1', 'a2']);
-  const copies = regions.map((name) => planet.copyDisk(name));
+  const copies = regions.map((name) => deployment.copyDisk(name));
   const reader = await follow('A');
   const sessionToken = await write('A', ['b1', 'b2', 'b3']);
   const told = await follow('A', reader.etag);
   expect(told.ids).toEqual(['b1', 'b2', 'b3']);
 
-  for (const name of regions) planet.crash(name);
+  for (const name of regions) deployment.crash(name);
   for (const putBack of copies) putBack();
-  await planet.until(planet.directory.execute({ kind: 'renewAllOrigins' }));
-  for (const name of regions) await planet.start(name);
-  await planet.run(2_000);
-  expect(await planet.refusal(planet.read('A', 'a1', { sessionToken }))).toBe('ReadSessionNotAvailable');
+  await deployment.until(deployment.directory.execute({ kind: 'renewAllOrigins' }));
+  for (const name of regions) await deployment.start(name);
+  await deployment.run(2_000);
+  expect(await deployment.refusal(deployment.read('A', 'a1', { sessionToken }))).toBe(
+    'ReadSessionNotAvailable',
+  );
   await write('A', ['c1', 'c2', 'c3', 'c4']);
-  expect(await planet.refusal(planet.read('A', 'a1', { sessionToken }))).toBe('ReadSessionNotAvailable');
+  expect(await deployment.refusal(deployment.read('A', 'a1', { sessionToken }))).toBe(
+    'ReadSessionNotAvailable',
+  );
   for (const region of regions) {
     expect(await follow(region, told.etag)).toMatchObject({ ids: ['c1', 'c2', 'c3', 'c4'] });
   }

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/base/index.ts';
 import type { DatabaseError } from '../../../src/errors/index.ts';
 import type { ScriptResourceKind } from '../../../src/resource/index.ts';
-import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
 const WRITING = `function () { __.upsertDocument(__.getSelfLink(), { id: 'i', pk: 'p', value: 'script' }); }`;
 const READING = `function () { __.readDocument(__.getAltLink() + '/docs/none', function () {}); }`;
@@ -13,25 +13,25 @@ const CALLING = `function () {
   });
 }`;
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
 afterEach(async () => {
-  expect(planet.failures).toEqual([]);
-  await planet.close();
+  expect(deployment.failures).toEqual([]);
+  await deployment.close();
 });
 
 const teach = (kind: ScriptResourceKind, id: string, body: string, more: JsonObject = {}) =>
-  planet.until(planet.region('A').engine.scripts.create({ ...PATH, kind }, { id, body, ...more }));
+  deployment.until(deployment.region('A').engine.scripts.create({ ...PATH, kind }, { id, body, ...more }));
 
-async function begin(body: string, options: RegionPlanetOptions): Promise<void> {
-  planet = await RegionPlanet.open(options);
+async function begin(body: string, options: RegionDeploymentOptions): Promise<void> {
+  deployment = await RegionDeployment.open(options);
   await teach('storedProcedure', 'p', body);
   await teach('userDefinedFunction', 'same', 'function (value) { return value; }');
 }
 
 /** The code of the failure; undefined when there is none. */
 const failureOf = (answering: Promise<unknown>) =>
-  planet.until(
+  deployment.until(
     answering.then(
       () => undefined,
       (error: DatabaseError) => error.code,
@@ -40,22 +40,22 @@ const failureOf = (answering: Promise<unknown>) =>
 
 function execute(): Promise<unknown> {
   const execution = { path: PATH, id: 'p', partitionKey: ['p'], arguments: [], isLogging: false };
-  return failureOf(planet.region('A').engine.scripts.execute(execution));
+  return failureOf(deployment.region('A').engine.scripts.execute(execution));
 }
 
 async function valueLater(id: string): Promise<unknown> {
-  await planet.run(20_000);
-  return planet.until(planet.read('A', id));
+  await deployment.run(20_000);
+  return deployment.until(deployment.read('A', id));
 }
 
 describe('a script whose request is over', () => {
-  test.each<[string, RegionPlanetOptions]>([
+  test.each<[string, RegionDeploymentOptions]>([
     ['it waited for a thread', { threadWaitMs: () => 6_000 }],
     ['requests have less time than scripts', { scriptCallMs: 2_000, operationTimeoutMs: 1_000 }],
   ])('writes nothing when %s', async (_, options) => {
     await begin(WRITING, options);
     expect(await execute()).toMatch(/Timeout$/);
-    await planet.until(planet.write('A', 'i', 'acknowledged'));
+    await deployment.until(deployment.write('A', 'i', 'acknowledged'));
     expect(await valueLater('i')).toBe('acknowledged');
   });
 
@@ -64,7 +64,7 @@ describe('a script whose request is over', () => {
     await teach('trigger', 't', READING, { triggerType: 'Pre', triggerOperation: 'All' });
     const body = Buffer.from(JSON.stringify({ id: 'i', pk: 'p', value: 'triggered' }));
     const triggers = { pre: ['t', 't'], post: [] };
-    const writing = planet.items('A').upsert({ path: PATH, partitionKey: ['p'], body, triggers });
+    const writing = deployment.items('A').upsert({ path: PATH, partitionKey: ['p'], body, triggers });
     expect(await failureOf(writing)).toMatch(/Timeout$/);
     expect(await valueLater('i')).toBeUndefined();
   });
@@ -83,16 +83,16 @@ describe('whose fault it is that time is up', () => {
 
   test.each(['procedure', 'function'])('not the script’s, when the %s waited for a thread', async (slow) => {
     await begin(CALLING, { threadWaitMs: (kind) => (kind === slow ? 4_900 : 0) });
-    await planet.until(planet.write('A', 'i', 'a'));
+    await deployment.until(deployment.write('A', 'i', 'a'));
     expect(await execute()).toBe('RequestTimeout');
     expect(await valueLater('called')).toBeUndefined();
   });
 
   test('not the function’s, when it waited for a thread in a query', async () => {
     await begin(CALLING, { threadWaitMs: () => 4_900 });
-    await planet.until(planet.write('A', 'i', 'a'));
+    await deployment.until(deployment.write('A', 'i', 'a'));
     const spec = { query: 'SELECT VALUE udf.same(c.id) FROM c', parameters: [] };
-    const asking = planet.items('A').query({ path: PATH, spec, itemCountMax: 10 });
+    const asking = deployment.items('A').query({ path: PATH, spec, itemCountMax: 10 });
     expect(await failureOf(asking)).toBe('RequestTimeout');
   });
 });
@@ -106,10 +106,10 @@ test.each(['procedure', 'function'])(
       container: { conflictResolutionPolicy: { mode: 'Custom', conflictResolutionProcedure: 'p' } },
       threadWaitMs: (kind) => (isCrowded && kind === slow ? 6_000 : 0),
     });
-    await planet.until(Promise.all([planet.write('A', 'i', 'a'), planet.write('B', 'i', 'b')]));
-    await planet.run(30_000);
+    await deployment.until(Promise.all([deployment.write('A', 'i', 'a'), deployment.write('B', 'i', 'b')]));
+    await deployment.run(30_000);
     isCrowded = false;
     expect(await valueLater('called')).toBe(true);
-    expect(await planet.until(planet.region('A').engine.conflicts.list(PATH))).toEqual([]);
+    expect(await deployment.until(deployment.region('A').engine.conflicts.list(PATH))).toEqual([]);
   },
 );

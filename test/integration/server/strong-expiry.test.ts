@@ -1,95 +1,97 @@
 import { afterEach, expect, test } from 'vitest';
 import { checkLinearizable, type TimedOperation } from '../../checkers/linearizability.ts';
-import { PATH, RegionPlanet, type RegionPlanetOptions } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
 const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 } as const;
 const SCOPE = { path: PATH, partitionKey: ['p'] };
 
-let planet: RegionPlanet;
+let deployment: RegionDeployment;
 
-async function open(options: RegionPlanetOptions = {}): Promise<void> {
-  planet = await RegionPlanet.open({ consistency: STRONG, container: { defaultTtl: 2 }, ...options });
+async function open(options: RegionDeploymentOptions = {}): Promise<void> {
+  deployment = await RegionDeployment.open({ consistency: STRONG, container: { defaultTtl: 2 }, ...options });
 }
 
 afterEach(async () => {
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
 });
 
-const read = (name: string) => planet.until(planet.read(name, 'x'));
+const read = (name: string) => deployment.until(deployment.read(name, 'x'));
 
 async function values(name: string): Promise<unknown[]> {
   const spec = { query: 'SELECT VALUE c["value"] FROM c', parameters: [] };
-  const { rows } = await planet.items(name).query({ ...SCOPE, spec });
+  const { rows } = await deployment.items(name).query({ ...SCOPE, spec });
   return rows.map((row) => JSON.parse(String(row)));
 }
 
 test('an item that one region has told to be gone is shown by no other', async () => {
   await open({ link: { delayMs: 150 } });
-  await planet.until(planet.write('A', 'x', 1));
-  while ((await read('A')) !== undefined) await planet.run(5);
+  await deployment.until(deployment.write('A', 'x', 1));
+  while ((await read('A')) !== undefined) await deployment.run(5);
   expect(await read('B')).toBeUndefined();
-  expect(await planet.until(values('C'))).toEqual([]);
+  expect(await deployment.until(values('C'))).toEqual([]);
 });
 
 test('an item is not gone while its renewal is on the way', async () => {
   await open();
-  await planet.until(planet.write('A', 'x', 1));
-  await planet.run(1_500);
-  planet.isolate('B');
+  await deployment.until(deployment.write('A', 'x', 1));
+  await deployment.run(1_500);
+  deployment.isolate('B');
   const body = Buffer.from('{"id":"x","pk":"p","value":2}');
-  const renewing = planet.items('A').replace({ ...SCOPE, id: 'x' }, body);
-  await planet.run(800);
+  const renewing = deployment.items('A').replace({ ...SCOPE, id: 'x' }, body);
+  await deployment.run(800);
   expect(await read('B')).toBe(1);
-  expect(await planet.until(values('B'))).toEqual([1]);
-  planet.heal();
-  await planet.until(renewing);
+  expect(await deployment.until(values('B'))).toEqual([1]);
+  deployment.heal();
+  await deployment.until(renewing);
 });
 
 test('items end on time while a region is down, and no clock that is set back brings them back', async () => {
   await open();
-  planet.crash('C');
-  await planet.run(5_000);
+  deployment.crash('C');
+  await deployment.run(5_000);
   // The store has the one when its time is up, and not yet the other.
   for (const ttl of [1, 5]) {
     const body = Buffer.from(JSON.stringify({ id: 'x', pk: 'p', value: 1, ttl }));
-    await planet.until(planet.items('A').create({ ...SCOPE, body }));
-    await planet.run(ttl * 1_000 - 100);
+    await deployment.until(deployment.items('A').create({ ...SCOPE, body }));
+    await deployment.run(ttl * 1_000 - 100);
     expect(await read('B')).toBe(1);
-    await planet.run(400);
+    await deployment.run(400);
     expect(await read('B')).toBeUndefined();
   }
-  for (const name of ['A', 'B']) planet.machine(name).setSkew(-10_000);
+  for (const name of ['A', 'B']) deployment.machine(name).setSkew(-10_000);
   for (const name of ['A', 'B']) expect(await read(name)).toBeUndefined();
 });
 
 test('a write region that is left alone ends items, also after a restart', async () => {
   await open({ regions: ['A', 'B'] });
-  planet.crash('A');
-  await planet.until(planet.changes.takeOffline('A'));
-  await planet.run(5_000);
-  await planet.until(planet.write('B', 'x', 1));
-  planet.crash('B');
-  await planet.start('B');
-  await planet.run(2_500);
+  deployment.crash('A');
+  await deployment.until(deployment.changes.takeOffline('A'));
+  await deployment.run(5_000);
+  await deployment.until(deployment.write('B', 'x', 1));
+  deployment.crash('B');
+  await deployment.start('B');
+  await deployment.run(2_500);
   expect(await read('B')).toBeUndefined();
 });
 
 test('what expired at a weaker level ends when the level is raised, and the rule holds again after', async () => {
   const session = { ...STRONG, level: 'Session' } as const;
   const change = (consistency: typeof STRONG | typeof session) =>
-    planet.until(planet.directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: false }));
+    deployment.until(
+      deployment.directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: false }),
+    );
   await open({ consistency: session });
-  planet.crash('C');
-  await planet.until(planet.write('A', 'x', 1));
-  await planet.run(5_000);
+  deployment.crash('C');
+  await deployment.until(deployment.write('A', 'x', 1));
+  await deployment.run(5_000);
   await change(STRONG);
-  await planet.run(5_000);
+  await deployment.run(5_000);
   expect(await read('B')).toBeUndefined();
-  await planet.until(planet.write('A', 'x', 2));
+  await deployment.until(deployment.write('A', 'x', 2));
   await change(session);
-  planet.crash('A');
-  await planet.run(2_100);
+  deployment.crash('A');
+  await deployment.run(2_100);
   expect(await read('B')).toBeUndefined();
 });
 
@@ -118,46 +120,46 @@ function expiryOf({ invokedAtMs, value }: Use): Use {
 }
 
 async function look(name: string, isQuery: boolean): Promise<Pick<Use, 'kind' | 'value'>> {
-  const value = isQuery ? (await values(name))[0] : await planet.read(name, 'x');
+  const value = isQuery ? (await values(name))[0] : await deployment.read(name, 'x');
   return value === undefined ? { kind: 'gone', value: '' } : { kind: 'shown', value: String(value) };
 }
 
 async function write(kind: 'take' | 'renew', value: string): Promise<Use[]> {
-  const items = planet.items(planet.names[0] as string);
+  const items = deployment.items(deployment.names[0] as string);
   const body = Buffer.from(JSON.stringify({ id: 'x', pk: 'p', value }));
-  const invokedAtMs = planet.runtime.elapsedMs;
+  const invokedAtMs = deployment.runtime.elapsedMs;
   const writing =
     kind === 'take' ? items.create({ ...SCOPE, body }) : items.replace({ ...SCOPE, id: 'x' }, body);
   const code = await writing.then(
     () => undefined,
     (error: { readonly code: string }) => error.code,
   );
-  const use = { kind, value, invokedAtMs, completedAtMs: planet.runtime.elapsedMs };
+  const use = { kind, value, invokedAtMs, completedAtMs: deployment.runtime.elapsedMs };
   if (code === 'Conflict') return [{ ...use, kind: 'there' }];
   if (code === 'NotFound') return [{ ...use, kind: 'gone' }];
   return [code === undefined ? use : { ...use, completedAtMs: Number.POSITIVE_INFINITY }, expiryOf(use)];
 }
 
 async function trouble(): Promise<void> {
-  const { random, runtime, changes } = planet;
-  const [writer, ...others] = planet.names as [string, ...string[]];
+  const { random, runtime, changes } = deployment;
+  const [writer, ...others] = deployment.names as [string, ...string[]];
   const other = random.pick(others);
   const kind = random.pick(['skew', 'cut', 'isolate', 'crash', 'failover']);
-  if (kind === 'skew') planet.machine(random.pick(planet.names)).setSkew(random.between(-250, 250));
-  if (kind === 'cut') planet.cut(writer, other);
-  if (kind === 'isolate') planet.isolate(other);
-  if (kind === 'crash') planet.crash(other);
+  if (kind === 'skew') deployment.machine(random.pick(deployment.names)).setSkew(random.between(-250, 250));
+  if (kind === 'cut') deployment.cut(writer, other);
+  if (kind === 'isolate') deployment.isolate(other);
+  if (kind === 'crash') deployment.crash(other);
   // One that does not keep step is refused.
   if (kind === 'failover') await changes.failOver(other).catch(() => undefined);
   await runtime.sleep(random.between(200, 3_000), 'trouble');
-  planet.heal();
-  await planet.launch(other);
+  deployment.heal();
+  await deployment.launch(other);
   await runtime.sleep(3_000, 'calm');
 }
 
 test.each(Array.from({ length: 12 }, (_, seed) => seed))('a lock is linearizable: seed %i', async (seed) => {
   await open({ seed, container: { defaultTtl: 1 }, link: { delayMs: 20 + 10 * seed, jitterMs: 20 } });
-  const { random, runtime } = planet;
+  const { random, runtime } = deployment;
   const history: Use[] = [];
   const endMs = runtime.elapsedMs + 30_000;
   const repeat = async (step: () => Promise<unknown>, pauseMsMax: number) => {
@@ -169,14 +171,14 @@ test.each(Array.from({ length: 12 }, (_, seed) => seed))('a lock is linearizable
   const watch = async (name: string) => {
     const invokedAtMs = runtime.elapsedMs;
     // What is asked of a region that loses its power is never answered.
-    const looking = planet.isUp(name) ? look(name, random.chance(0.3)).catch(() => undefined) : undefined;
+    const looking = deployment.isUp(name) ? look(name, random.chance(0.3)).catch(() => undefined) : undefined;
     const seen = await Promise.race([looking, runtime.sleep(1_000, 'patience')]);
     if (seen) history.push({ ...seen, invokedAtMs, completedAtMs: runtime.elapsedMs });
   };
   let count = 0;
   const use = async () => history.push(...(await write(random.pick(['take', 'renew']), `v${++count}`)));
-  const watchers = planet.names.map((name) => repeat(() => watch(name), 60));
-  await planet.until(Promise.all([...watchers, repeat(use, 1_500), repeat(trouble, 100)]));
+  const watchers = deployment.names.map((name) => repeat(() => watch(name), 60));
+  await deployment.until(Promise.all([...watchers, repeat(use, 1_500), repeat(trouble, 100)]));
   expect(history.filter(({ kind }) => kind === 'take').length, 'it was free again').toBeGreaterThan(1);
   expect(checkLinearizable(history, LOCK)).toBe('linearizable');
 });

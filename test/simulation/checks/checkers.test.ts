@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { type SimulationOptions, simulate } from '../environment/simulation.ts';
-import { MISTAKES, makeToyPlanet, TOY_WORLD } from '../environment/toy-planet.ts';
+import { MISTAKES, makeToyDeployment, TOY_WORLD } from '../environment/toy-deployment.ts';
 import { SCALES } from '../workloads/swarm.ts';
 
 /*
@@ -23,7 +23,7 @@ test.each(Array.from({ length: SOUND_SEEDS }, (_, seed) => seed))(
       seed,
       adjust,
       scale,
-      makePlanet: async (context) => makeToyPlanet(context),
+      makeDeployment: async (context) => makeToyDeployment(context),
     });
     expect(result.violations).toEqual([]);
   },
@@ -32,9 +32,9 @@ test.each(Array.from({ length: SOUND_SEEDS }, (_, seed) => seed))(
 describe('planted mistakes are found', () => {
   test.each(MISTAKES)('%s', async (mistake) => {
     for (let seed = 0; seed < SEEDS_MAX; seed++) {
-      const makePlanet = async (context: Parameters<typeof makeToyPlanet>[0]) =>
-        makeToyPlanet(context, mistake);
-      const { violations } = await simulate({ seed, adjust, scale, makePlanet });
+      const makeDeployment = async (context: Parameters<typeof makeToyDeployment>[0]) =>
+        makeToyDeployment(context, mistake);
+      const { violations } = await simulate({ seed, adjust, scale, makeDeployment });
       if (violations.length > 0) return;
     }
     expect.unreachable(`${SEEDS_MAX} seeds did not find it`);
@@ -43,7 +43,7 @@ describe('planted mistakes are found', () => {
 
 test('one seed, one story', async () => {
   const run = (seed: number) =>
-    simulate({ seed, adjust, scale, makePlanet: async (context) => makeToyPlanet(context) });
+    simulate({ seed, adjust, scale, makeDeployment: async (context) => makeToyDeployment(context) });
   const [first, second, other] = [await run(5), await run(5), await run(6)];
   expect(second.digest).toBe(first.digest);
   expect(other.digest).not.toBe(first.digest);

@@ -8,7 +8,7 @@ import {
 import { checkSession, type SessionOperation, type Version } from '../../checkers/session-history.ts';
 import { checkSnapshot, type SeenItem } from '../../checkers/snapshot-history.ts';
 import { isMade } from '../environment/container-under-test.ts';
-import type { PlanetDriver } from '../environment/planet-driver.ts';
+import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import { BOUND, isTimeCausal, type Swarm } from '../workloads/swarm.ts';
 import { demandOf, type OperationRecord } from './client-history.ts';
 import { itemValue } from './item-value.ts';
@@ -24,7 +24,7 @@ export interface ClientChecks {
   readonly violations: Violations;
   /** How often a region lost its disk, with all that it had promised and not passed on. */
   readonly wipes: (region: string) => number;
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
 }
 
 /**

@@ -1,5 +1,5 @@
-import type { PlanetDriver } from '../environment/planet-driver.ts';
-import type { PlanetUnderTest } from '../environment/region-under-test.ts';
+import type { DeploymentDriver } from '../environment/deployment-driver.ts';
+import type { DeploymentUnderTest } from '../environment/region-under-test.ts';
 import type { World } from '../environment/world.ts';
 import { judgeCounters } from '../workloads/counters.ts';
 import { judgeLists } from '../workloads/lists.ts';
@@ -26,11 +26,11 @@ import { countTraps } from './traps.ts';
 const FORWARDED_AFTER_MS = 900;
 
 interface Cast {
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   readonly ledger: Ledger;
   readonly observer: Observer;
   readonly workload: Workload;
-  readonly planet: PlanetUnderTest;
+  readonly deployment: DeploymentUnderTest;
 }
 
 /** All that clients were told, now that every region has everything. */
@@ -50,7 +50,7 @@ export function judgeClients(world: World, cast: Cast): void {
   counts.set('filters of patches judged', judgeFilters(records, judgement));
   counts.set(
     'conflicts of items that gave way',
-    judgeConflicts({ ...world, ledger, regions, planet: cast.planet }),
+    judgeConflicts({ ...world, ledger, regions, deployment: cast.deployment }),
   );
   counts.set('counters judged', judgeCounters({ ...judgement, records, driver }));
   judgeOneOrder(world, { driver, ledger }, records);
@@ -62,7 +62,11 @@ export function judgeClients(world: World, cast: Cast): void {
 }
 
 /** What Strong and BoundedStaleness demand of reads, for as long as anybody promises that. */
-function levelDemandOf({ swarm, counts }: World, driver: PlanetDriver, records: readonly OperationRecord[]) {
+function levelDemandOf(
+  { swarm, counts }: World,
+  driver: DeploymentDriver,
+  records: readonly OperationRecord[],
+) {
   if (!needsLeases(swarm)) return undefined;
   if (swarm.account === 'strong')
     return levelDemands(records, { operations: 0, ms: 0 }, driver.quorumLostAtMs);

@@ -2,7 +2,7 @@ import type { VersionVector } from '../../../src/causality/index.ts';
 import type { ItemOperation } from '../../../src/merge/index.ts';
 import { epkOf } from '../../../src/partition/index.ts';
 import { isForPeople, isMade, TOO_DEEP } from '../environment/container-under-test.ts';
-import type { PlanetUnderTest } from '../environment/region-under-test.ts';
+import type { DeploymentUnderTest } from '../environment/region-under-test.ts';
 import type { Swarm } from '../workloads/swarm.ts';
 import { itemValue } from './item-value.ts';
 import type { Ledger } from './ledger.ts';
@@ -18,7 +18,7 @@ export interface ConflictJudgement {
   readonly regions: readonly string[];
   readonly violations: Violations;
   readonly counts: Map<string, number>;
-  readonly planet: Pick<PlanetUnderTest, 'runsOver'>;
+  readonly deployment: Pick<DeploymentUnderTest, 'runsOver'>;
 }
 
 /** Runs of the procedure in a row of which each caused the next; then it is for people. */
@@ -53,7 +53,7 @@ export function judgeConflicts(judgement: ConflictJudgement): number {
 
 /** I12: what the procedure writes is there once, together with the end of the conflict that it is about. */
 function judgeDecisions(entries: readonly LoggedEntry[], judgement: ConflictJudgement): void {
-  const { violations, swarm, planet, counts } = judgement;
+  const { violations, swarm, deployment, counts } = judgement;
   const report = (message: string) => violations.report('I12 a merge procedure decides once', message);
   const made = new Set<string>();
   const values = new Map<string, string>();
@@ -73,7 +73,7 @@ function judgeDecisions(entries: readonly LoggedEntry[], judgement: ConflictJudg
           referred.add(conflict);
           const value = values.get(conflict) ?? '';
           const isHopeless =
-            value === '' || isForPeople(value) || (planet.runsOver?.(value) ?? 0) >= RUNS_VOID_MAX;
+            value === '' || isForPeople(value) || (deployment.runsOver?.(value) ?? 0) >= RUNS_VOID_MAX;
           // Where values are unique the procedure's own write may be refused.
           if (isHopeless || swarm.uniqueValues > 0) continue;
           if (TOO_DEEP.test(value) || tooDeep.has(conflict))

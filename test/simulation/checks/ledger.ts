@@ -391,14 +391,14 @@ function judgeItem(
       `${where} keeps ${nameOf(sibling.dot)}, which is not maximal`,
     );
   }
-  for (const mark of state.dead) {
+  for (const mark of state.tombstones) {
     if (model.dead.has(mark.incarnation)) continue;
     violations.report('I1 equal vectors, equal state', `${where} holds ${mark.incarnation} for dead`);
   }
   const gone: Dot[] = [];
   for (const put of model.maximal) if (!state.siblings.some((one) => isSamePut(one, put))) gone.push(put.dot);
   for (const [incarnation, deletes] of model.dead) {
-    if (!state.dead.some((mark) => mark.incarnation === incarnation)) gone.push(...deletes);
+    if (!state.tombstones.some((mark) => mark.incarnation === incarnation)) gone.push(...deletes);
   }
   let isCertain = true;
   for (const dot of gone) {

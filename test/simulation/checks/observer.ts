@@ -1,7 +1,7 @@
 import type { Dot } from '../../../src/causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../../src/log/index.ts';
 import { type ItemState, isCollectible, isMerged, visiblePut } from '../../../src/merge/index.ts';
-import { ENDED, type PlanetDriver, type RegionLife } from '../environment/planet-driver.ts';
+import { type DeploymentDriver, ENDED, type RegionLife } from '../environment/deployment-driver.ts';
 import type { RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { valueIn } from './item-value.ts';
@@ -11,7 +11,7 @@ import type { ModelPut } from './reference.ts';
 import type { Violations } from './violations.ts';
 
 export interface ObserverOptions {
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   readonly ledger: Ledger;
   readonly runtime: SimulatedRuntime;
   readonly violations: Violations;
@@ -153,7 +153,7 @@ export class Observer {
     return (dot) => vectors.every((vector) => vector.covers(dot)) && ifAllOpenHave;
   }
 
-  /** What still keeps the planet from being quiet; empty when every region has applied the same. */
+  /** What still keeps the deployment from being quiet; empty when every region has applied the same. */
   differences(): string[] {
     const { driver, ledger } = this.#options;
     const open = this.#sound();

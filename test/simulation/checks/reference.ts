@@ -8,7 +8,7 @@ export interface ModelPut extends Put {
   readonly parts?: readonly Dot[];
 }
 
-export type Fate =
+export type WriteSurvival =
   | { readonly kind: 'visible' }
   /** A later write or delete had seen it. */
   | { readonly kind: 'covered'; readonly by: Dot }
@@ -33,7 +33,7 @@ export interface KnownItem {
  * What became of a write, with the other write that is to blame; undefined when nothing explains its
  * absence.
  */
-export function fateOf(put: Put, item: KnownItem): Fate | undefined {
+export function fateOf(put: Put, item: KnownItem): WriteSurvival | undefined {
   const { visible: shown } = item;
   if (shown?.parts?.some((part) => isSame(put.dot, part)) === true) return { kind: 'visible' };
   if (shown !== undefined && isSame(put.dot, shown.dot)) return { kind: 'visible' };

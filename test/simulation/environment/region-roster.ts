@@ -31,7 +31,7 @@ interface Opened {
 }
 
 /** How long somebody who adds a region waits for it to serve. */
-const JOIN_PATIENCE_MS = 10_000;
+const JOIN_TIMEOUT_MS = 10_000;
 
 /** The regions that run, and what it takes for them to be let in, to join and to leave. */
 export class RegionRoster {
@@ -140,7 +140,7 @@ export class RegionRoster {
         join: async (name) => {
           const joining = this.#opened.has(name) ? this.#admit(name, machine) : power.start(name);
           joining.catch(() => undefined);
-          await Promise.race([joining, sleep(machine, JOIN_PATIENCE_MS)]);
+          await Promise.race([joining, sleep(machine, JOIN_TIMEOUT_MS)]);
         },
         // All regions look at one and the same directory.
         fence: async () => undefined,

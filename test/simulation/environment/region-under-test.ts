@@ -40,7 +40,7 @@ export interface ClientRequest {
   readonly shape?: PatchShape | undefined;
 }
 
-export interface ClientAnswer {
+export interface ClientResult {
   readonly etag: string | undefined;
   /** JSON text. */
   readonly body: string | undefined;
@@ -83,9 +83,9 @@ export interface ChangePage {
 export interface RegionUnderTest {
   readonly origin: Origin;
   /** Rejects with DatabaseError as the engine does. */
-  call(request: ClientRequest): Promise<ClientAnswer>;
+  call(request: ClientRequest): Promise<ClientResult>;
   /** All of them happen, or none, and then it rejects; undefined: there are no transactions here. */
-  batch?(requests: readonly ClientRequest[]): Promise<ClientAnswer[]>;
+  batch?(requests: readonly ClientRequest[]): Promise<ClientResult[]>;
   /** Bodies (JSON text) of all items, or of those whose member `value` is `value`, as a query finds them. */
   find(value?: string): Promise<string[]>;
   /** The entries of the conflicts feed; undefined: there is none here. */
@@ -120,7 +120,7 @@ export interface RegionPower {
  * All regions of one account and what outlives their processes: disks, the directory. The simulation starts,
  * crashes and restarts regions through this face and knows nothing else of them.
  */
-export interface PlanetUnderTest {
+export interface DeploymentUnderTest {
   /** All that there are now; where only one writes it is the first. */
   readonly regions: readonly string[];
   /** Whether clients are told of the region; they are of all unless given. */

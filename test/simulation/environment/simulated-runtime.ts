@@ -27,9 +27,9 @@ const EVENTS_PER_TURN = 64;
 const { _tickCallback: runPromiseJobs } = process as unknown as { _tickCallback: () => void };
 
 /**
- * Time for a whole planet in one process. Nothing happens between two events except promise jobs, and these
- * run to their end before the next event, and no product code under simulation waits for anything real. So
- * one seed always gives one story.
+ * Time for a whole deployment in one process. Nothing happens between two events except promise jobs, and
+ * these run to their end before the next event, and no product code under simulation waits for anything real.
+ * So one seed always gives one story.
  */
 export class SimulatedRuntime {
   readonly #queue = new EventQueue<ScheduledTask>();

@@ -11,27 +11,27 @@ import { type Story, writeStory } from '../workloads/story.ts';
 import { drawSwarm, isTimeCausal, levelOf, SCALES, type Scale, type Swarm } from '../workloads/swarm.ts';
 import { Tailers } from '../workloads/tailers.ts';
 import { Workload } from '../workloads/workload.ts';
-import { PlanetDriver, type RegionLife, textOf } from './planet-driver.ts';
-import type { PlanetUnderTest } from './region-under-test.ts';
+import { DeploymentDriver, type RegionLife, textOf } from './deployment-driver.ts';
+import type { DeploymentUnderTest } from './region-under-test.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SimulatedRuntime } from './simulated-runtime.ts';
 import { Trace } from './trace.ts';
 import type { World } from './world.ts';
 
-/** What a planet is made of in a simulation. */
-export interface PlanetContext {
+/** What a deployment is made of in a simulation. */
+export interface DeploymentContext {
   readonly runtime: SimulatedRuntime;
   readonly network: SimulatedNetwork;
   readonly random: SeededRandom;
   readonly swarm: Swarm;
 }
 
-export type MakePlanet = (context: PlanetContext) => Promise<PlanetUnderTest>;
+export type MakeDeployment = (context: DeploymentContext) => Promise<DeploymentUnderTest>;
 
 export interface SimulationOptions {
   readonly seed: number;
-  readonly makePlanet: MakePlanet;
+  readonly makeDeployment: MakeDeployment;
   /** Default: the small one. */
   readonly scale?: Scale;
   /** Default: everything happens. */
@@ -87,7 +87,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   const fail = (error: unknown) => violations.report('the process goes on', textOf(error));
   process.on('unhandledRejection', fail);
   try {
-    void live(world, options.makePlanet)
+    void live(world, options.makeDeployment)
       .catch(fail)
       .finally(() => {
         isDone = true;
@@ -112,9 +112,9 @@ export async function simulate(options: SimulationOptions): Promise<SimulationRe
   };
 }
 
-async function live(world: World, makePlanet: MakePlanet): Promise<void> {
+async function live(world: World, makeDeployment: MakeDeployment): Promise<void> {
   const { runtime, network, swarm, violations, random, counts, story } = world;
-  const planet = await makePlanet({ runtime, network, random: random.split('planet'), swarm });
+  const deployment = await makeDeployment({ runtime, network, random: random.split('planet'), swarm });
   const ledger = new Ledger({
     violations,
     lifetimes: new Lifetimes(swarm),
@@ -125,7 +125,7 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   const onWiped = (region: string) => ledger.forget(region);
   // What it promised is judged by what it wrote.
   const onRemoved = (life: RegionLife) => observer.follow(life);
-  const driver = new PlanetDriver({ ...world, planet, skewMs: swarm.skewMs, onWiped, onRemoved });
+  const driver = new DeploymentDriver({ ...world, deployment, skewMs: swarm.skewMs, onWiped, onRemoved });
   const observer = new Observer({ ...world, driver, ledger });
   const progress = () => workload.progress;
   const chance = random.split('nemesis');
@@ -134,7 +134,7 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   const people = new People({ ...world, driver, ledger });
   const workload = new Workload({ ...world, driver, people, random: random.split('workload'), hadEnough });
 
-  const tailers = new Tailers({ ...world, planet, driver, ledger, random: random.split('tailers') });
+  const tailers = new Tailers({ ...world, deployment, driver, ledger, random: random.split('tailers') });
 
   await Promise.all(driver.names.map((name) => driver.start(name)));
   await workload.makeShared();
@@ -153,17 +153,17 @@ async function live(world: World, makePlanet: MakePlanet): Promise<void> {
   if (isHealed) {
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
-    judgeClients(world, { driver, ledger, workload, observer, planet });
+    judgeClients(world, { driver, ledger, workload, observer, deployment });
   }
   for (const { region } of driver.open()) await region.close();
 
   countAll(world, { driver, ledger, observer, workload, tailers, nemesis, people });
-  for (const [what, count] of planet.tally?.() ?? []) counts.set(what, count);
+  for (const [what, count] of deployment.tally?.() ?? []) counts.set(what, count);
   countOutcomes(workload.records, counts);
 }
 
 interface Cast {
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   readonly ledger: Ledger;
   readonly observer: Observer;
   readonly workload: Workload;

@@ -2,11 +2,11 @@ import { REGION_NAMES } from '../../../src/account/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import type { RegionChanges } from '../../../src/server/index.ts';
 import type { Violations } from '../checks/violations.ts';
-import type { PlanetUnderTest, RegionPower } from '../environment/region-under-test.ts';
+import type { DeploymentUnderTest, RegionPower } from '../environment/region-under-test.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 
 export interface ChurnOptions {
-  readonly planet: PlanetUnderTest;
+  readonly deployment: DeploymentUnderTest;
   readonly runtime: SimulatedRuntime;
   readonly violations: Violations;
   readonly power: RegionPower;
@@ -32,9 +32,9 @@ export class Churn {
 
   constructor(options: ChurnOptions) {
     this.#options = options;
-    const { planet, power } = options;
-    this.#fresh = REGION_NAMES.filter((name) => !planet.regions.includes(name));
-    this.#changes = planet.changes?.(power);
+    const { deployment, power } = options;
+    this.#fresh = REGION_NAMES.filter((name) => !deployment.regions.includes(name));
+    this.#changes = deployment.changes?.(power);
   }
 
   /** How often somebody was told that the write region has moved, in any way. */
@@ -47,10 +47,10 @@ export class Churn {
   }
 
   add(): boolean {
-    const { planet } = this.#options;
+    const { deployment } = this.#options;
     const name = this.#fresh.shift();
     // Changes wait for their turn: those that were asked for count too.
-    const regions = new Set([...planet.regions, ...this.#adding]);
+    const regions = new Set([...deployment.regions, ...this.#adding]);
     if (this.#changes === undefined || name === undefined || regions.size >= REGIONS_MAX) return false;
     this.#adding.add(name);
     return this.#attempt('regions added', (changes) =>
@@ -64,7 +64,7 @@ export class Churn {
   }
 
   remove(name: string): boolean {
-    const others = this.#options.planet.regions.filter((one) => one !== name && !this.#leaving.has(one));
+    const others = this.#options.deployment.regions.filter((one) => one !== name && !this.#leaving.has(one));
     if (this.#changes === undefined || others.length < REGIONS_MIN) return false;
     this.#leaving.add(name);
     return this.#attempt('regions removed', (changes) => changes.remove(name, { isForced: false }));
@@ -77,7 +77,7 @@ export class Churn {
   /** Gives a region up; what it returns lets it come back. */
   takeOffline(name: string): (() => void) | undefined {
     this.givenUpAtMs = Math.min(this.givenUpAtMs, this.#options.runtime.elapsedMs);
-    const isWriter = this.#options.planet.regions[0] === name;
+    const isWriter = this.#options.deployment.regions[0] === name;
     const what = isWriter ? 'write regions replaced' : 'regions given up';
     if (!this.#attempt(what, (changes) => changes.takeOffline(name))) return undefined;
     return () => void this.#attempt('regions come back', (changes) => changes.bringOnline(name));
@@ -85,7 +85,7 @@ export class Churn {
 
   /** The server ends in the middle of whatever it does, and begins anew. */
   restart(): boolean {
-    const { planet, power } = this.#options;
+    const { deployment, power } = this.#options;
     if (this.#changes === undefined || this.#under.size === 0) return false;
     this.#under.clear();
     // Who asked for these gets no answer: they are added when the server has resumed, or never.
@@ -93,19 +93,21 @@ export class Churn {
     const forget = () => {
       for (const name of cutShort) this.#adding.delete(name);
     };
-    this.#changes = planet.changes?.(power);
+    this.#changes = deployment.changes?.(power);
     return this.#attempt('changes cut short', (changes) => changes.resume().finally(forget));
   }
 
   /** Resolves when nothing is under way, and every region does its part again. */
   async settle(): Promise<void> {
     while (this.#under.size > 0) await Promise.all(this.#under);
-    const { planet, runtime } = this.#options;
-    for (const name of planet.regions) {
-      if (planet.serves?.(name) === false) this.#attempt('regions come back', (one) => one.bringOnline(name));
+    const { deployment, runtime } = this.#options;
+    for (const name of deployment.regions) {
+      if (deployment.serves?.(name) === false)
+        this.#attempt('regions come back', (one) => one.bringOnline(name));
     }
     while (this.#under.size > 0) await Promise.all(this.#under);
-    while (planet.regions.some((name) => planet.serves?.(name) === false)) await runtime.sleep(50, 'churn');
+    while (deployment.regions.some((name) => deployment.serves?.(name) === false))
+      await runtime.sleep(50, 'churn');
   }
 
   #attempt(what: string, change: (changes: RegionChanges) => Promise<unknown>): boolean {

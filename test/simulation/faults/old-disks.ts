@@ -1,5 +1,5 @@
 import type { PartitionNumber } from '../../../src/log/index.ts';
-import type { PlanetDriver } from '../environment/planet-driver.ts';
+import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import type { RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 
@@ -22,13 +22,16 @@ const COUNT_AFTER_MS = 2_000;
  * of it there is a hole: see decision 005.)
  */
 export class OldDisks {
-  readonly #driver: PlanetDriver;
+  readonly #driver: DeploymentDriver;
   readonly #runtime: SimulatedRuntime;
   readonly #copies = new Map<string, Copy>();
   /** The region that got the last copy, if that lacks writes of its own. */
   #forgetful: string | undefined;
 
-  constructor({ driver, runtime }: { readonly driver: PlanetDriver; readonly runtime: SimulatedRuntime }) {
+  constructor({
+    driver,
+    runtime,
+  }: { readonly driver: DeploymentDriver; readonly runtime: SimulatedRuntime }) {
     this.#driver = driver;
     this.#runtime = runtime;
   }

@@ -1,7 +1,7 @@
 import { expect, vi } from 'vitest';
 import type { Violation } from '../checks/violations.ts';
-import type { ProductPlanetOptions } from '../environment/product-planet.ts';
-import type { PlanetContext } from '../environment/simulation.ts';
+import type { ProductDeploymentOptions } from '../environment/product-deployment.ts';
+import type { DeploymentContext } from '../environment/simulation.ts';
 import { SCALES, type Scale, type Swarm } from '../workloads/swarm.ts';
 
 /*
@@ -22,8 +22,8 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'losers are dropped before they are stable': 12,
   'nobody goes back when a region is lost': 52,
   'a delete ends what its origin saw, and nothing else': 12,
-  'a put of a dead incarnation is ignored altogether': 19,
-  'marks of the dead are dropped by their age': 41,
+  'a put of a deleted incarnation is ignored altogether': 19,
+  'tombstones are dropped by their age': 41,
   'a restart forgets losers and marks': 20,
   'the hybrid clock ignores what it receives': 14,
   'each region passes on its own entries only': 11,
@@ -53,7 +53,7 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'a merge procedure that throws over what has changed meanwhile is believed': 28,
   'the store keeps its position and loses an item': 7,
   'nobody remembers what others had: nothing is found, for views are made anew': 34,
-  'marks of the dead are dropped, stable or not': 2,
+  'tombstones are dropped, stable or not': 2,
   'stable is what all members reported, whatever is still under way': 7,
   'operations have no deadline': 4,
   'one of several write regions reads without a lease': 1,
@@ -93,13 +93,13 @@ export function uproot(): void {
   vi.doUnmock('../../../src/partition/ttl/due-items.ts');
   vi.doUnmock('../../../src/partition/write/transaction.ts');
   vi.doUnmock('../../../src/partition/write/delivery.ts');
-  vi.doUnmock('../../../src/partition/write/casualties.ts');
-  vi.doUnmock('../../../src/replication/pull/told-writes.ts');
+  vi.doUnmock('../../../src/partition/write/cascaded-deletes.ts');
+  vi.doUnmock('../../../src/replication/pull/sent-watermarks.ts');
   vi.doUnmock('../../../src/replication/consistency/commit-positions.ts');
   vi.doUnmock('../../../src/partition/write/applied-position.ts');
   vi.doUnmock('../../../src/replication/pull/reports.ts');
   vi.doUnmock('../../../src/partition/gc/horizon.ts');
-  vi.doUnmock('../../../src/engine/change-feed/change-place.ts');
+  vi.doUnmock('../../../src/engine/change-feed/change-position.ts');
   vi.doUnmock('../../../src/server/region/catching-up.ts');
   vi.doUnmock('../../../src/account/topology/region-roles.ts');
   vi.doUnmock('../../../src/server/jobs/merges.ts');
@@ -116,7 +116,7 @@ const asDrawn: Adjust = (swarm) => swarm;
 
 /** Runs seeds until one fails, the one that is known to first; its first violation. */
 export async function firstViolation(
-  options: ProductPlanetOptions = {},
+  options: ProductDeploymentOptions = {},
   seedsMax = SEEDS_MAX,
   adjust: Adjust = asDrawn,
   scale: Scale = SCALES.brief,
@@ -137,7 +137,7 @@ export async function firstViolation(
 
 /** A planted fault is noticed in time. */
 export async function expectFound(
-  options?: ProductPlanetOptions,
+  options?: ProductDeploymentOptions,
   adjust?: Adjust,
   scale?: Scale,
 ): Promise<void> {
@@ -163,11 +163,11 @@ export async function expectSoundWithout(): Promise<void> {
 }
 
 /** Of the product as it is now, with what is planted in it. */
-async function loadSimulation(options: ProductPlanetOptions) {
+async function loadSimulation(options: ProductDeploymentOptions) {
   vi.resetModules();
   const { simulate } = await import('../environment/simulation.ts');
-  const { makeProductPlanet } = await import('../environment/product-planet.ts');
-  const makePlanet = (context: PlanetContext) => makeProductPlanet(context, options);
+  const { makeProductDeployment } = await import('../environment/product-deployment.ts');
+  const makeDeployment = (context: DeploymentContext) => makeProductDeployment(context, options);
   return async (seed: number, adjust: Adjust, scale: Scale) =>
-    (await simulate({ seed, makePlanet, adjust, scale })).violations;
+    (await simulate({ seed, makeDeployment, adjust, scale })).violations;
 }

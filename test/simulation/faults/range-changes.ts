@@ -1,13 +1,13 @@
 import { type ContainerRecord, changeOf, type Directory, rangesOf } from '../../../src/account/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
-import type { PlanetUnderTest } from '../environment/region-under-test.ts';
+import type { DeploymentUnderTest } from '../environment/region-under-test.ts';
 
 const PARTITIONS_MAX = 12;
 /** For which one range is enough. */
 const LEAST = { kind: 'manual', throughput: 400 } as const;
 
 /** Splits and merges ranges of a container, and counts what came of it. */
-export class RangeChanges implements Required<Pick<PlanetUnderTest, 'split' | 'merge' | 'tally'>> {
+export class RangeChanges implements Required<Pick<DeploymentUnderTest, 'split' | 'merge' | 'tally'>> {
   readonly #directory: Directory;
   readonly #first: ContainerRecord;
   readonly #counts = new Map<string, number>();

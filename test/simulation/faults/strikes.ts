@@ -1,4 +1,4 @@
-import type { PlanetDriver } from '../environment/planet-driver.ts';
+import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedDisk } from '../environment/simulated-disk.ts';
 import type { SimulatedNetwork } from '../environment/simulated-network.ts';
@@ -9,7 +9,7 @@ import type { OldDisks } from './old-disks.ts';
 export interface StrikeContext {
   readonly oldDisks: OldDisks;
   readonly swarm: Swarm;
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   readonly runtime: SimulatedRuntime;
   readonly network: SimulatedNetwork;
 }
@@ -161,7 +161,7 @@ function flipSealedBit(disk: SimulatedDisk, chance: SeededRandom): boolean {
 }
 
 /** The fault may have met nobody yet, and the region may be down for another reason. */
-function restart(driver: PlanetDriver, name: string): void {
+function restart(driver: DeploymentDriver, name: string): void {
   driver.recover(name);
   void driver.start(name);
 }
@@ -252,7 +252,7 @@ function merge({ driver }: StrikeContext, chance: SeededRandom): Undo {
   return () => undefined;
 }
 
-function wipe(driver: PlanetDriver, name: string): Undo | undefined {
+function wipe(driver: DeploymentDriver, name: string): Undo | undefined {
   if (!driver.areDisksWell()) return undefined;
   const wiped = driver.wipe(name);
   return () => void wiped.then(() => driver.start(name));
@@ -275,14 +275,14 @@ function putOldDisk(
   return heal;
 }
 
-function pause(driver: PlanetDriver, name: string): Undo | undefined {
+function pause(driver: DeploymentDriver, name: string): Undo | undefined {
   const machine = driver.life(name)?.machine;
   if (machine === undefined || machine.isPaused) return undefined;
   machine.pause();
   return () => machine.resume();
 }
 
-function drift(driver: PlanetDriver, name: string, ppm: number): Undo {
+function drift(driver: DeploymentDriver, name: string, ppm: number): Undo {
   const machine = driver.life(name)?.machine;
   machine?.setDrift(ppm);
   return () => machine?.setDrift(0);

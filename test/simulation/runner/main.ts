@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { makeProductPlanet } from '../environment/product-planet.ts';
+import { makeProductDeployment } from '../environment/product-deployment.ts';
 import { type SimulationResult, simulate, swarmOf } from '../environment/simulation.ts';
 import { hardshipOf, SCALES, type ScaleName } from '../workloads/swarm.ts';
 import { type Excerpt, formatExcerpt, parseExcerpt } from './excerpt.ts';
@@ -59,7 +59,7 @@ interface PlayOptions {
 function play(seed: number, options: PlayOptions): Promise<SimulationResult> {
   const { scale, excerpt = {}, isTraced } = options;
   const sink = isTraced ? { traceSink: (line: string) => console.log(line) } : {};
-  return simulate({ seed, scale: SCALES[scale], excerpt, makePlanet: makeProductPlanet, ...sink });
+  return simulate({ seed, scale: SCALES[scale], excerpt, makeDeployment: makeProductDeployment, ...sink });
 }
 
 async function showShortest(seed: number, scale: ScaleName): Promise<void> {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { simulate } from '../environment/simulation.ts';
-import { type Mistake, makeToyPlanet, TOY_WORLD } from '../environment/toy-planet.ts';
+import { type Mistake, makeToyDeployment, TOY_WORLD } from '../environment/toy-deployment.ts';
 import { SCALES, type Swarm } from '../workloads/swarm.ts';
 import { formatExcerpt, parseExcerpt } from './excerpt.ts';
 import { shrink } from './shrinking.ts';
@@ -11,7 +11,7 @@ function player(seed: number, mistake?: Mistake) {
   return (excerpt: Parameters<typeof simulate>[0]['excerpt'] = {}) =>
     simulate({
       ...{ seed, excerpt, adjust, scale: SCALES.brief },
-      makePlanet: async (context) => makeToyPlanet(context, mistake),
+      makeDeployment: async (context) => makeToyDeployment(context, mistake),
     });
 }
 

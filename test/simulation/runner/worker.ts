@@ -1,4 +1,4 @@
-import { makeProductPlanet } from '../environment/product-planet.ts';
+import { makeProductDeployment } from '../environment/product-deployment.ts';
 import { simulate } from '../environment/simulation.ts';
 import { SCALES } from '../workloads/swarm.ts';
 import type { SeedOrder, SeedReport } from './seed-workers.ts';
@@ -6,7 +6,7 @@ import type { SeedOrder, SeedReport } from './seed-workers.ts';
 /* A process that plays the seeds which its parent names, one after the other: see seed-workers.ts. */
 
 async function report({ seed, scale, isTwice }: SeedOrder): Promise<SeedReport> {
-  const play = () => simulate({ seed, scale: SCALES[scale], makePlanet: makeProductPlanet });
+  const play = () => simulate({ seed, scale: SCALES[scale], makeDeployment: makeProductDeployment });
   const { violations, digest, counts, simulatedMs } = await play();
   const isSame = !isTwice || (await play()).digest === digest;
   return {

@@ -3,7 +3,7 @@ import { checkCounter, type Increment } from '../../checkers/counter-history.ts'
 import type { OperationRecord } from '../checks/client-history.ts';
 import type { Ledger } from '../checks/ledger.ts';
 import type { Violations } from '../checks/violations.ts';
-import type { PlanetDriver } from '../environment/planet-driver.ts';
+import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import type { ItemName } from '../environment/region-under-test.ts';
 
 /** The item of each logical partition that is made before the faults, and then only counted up. */
@@ -15,7 +15,7 @@ export function counterOf(partitionKey: string): ItemName {
 
 export interface CounterJudgement {
   readonly records: readonly OperationRecord[];
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   /** Whether the write has to be there in the end, if it was acknowledged. */
   readonly mustLast: (record: OperationRecord) => boolean;
   readonly ledger: Ledger;

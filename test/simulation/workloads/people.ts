@@ -1,14 +1,14 @@
 import { DatabaseError, type ErrorCode } from '../../../src/errors/index.ts';
 import type { Ledger } from '../checks/ledger.ts';
 import type { Violations } from '../checks/violations.ts';
-import type { PlanetDriver } from '../environment/planet-driver.ts';
+import type { DeploymentDriver } from '../environment/deployment-driver.ts';
 import type { Conflict, RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import type { Swarm } from './swarm.ts';
 
 export interface PeopleOptions {
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   readonly ledger: Ledger;
   readonly runtime: SimulatedRuntime;
   readonly swarm: Swarm;

@@ -6,16 +6,16 @@ import { itemValue, valueIn } from '../checks/item-value.ts';
 import type { Ledger } from '../checks/ledger.ts';
 import type { Violations } from '../checks/violations.ts';
 import { isMade } from '../environment/container-under-test.ts';
-import { type PlanetDriver, type RegionLife, textOf } from '../environment/planet-driver.ts';
-import type { ChangePage, PlanetUnderTest, RegionUnderTest } from '../environment/region-under-test.ts';
+import { type DeploymentDriver, type RegionLife, textOf } from '../environment/deployment-driver.ts';
+import type { ChangePage, DeploymentUnderTest, RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import type { Swarm } from './swarm.ts';
 
 export interface TailersOptions {
   readonly swarm: Swarm;
-  readonly planet: Pick<PlanetUnderTest, 'onChange'>;
-  readonly driver: PlanetDriver;
+  readonly deployment: Pick<DeploymentUnderTest, 'onChange'>;
+  readonly driver: DeploymentDriver;
   readonly ledger: Ledger;
   readonly runtime: SimulatedRuntime;
   readonly random: SeededRandom;
@@ -76,7 +76,7 @@ export class Tailers {
   #answers = 0;
 
   constructor(options: TailersOptions) {
-    const { random, planet, driver, swarm } = options;
+    const { random, deployment, driver, swarm } = options;
     this.#options = options;
     this.#tailers = [...KINDS, ...(swarm.keepsHistory ? [HISTORIAN] : [])].map((kind, place) => {
       const name = `tailer ${place}`;
@@ -85,7 +85,7 @@ export class Tailers {
       return { ...kind, name, chance, region, answers: [], began: new Map(), place: undefined };
     });
     // While one waits for its answer a region may be given up, or come back, or both.
-    planet.onChange?.(() => {
+    deployment.onChange?.(() => {
       const now = this.#countedOn();
       for (const tailer of this.#tailers) tailer.countedOn = common(tailer.countedOn, now);
     });

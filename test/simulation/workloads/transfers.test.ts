@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { BatchOperation } from '../../../src/engine/index.ts';
-import { PATH, RegionPlanet } from '../../kit/region-planet.ts';
+import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../../kit/troubles.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 
@@ -16,68 +16,78 @@ const SCOPE = { path: PATH, partitionKey: ['p'] };
 const BALANCES = { query: 'SELECT VALUE c["value"] FROM c', parameters: [] };
 
 /** The operation that changes an item by an amount. */
-type Booking = (planet: RegionPlanet, region: string, id: string, amount: number) => Promise<BatchOperation>;
+type Booking = (
+  deployment: RegionDeployment,
+  region: string,
+  id: string,
+  amount: number,
+) => Promise<BatchOperation>;
 
 const bytesOf = (value: object) => Buffer.from(JSON.stringify(value));
 
-const byReplacing: Booking = async (planet, region, id, amount) => {
-  const { body, etag } = await planet.items(region).read({ ...SCOPE, id });
+const byReplacing: Booking = async (deployment, region, id, amount) => {
+  const { body, etag } = await deployment.items(region).read({ ...SCOPE, id });
   const value = (JSON.parse(String(body)) as { value: number }).value + amount;
   return { kind: 'replace', id, ifMatch: String(etag), body: bytesOf({ id, pk: 'p', value }) };
 };
 
-const byIncrement: Booking = async (_planet, _region, id, value) => ({
+const byIncrement: Booking = async (_deployment, _region, id, value) => ({
   kind: 'patch',
   id,
   body: bytesOf({ operations: [{ op: 'incr', path: '/value', value }] }),
 });
 
-async function balancesIn(planet: RegionPlanet, region: string): Promise<number[]> {
-  const { rows } = await planet.items(region).query({ ...SCOPE, spec: BALANCES });
+async function balancesIn(deployment: RegionDeployment, region: string): Promise<number[]> {
+  const { rows } = await deployment.items(region).query({ ...SCOPE, spec: BALANCES });
   return rows.map((row) => Number(String(row)));
 }
 
 /** Begins `act` in a region again and again, whether or not earlier ones have ended. */
 async function keepDoing(
-  planet: RegionPlanet,
+  deployment: RegionDeployment,
   { region, name, endMs }: { readonly region: string; readonly name: string; readonly endMs: number },
   act: (chance: SeededRandom) => Promise<unknown>,
 ): Promise<void> {
-  const chance = planet.random.split(`${name} ${region}`);
-  while (planet.runtime.elapsedMs < endMs) {
-    await planet.runtime.sleep(chance.between(0, 200), 'think');
-    planet.machine(region).schedule(0, 'request', () => void act(chance).catch(expectRefusal));
+  const chance = deployment.random.split(`${name} ${region}`);
+  while (deployment.runtime.elapsedMs < endMs) {
+    await deployment.runtime.sleep(chance.between(0, 200), 'think');
+    deployment.machine(region).schedule(0, 'request', () => void act(chance).catch(expectRefusal));
   }
 }
 
 /** All balances that were seen. In the end all regions show the same. */
 async function live(seed: number, multipleWriteRegions: boolean, book: Booking): Promise<number[][]> {
   const link = { delayMs: 5 + (seed % 7) * 20, jitterMs: (seed % 3) * 30 };
-  const planet = await RegionPlanet.open({ seed, multipleWriteRegions, link });
-  for (const id of IDS) await planet.until(planet.write('A', id, OPENING_BALANCE));
-  await planet.run(2_000);
-  const endMs = planet.runtime.elapsedMs + LIFE_MS;
+  const deployment = await RegionDeployment.open({ seed, multipleWriteRegions, link });
+  for (const id of IDS) await deployment.until(deployment.write('A', id, OPENING_BALANCE));
+  await deployment.run(2_000);
+  const endMs = deployment.runtime.elapsedMs + LIFE_MS;
   const seen: number[][] = [];
-  const tellers = (multipleWriteRegions ? planet.names : ['A', 'A', 'A']).map((region, place) =>
-    keepDoing(planet, { region, name: `teller ${place}`, endMs }, async (chance) => {
+  const tellers = (multipleWriteRegions ? deployment.names : ['A', 'A', 'A']).map((region, place) =>
+    keepDoing(deployment, { region, name: `teller ${place}`, endMs }, async (chance) => {
       const [from = '', to = ''] = chance.shuffled(IDS);
       const amount = chance.integer(1, 1_000);
-      const operations = [await book(planet, region, from, -amount), await book(planet, region, to, amount)];
-      await planet.items(region).batch({ ...SCOPE, operations });
+      const operations = [
+        await book(deployment, region, from, -amount),
+        await book(deployment, region, to, amount),
+      ];
+      await deployment.items(region).batch({ ...SCOPE, operations });
     }),
   );
-  const auditors = planet.names.map((region) =>
-    keepDoing(planet, { region, name: 'auditor', endMs }, async () =>
-      seen.push(await balancesIn(planet, region)),
+  const auditors = deployment.names.map((region) =>
+    keepDoing(deployment, { region, name: 'auditor', endMs }, async () =>
+      seen.push(await balancesIn(deployment, region)),
     ),
   );
-  await planet.until(Promise.all([...tellers, ...auditors, haunt(planet, endMs)]));
-  planet.heal();
-  await planet.run(30_000);
-  const last = await planet.until(Promise.all(planet.names.map((region) => balancesIn(planet, region))));
+  await deployment.until(Promise.all([...tellers, ...auditors, haunt(deployment, endMs)]));
+  deployment.heal();
+  await deployment.run(30_000);
+  const last = await deployment.until(
+    Promise.all(deployment.names.map((region) => balancesIn(deployment, region))),
+  );
   expect(last).toEqual(last.map(() => last[0]));
-  await planet.close();
-  expect(planet.failures).toEqual([]);
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
   return [...seen, ...last];
 }
 

@@ -3,8 +3,8 @@ import { isRefusal, type OperationRecord, type Outcome } from '../checks/client-
 import { valueIn } from '../checks/item-value.ts';
 import type { QueryRecord } from '../checks/query-history.ts';
 import type { Violations } from '../checks/violations.ts';
-import { type PlanetDriver, type RegionLife, textOf } from '../environment/planet-driver.ts';
-import type { ClientAnswer, ClientRequest, RegionUnderTest } from '../environment/region-under-test.ts';
+import { type DeploymentDriver, type RegionLife, textOf } from '../environment/deployment-driver.ts';
+import type { ClientRequest, ClientResult, RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { type Excerpt, includes, lastRequest } from '../runner/excerpt.ts';
@@ -16,7 +16,7 @@ import type { Swarm } from './swarm.ts';
 
 export interface WorkloadOptions {
   readonly swarm: Swarm;
-  readonly driver: PlanetDriver;
+  readonly driver: DeploymentDriver;
   readonly runtime: SimulatedRuntime;
   readonly random: SeededRandom;
   readonly violations: Violations;
@@ -31,7 +31,7 @@ export interface WorkloadOptions {
 type OpenLife = RegionLife & { readonly region: RegionUnderTest };
 
 /** Clients give up after this long. */
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 /** The five seconds that operations have, by a clock whose pace may change meanwhile. */
 const DEADLINE_MS = 5_150;
 const GRACE_MS = 1;
@@ -252,7 +252,7 @@ export class Workload {
     let cancel: () => void = () => undefined;
     const late = new Promise<Outcome>((resolve) => {
       const giveUp = () => resolve({ kind: 'unknown', reason: 'too late' });
-      cancel = runtime.schedule({ delayMs: PATIENCE_MS, label: 'patience' }, giveUp);
+      cancel = runtime.schedule({ delayMs: TIMEOUT_MS, label: 'patience' }, giveUp);
     });
     const ended = life.ended.then((): Outcome => ({ kind: 'unknown', reason: 'crash' }));
     const outcomes = await Promise.race([this.#call(life, region, requests), ended, late]);
@@ -343,7 +343,7 @@ export class Workload {
         const isBatch = first === undefined || requests.length > 1;
         const answers = isBatch
           ? region.batch?.(requests)
-          : region.call(first).then((answer): readonly ClientAnswer[] => [answer]);
+          : region.call(first).then((answer): readonly ClientResult[] => [answer]);
         answers?.then(
           (all) => answer(all.map(outcomeOf)),
           (error: unknown) => {
@@ -391,7 +391,7 @@ export class Workload {
 /** A batch that was refused says nothing of what its reads would have found. */
 const NOT_READ: Outcome = { kind: 'unknown', reason: 'the batch was refused' };
 
-function outcomeOf({ etag, body, sessionToken }: ClientAnswer): Outcome {
+function outcomeOf({ etag, body, sessionToken }: ClientResult): Outcome {
   const value = body === undefined ? undefined : valueIn(body);
   const answer = { kind: 'ok', etag, value, token: sessionToken } as const;
   return body?.includes('"list":') === true ? { ...answer, list: elementsIn(body) } : answer;

@@ -1,5 +1,5 @@
 import { DatabaseError } from '../../../errors/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { containerPath } from '../http/request-headers.ts';
@@ -12,7 +12,7 @@ const ABSENT: Readonly<Record<string, { readonly array: string; readonly noun: s
   clientencryptionkeys: { array: 'ClientEncryptionKeys', noun: 'Client encryption keys' },
 };
 
-export function handleAbsentFeed(exchange: Exchange): Answer {
+export function handleAbsentFeed(exchange: Exchange): Reply {
   const { request, route } = exchange;
   const { array = '', noun = '' } = ABSENT[route.type] ?? {};
   const ownerRid = ownerRidOf(exchange);
@@ -23,7 +23,7 @@ export function handleAbsentFeed(exchange: Exchange): Answer {
   throw new DatabaseError('BadRequest', `${noun} are not supported by this server.`);
 }
 
-export function handleAbsentMember(exchange: Exchange): Answer {
+export function handleAbsentMember(exchange: Exchange): Reply {
   ownerRidOf(exchange);
   throw new DatabaseError('NotFound', `Resource Not Found: there is no '${exchange.route.link}'.`);
 }

@@ -1,16 +1,16 @@
 import { rangeIdOf as listedIdOf } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
 import {
-  type AnswerHead,
-  AnswerRoom,
-  type BatchResult,
-  type ItemAnswer,
+  type BatchOperationResult,
+  type ItemResult,
   type ItemTarget,
   type ItemWrite,
+  ResponseBudget,
+  type ResultHead,
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../../resource/index.ts';
-import { type HttpRequest, type HttpResponse, Turns } from '../../../runtime/index.ts';
+import { CooperativeScheduler, type HttpRequest, type HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
 import { addResult, FAILURE_CHARGE } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -35,7 +35,7 @@ import { handleAtomicBatch } from './atomic-batch-handler.ts';
  */
 
 type Outcome =
-  | { readonly answer: ItemAnswer }
+  | { readonly answer: ItemResult }
   | { readonly error: DatabaseError }
   /** Not tried, since an earlier operation failed. */
   | 'skipped';
@@ -74,8 +74,8 @@ async function runTogether(
   exchange: Exchange,
   operations: readonly BatchOperation[],
 ): Promise<readonly Outcome[]> {
-  const turn = new Turns(exchange.service.runtime).begin();
-  const room = new AnswerRoom();
+  const turn = new CooperativeScheduler(exchange.service.runtime).begin();
+  const room = new ResponseBudget();
   const last = new Map<string, Promise<Outcome>>();
   const outcomes: Promise<Outcome>[] = [];
   let bytes = 0;
@@ -122,7 +122,7 @@ async function runUntilFailure(
   operations: readonly BatchOperation[],
 ): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [];
-  const room = new AnswerRoom();
+  const room = new ResponseBudget();
   let hasFailed = false;
   for (const operation of operations) {
     const outcome: Outcome = hasFailed ? 'skipped' : await run(exchange, operation, room);
@@ -133,7 +133,7 @@ async function runUntilFailure(
 }
 
 /** Rejects only for faults of our own. */
-async function run(exchange: Exchange, operation: BatchOperation, room: AnswerRoom): Promise<Outcome> {
+async function run(exchange: Exchange, operation: BatchOperation, room: ResponseBudget): Promise<Outcome> {
   try {
     const answer = await perform(exchange, operation);
     if (operation.type === 'Read') return { answer: room.forRead(answer) };
@@ -144,7 +144,7 @@ async function run(exchange: Exchange, operation: BatchOperation, room: AnswerRo
   }
 }
 
-function perform(exchange: Exchange, operation: BatchOperation): Promise<ItemAnswer> | ItemAnswer {
+function perform(exchange: Exchange, operation: BatchOperation): Promise<ItemResult> | ItemResult {
   const { items } = exchange.service.engine;
   const { type, resourceBody } = operation;
   if (type === 'Create') return items.create(writeOf(exchange, operation));
@@ -193,7 +193,7 @@ function bulkResponse(
 ): HttpResponse {
   const isShort = isMinimal(exchange.request);
   const pieces: (Buffer | string)[] = ['['];
-  const heads = new Map<string, AnswerHead>();
+  const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();
   let charge = 0;
   outcomes.forEach((outcome, index) => {
@@ -214,7 +214,7 @@ function bulkResponse(
   return { status: 200, headers, body: joinText(pieces) };
 }
 
-function positionOf(outcome: Outcome): AnswerHead | undefined {
+function positionOf(outcome: Outcome): ResultHead | undefined {
   if (outcome === 'skipped') return undefined;
   return 'answer' in outcome ? outcome.answer : headOfFailure(outcome.error);
 }
@@ -224,7 +224,7 @@ function chargeOf(outcome: Outcome): number {
   return 'answer' in outcome ? outcome.answer.charge : FAILURE_CHARGE;
 }
 
-function resultOf(outcome: Outcome): BatchResult {
+function resultOf(outcome: Outcome): BatchOperationResult {
   if (outcome === 'skipped') return 'failed dependency';
   return 'answer' in outcome ? outcome.answer : outcome;
 }

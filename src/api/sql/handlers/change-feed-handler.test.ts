@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ChangeAnswer, ChangeRequest } from '../../../engine/index.ts';
+import type { ChangeRequest, ChangeResult } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { handleChangeFeed } from './change-feed-handler.ts';
@@ -18,7 +18,7 @@ const HEAD = {
 };
 
 /** What the engine was asked, and what the client heard. */
-async function ask(headers: Record<string, string>, found: Pick<ChangeAnswer, 'rows' | 'isModified'>) {
+async function ask(headers: Record<string, string>, found: Pick<ChangeResult, 'rows' | 'isModified'>) {
   const asked: ChangeRequest[] = [];
   const changes = async (request: ChangeRequest) => {
     asked.push(request);

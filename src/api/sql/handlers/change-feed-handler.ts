@@ -1,6 +1,6 @@
 import type { ChangeRequest, ChangeStart } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { feedScope, headerOf, invalidHeader } from '../http/request-headers.ts';
 import { dataHeaders, feedResponse } from '../http/response.ts';
 
@@ -11,7 +11,7 @@ const MODES: ReadonlyMap<string, ChangeRequest['mode']> = new Map([
 ]);
 
 /** `GET …/docs` with the header `A-IM`: what has changed, instead of what is there. */
-export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Answer>> {
+export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Reply>> {
   const { request, route, service } = exchange;
   const kind = headerOf(request, 'a-im') ?? '';
   const mode = MODES.get(kind.toLowerCase());

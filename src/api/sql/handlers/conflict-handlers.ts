@@ -1,4 +1,4 @@
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { containerPath, partitionKeyOf } from '../http/request-headers.ts';
@@ -7,7 +7,7 @@ import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
 /** `…/conflicts`: a feed that nobody can add to. */
-export function handleConflicts(exchange: Exchange): Answer {
+export function handleConflicts(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { conflicts, resources } = service.engine;
   if (request.method !== 'GET' && request.method !== 'HEAD' && !isQuery(request)) {
@@ -20,7 +20,7 @@ export function handleConflicts(exchange: Exchange): Answer {
     .then((entries) => metadataFeed(exchange, { ownerRid, name: 'Conflicts', resources: entries }));
 }
 
-export function handleConflict(exchange: Exchange): Answer {
+export function handleConflict(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { conflicts } = service.engine;
   const path = containerPath(route);

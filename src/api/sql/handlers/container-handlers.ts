@@ -1,5 +1,5 @@
 import type { ContainerPath } from '../../../engine/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { containerPath, headerOf, isSet, objectBody, throughputOf } from '../http/request-headers.ts';
@@ -7,7 +7,7 @@ import { emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../h
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
-export function handleContainers(exchange: Exchange): Answer {
+export function handleContainers(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   if (request.method === 'GET' || request.method === 'HEAD' || isQuery(request)) {
@@ -20,7 +20,7 @@ export function handleContainers(exchange: Exchange): Answer {
     .then((container) => resourceResponse(exchange, 201, container, ownerHeaders(exchange)));
 }
 
-export function handleContainer(exchange: Exchange): Answer {
+export function handleContainer(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   const path = containerPath(route);

@@ -1,13 +1,13 @@
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { headerOf, objectBody, throughputOf } from '../http/request-headers.ts';
 import { emptyResponse, METADATA_CHARGE, resourceResponse } from '../http/response.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
-export function handleDatabases(exchange: Exchange): Answer {
+export function handleDatabases(exchange: Exchange): Reply {
   const { request, service } = exchange;
   const { resources } = service.engine;
   if (request.method === 'GET' || request.method === 'HEAD' || isQuery(request)) {
@@ -19,7 +19,7 @@ export function handleDatabases(exchange: Exchange): Answer {
     .then((database) => resourceResponse(exchange, 201, database));
 }
 
-export function handleDatabase(exchange: Exchange): Answer {
+export function handleDatabase(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   if (request.method === 'GET' || request.method === 'HEAD') {

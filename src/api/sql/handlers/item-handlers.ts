@@ -1,7 +1,7 @@
 import type { FeedScope, ItemTarget, ItemWrite, TriggerNames } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery, isQueryPlan } from '../http/query-request.ts';
 import {
@@ -22,7 +22,7 @@ import { handleChangeFeed } from './change-feed-handler.ts';
 import { handleItemQuery, handleQueryPlan } from './query-handlers.ts';
 
 /** `…/docs`: one path for feeds, queries, plans, batches, upserts and creates, told apart by headers. */
-export function handleItems(exchange: Exchange): Answer {
+export function handleItems(exchange: Exchange): Reply {
   const { request } = exchange;
   if (request.method === 'GET' || request.method === 'HEAD') return listItems(exchange);
   if (request.method !== 'POST') throw methodNotAllowed(request);
@@ -32,7 +32,7 @@ export function handleItems(exchange: Exchange): Answer {
   return writeItem(exchange);
 }
 
-export function handleItem(exchange: Exchange): Answer {
+export function handleItem(exchange: Exchange): Reply {
   const { request, service } = exchange;
   const { items } = service.engine;
   const target: Mutable<ItemTarget> = itemTarget(exchange);
@@ -62,7 +62,7 @@ export function handleItem(exchange: Exchange): Answer {
 }
 
 /** `…/operations/partitionkeydelete`. */
-export function handleKeyDelete(exchange: Exchange): Answer {
+export function handleKeyDelete(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   if (request.method !== 'POST') throw methodNotAllowed(request);
   const scope: FeedScope = feedScope(request, route);
@@ -89,7 +89,7 @@ function itemTarget({ request, route }: Exchange): ItemTarget {
   return target;
 }
 
-function writeItem(exchange: Exchange): Answer {
+function writeItem(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { items } = service.engine;
   const write: Mutable<ItemWrite> = {
@@ -105,7 +105,7 @@ function writeItem(exchange: Exchange): Answer {
   return done.then((answer) => itemResponse(exchange, answer, isMinimal(request)));
 }
 
-function listItems(exchange: Exchange): Answer {
+function listItems(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   if (headerOf(request, 'a-im') !== undefined) return handleChangeFeed(exchange);
   return service.engine.items

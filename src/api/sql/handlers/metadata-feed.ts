@@ -1,8 +1,8 @@
 import { finish, finishInTurns, type JsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { type HttpResponse, Turns } from '../../../runtime/index.ts';
+import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
 import { beginEnvironment, resourceSteps } from '../../../sql/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { feedBody, type Page, resourcePage, resultPage } from '../http/feed.ts';
 import { isQuery, querySpecOf } from '../http/query-request.ts';
 import { headerOf, itemCountMaxOf } from '../http/request-headers.ts';
@@ -25,7 +25,7 @@ const QUERY_MS_MAX = 5_000;
  * Lists or queries metadata. Clients never ask for plans here, so the whole query runs in this place.
  * `extra` headers are appended.
  */
-export function metadataFeed(exchange: Exchange, feed: MetadataFeed, extra: readonly string[] = []): Answer {
+export function metadataFeed(exchange: Exchange, feed: MetadataFeed, extra: readonly string[] = []): Reply {
   const { request } = exchange;
   const pageRequest = {
     itemCountMax: itemCountMaxOf(request),
@@ -45,7 +45,7 @@ async function queryOver(
   resources: readonly JsonObject[],
 ): Promise<readonly string[]> {
   const untilMs = runtime.monotonicMs() + QUERY_MS_MAX;
-  const turn = new Turns(runtime).begin();
+  const turn = new CooperativeScheduler(runtime).begin();
   return finishInTurns(resourceSteps(querySpecOf(request), resources, beginEnvironment(runtime)), () => {
     if (runtime.monotonicMs() < untilMs) return turn();
     throw new DatabaseError('RequestTimeout', `The query did not end within ${QUERY_MS_MAX} ms.`);

@@ -1,7 +1,7 @@
 import { isJsonObject, type JsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { throughputMin } from '../../../resource/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { headerOf, objectBody } from '../http/request-headers.ts';
@@ -9,7 +9,7 @@ import { resourceResponse } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
-export function handleOffers(exchange: Exchange): Answer {
+export function handleOffers(exchange: Exchange): Reply {
   const { request, service } = exchange;
   if (request.method !== 'GET' && request.method !== 'HEAD' && !isQuery(request))
     throw methodNotAllowed(request);
@@ -20,7 +20,7 @@ export function handleOffers(exchange: Exchange): Answer {
   });
 }
 
-export function handleOffer(exchange: Exchange): Answer {
+export function handleOffer(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   // Clients that take a self link for an id ask for `offers/offers/{rid}/`.

@@ -1,6 +1,6 @@
 import type { QueryMetrics, QueryRequest } from '../../../engine/index.ts';
 import { searchPolicies } from '../../../resource/index.ts';
-import { type HttpRequest, type HttpResponse, Turns } from '../../../runtime/index.ts';
+import { CooperativeScheduler, type HttpRequest, type HttpResponse } from '../../../runtime/index.ts';
 import {
   parseFeatures,
   planTextInTurns,
@@ -8,7 +8,7 @@ import {
   type QuerySpec,
   queryAdvice,
 } from '../../../sql/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { explanationText } from '../http/explanation-text.ts';
 import { headerJson } from '../http/header-text.ts';
 import { longQuerySpecOf, querySpecOf } from '../http/query-request.ts';
@@ -25,7 +25,7 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   const features = headerOf(request, 'x-ms-cosmos-supported-query-features');
   const { runtime } = service;
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
-  const turn = new Turns(runtime).begin();
+  const turn = new CooperativeScheduler(runtime).begin();
   await prepareQuery(spec.query, turn);
   const body = await planTextInTurns(
     spec,
@@ -39,7 +39,7 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
 /** Asks for what was read and how: the answer's header of the same name has it, percent-encoded JSON. */
 const EXPLAIN = 'x-orrery-explain';
 
-export function handleItemQuery(exchange: Exchange): Answer {
+export function handleItemQuery(exchange: Exchange): Reply {
   const { request, service } = exchange;
   const long = longQuerySpecOf(request, service.runtime);
   return long === undefined
@@ -47,7 +47,7 @@ export function handleItemQuery(exchange: Exchange): Answer {
     : long.then((spec) => runItemQuery(exchange, spec));
 }
 
-function runItemQuery(exchange: Exchange, spec: QuerySpec): Answer {
+function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route, service } = exchange;
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec };
   if (asksForEver(request)) query.followsSplits = true;

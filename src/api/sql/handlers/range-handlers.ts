@@ -1,5 +1,5 @@
 import { type JsonObject, murmur3x86Hash32 } from '../../../base/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
 import { containerPath, headerOf } from '../http/request-headers.ts';
@@ -10,7 +10,7 @@ import { metadataFeed } from './metadata-feed.ts';
  * The partition key ranges of a container: complete, without parents beside their children. Clients that ask
  * for changes only are given everything once anything changed; they put it over what they had.
  */
-export function handleRanges(exchange: Exchange): Answer {
+export function handleRanges(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   if (request.method !== 'GET' && request.method !== 'HEAD' && !isQuery(request))
     throw methodNotAllowed(request);

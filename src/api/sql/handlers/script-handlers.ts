@@ -2,7 +2,7 @@ import type { Json } from '../../../base/index.ts';
 import type { ScriptExecution, ScriptPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { ScriptResourceKind } from '../../../resource/index.ts';
-import type { Answer, Exchange } from '../http/exchange.ts';
+import type { Exchange, Reply } from '../http/exchange.ts';
 import { headerText } from '../http/header-text.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
@@ -37,7 +37,7 @@ function scriptPath({ route }: Exchange): ScriptPath {
 }
 
 /** `…/sprocs`, `…/triggers`, `…/udfs`. */
-export function handleScripts(exchange: Exchange): Answer {
+export function handleScripts(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { scripts, resources } = service.engine;
   const path = scriptPath(exchange);
@@ -59,7 +59,7 @@ export function handleScripts(exchange: Exchange): Answer {
     .then(({ isNew, script }) => resourceResponse(exchange, isNew ? 201 : 200, script));
 }
 
-export function handleScript(exchange: Exchange): Answer {
+export function handleScript(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { scripts } = service.engine;
   const path = scriptPath(exchange);
@@ -83,7 +83,7 @@ export function handleScript(exchange: Exchange): Answer {
   }
 }
 
-function execute(exchange: Exchange): Answer {
+function execute(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const execution: Mutable<ScriptExecution> = {
     path: containerPath(route),

@@ -1,4 +1,4 @@
-import type { BatchResult } from '../../../engine/index.ts';
+import type { BatchOperationResult } from '../../../engine/index.ts';
 import type { DatabaseError } from '../../../errors/index.ts';
 
 /** The answers to single operations of a batch or bulk request, as elements of one JSON list. */
@@ -7,7 +7,7 @@ import type { DatabaseError } from '../../../errors/index.ts';
 export const FAILURE_CHARGE = 1;
 
 /** Appends the JSON text of one result. `isShort`: the client does not want the item back. */
-export function addResult(pieces: (Buffer | string)[], result: BatchResult, isShort: boolean): void {
+export function addResult(pieces: (Buffer | string)[], result: BatchOperationResult, isShort: boolean): void {
   if (result === 'failed dependency') {
     pieces.push('{"statusCode":424,"requestCharge":0}');
     return;

@@ -26,4 +26,4 @@ export interface Exchange {
   readonly startedMs: number;
 }
 
-export type Answer = HttpResponse | Promise<HttpResponse>;
+export type Reply = HttpResponse | Promise<HttpResponse>;

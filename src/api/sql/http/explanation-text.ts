@@ -1,10 +1,10 @@
-import type { FeedAnswer, QueryMetrics } from '../../../engine/index.ts';
+import type { FeedResult, QueryMetrics } from '../../../engine/index.ts';
 import type { PlanNode } from '../../../sql/index.ts';
 import { headerJson, type Shorten } from './header-text.ts';
 
 /** What a page of a query did, for a header: percent-encoded JSON, in part when there is too much of it. */
 export function explanationText(
-  { rows, charge }: Pick<FeedAnswer, 'rows' | 'charge'>,
+  { rows, charge }: Pick<FeedResult, 'rows' | 'charge'>,
   metrics: Pick<QueryMetrics, 'totalMs' | 'compileMs' | 'retrievedCount' | 'retrievedBytes' | 'explanation'>,
 ): string {
   const { explanation, totalMs, compileMs, retrievedCount, retrievedBytes } = metrics;

@@ -1,4 +1,4 @@
-import type { AnswerHead } from '../../../engine/index.ts';
+import type { ResultHead } from '../../../engine/index.ts';
 import { CATALOGUE, DatabaseError } from '../../../errors/index.ts';
 import type { HttpRefusal, HttpResponse } from '../../../runtime/index.ts';
 import { commonHeaders, pathText } from './response.ts';
@@ -54,11 +54,11 @@ const REFUSALS = {
 } as const;
 
 /** Clients keep the session tokens of some failures, so what a partition answered carries its position. */
-export function headOfFailure(failure: DatabaseError): AnswerHead | undefined {
-  return (failure as { head?: AnswerHead }).head;
+export function headOfFailure(failure: DatabaseError): ResultHead | undefined {
+  return (failure as { head?: ResultHead }).head;
 }
 
-function addHead(headers: string[], head: AnswerHead): void {
+function addHead(headers: string[], head: ResultHead): void {
   const lsn = String(head.lsn);
   headers.push('x-ms-session-token', head.sessionToken, 'x-ms-content-path', head.containerRid);
   headers.push('x-ms-alt-content-path', pathText(head.containerPath));

@@ -123,7 +123,7 @@ export function resourcePage(resources: readonly JsonObject[], request: PageRequ
   const sorted = resources
     .map((resource) => ({ resource, key: ridBytes(String(resource._rid)), id: String(resource.id) }))
     .sort((a, b) => Buffer.compare(a.key, b.key) || compareText(a.id, b.id));
-  const start = request.continuation === undefined ? 0 : placeAfter(sorted, request.continuation);
+  const start = request.continuation === undefined ? 0 : positionAfter(sorted, request.continuation);
   const rows: string[] = [];
   let length = 0;
   for (const { resource } of sorted.slice(start, start + pageSize(request))) {
@@ -150,7 +150,7 @@ function tokenOf(last: Placed | undefined, next: Placed | undefined): string | u
   return `+RID:${String(last.resource._rid)}${isShared ? `#ID:${last.id}` : ''}`;
 }
 
-function placeAfter(sorted: readonly Placed[], token: string): number {
+function positionAfter(sorted: readonly Placed[], token: string): number {
   const [rid = '', lastId] = tokenValue(token, /^\+RID:([A-Za-z0-9+\-=]+(?:#ID:[\w-]+)?)$/).split('#ID:');
   const last = ridBytes(rid);
   const place = sorted.findIndex(({ key, id }) => {

@@ -1,6 +1,6 @@
 import { finishInTurns, isJsonObject, type Json } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import { type HttpRequest, type Runtime, Turns } from '../../../runtime/index.ts';
+import { CooperativeScheduler, type HttpRequest, type Runtime } from '../../../runtime/index.ts';
 import { parseSteps, type QuerySpec, textSteps } from '../../../sql/index.ts';
 import { headerOf, isSet } from './request-headers.ts';
 
@@ -41,7 +41,7 @@ export function longQuerySpecOf(
   runtime: Pick<Runtime, 'soon' | 'monotonicMs'>,
 ): Promise<QuerySpec> | undefined {
   if (request.body.length <= BODY_AT_ONCE || isPlainText(request)) return undefined;
-  return readInTurns(request.body, new Turns(runtime).begin());
+  return readInTurns(request.body, new CooperativeScheduler(runtime).begin());
 }
 
 async function readInTurns(bytes: Uint8Array, turn: () => Promise<void>): Promise<QuerySpec> {

@@ -1,8 +1,8 @@
 import { finish, finishInTurns, type JsonObject } from '../../../base/index.ts';
-import type { AnswerHead, FeedAnswer, ItemAnswer } from '../../../engine/index.ts';
-import { type HttpResponse, Turns } from '../../../runtime/index.ts';
+import type { FeedResult, ItemResult, ResultHead } from '../../../engine/index.ts';
+import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
 import type { PooledBody } from './body-pool.ts';
-import type { Answer, Exchange } from './exchange.ts';
+import type { Exchange, Reply } from './exchange.ts';
 import { feedBody, isLongBody } from './feed.ts';
 
 /**
@@ -36,7 +36,7 @@ export function commonHeaders(exchange: Pick<Exchange, 'activityId'>, charge: nu
 }
 
 /** The headers of every answer that came from a partition. */
-export function dataHeaders(exchange: Exchange, head: AnswerHead): string[] {
+export function dataHeaders(exchange: Exchange, head: ResultHead): string[] {
   const lsn = String(head.lsn);
   return [
     'content-type',
@@ -72,14 +72,14 @@ export function dataHeaders(exchange: Exchange, head: AnswerHead): string[] {
 }
 
 /** `isMinimal`: the client does not want the item back. */
-export function itemResponse(exchange: Exchange, answer: ItemAnswer, isMinimal = false): HttpResponse {
+export function itemResponse(exchange: Exchange, answer: ItemResult, isMinimal = false): HttpResponse {
   const headers = dataHeaders(exchange, answer);
   if (answer.etag !== undefined) headers.push('etag', answer.etag);
   return { status: answer.status, headers, body: isMinimal ? undefined : answer.body };
 }
 
 /** `extra` headers are appended. A large page is made while others have their turn. */
-export function feedResponse(exchange: Exchange, answer: FeedAnswer, extra: readonly string[] = []): Answer {
+export function feedResponse(exchange: Exchange, answer: FeedResult, extra: readonly string[] = []): Reply {
   const { rows, continuation, containerRid } = answer;
   const respond = ({ body, release }: PooledBody): HttpResponse => {
     const headers = dataHeaders(exchange, answer);
@@ -89,7 +89,7 @@ export function feedResponse(exchange: Exchange, answer: FeedAnswer, extra: read
   };
   const making = feedBody(containerRid, 'Documents', rows);
   if (!isLongBody(rows)) return respond(finish(making));
-  return finishInTurns(making, new Turns(exchange.service.runtime).begin()).then(respond);
+  return finishInTurns(making, new CooperativeScheduler(exchange.service.runtime).begin()).then(respond);
 }
 
 /** A resource that is metadata; `extra` headers are appended. */

@@ -1,0 +1,42 @@
+import { DatabaseError, type ErrorCode, type ErrorDetails } from '../../errors/index.ts';
+import type { ResultHead } from '../engine.ts';
+
+/**
+ * A failed data request that got as far as a partition: clients keep the session token of such errors too.
+ */
+export class ResultError extends DatabaseError {
+  readonly head: ResultHead;
+
+  constructor(code: ErrorCode, message: string, head: ResultHead, details: ErrorDetails = {}) {
+    super(code, message, details);
+    this.head = head;
+  }
+
+  /** The same failure with its position; other errors pass through as they are. */
+  static withHead(error: unknown, head: ResultHead): unknown {
+    if (!(error instanceof DatabaseError) || error instanceof ResultError) return error;
+    return ResultError.at(error, head);
+  }
+
+  /** The same failure, charged `factor` times; errors without a charge pass through as they are. */
+  static withCharge(error: unknown, factor: number): unknown {
+    if (!(error instanceof ResultError)) return error;
+    return ResultError.at(error, { ...error.head, charge: error.head.charge * factor });
+  }
+
+  /** The same failure with another session token. */
+  static withToken(error: ResultError, sessionToken: string): ResultError {
+    return ResultError.at(error, { ...error.head, sessionToken });
+  }
+
+  /** The same failure with this head, whichever it had. */
+  static at(error: DatabaseError, head: ResultHead): ResultError {
+    const { retryAfterMs, additionalInfo, substatus } = error;
+    return new ResultError(error.code, error.message, head, {
+      cause: error,
+      substatus,
+      ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+      ...(additionalInfo === undefined ? {} : { additionalInfo }),
+    });
+  }
+}

@@ -1,0 +1,95 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
+import { PartitionNode } from '../../../test/kit/partition-node.ts';
+import { createNodeRuntime, type Runtime } from '../../runtime/index.ts';
+import { itemKey } from '../codec/item-key.ts';
+
+const ITEMS = 100;
+/** That the flusher makes of them, and again when it tells the partition. */
+const PIECES = 2 * (ITEMS / 4);
+
+/** A node with items that wait, of whose event loop requests take a millisecond in each turn. */
+async function openBusy(item = {}) {
+  const real = createNodeRuntime();
+  let turns = 0;
+  let begin = () => {};
+  const runtime: Runtime = {
+    ...real,
+    monotonicMs: () => turns,
+    soon: (task) =>
+      real.soon(() => {
+        turns++;
+        task();
+      }),
+    after: (_delayMs, task) => {
+      begin = task;
+      return () => undefined;
+    },
+  };
+  const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
+  const writes = Array.from({ length: ITEMS }, (_, i) => {
+    const body = Buffer.from(JSON.stringify({ id: `i${i}`, ...item }));
+    const intent = { kind: 'put' as const, priority: undefined, render: () => body };
+    return partition.write(itemKey('AA', `i${i}`), () => intent);
+  });
+  await Promise.all(writes);
+  return { host, partition, turns: () => turns, begin: () => begin() };
+}
+
+test('a batch that nobody waits for leaves most turns of a busy loop alone', async () => {
+  const { partition, turns, begin } = await openBusy();
+  begin();
+  await expect.poll(() => partition.dirty.size).toBe(0);
+  expect(turns()).toBeGreaterThan(3 * PIECES);
+});
+
+test.each([false, true])('a batch is quick when somebody waits for it; begun before: %s', async (isBegun) => {
+  const { host, partition, turns, begin } = await openBusy();
+  if (isBegun) begin();
+  await host.drain();
+  expect(partition.dirty.size).toBe(0);
+  expect(turns()).toBeLessThan(1.5 * PIECES);
+});
+
+test('items with thousands of terms go one by one', async () => {
+  const { host, partition, turns } = await openBusy({
+    words: Array.from({ length: 1_500 }, (_, i) => `w${i}`),
+  });
+  const seen = new Set<number>();
+  for (const dirty of partition.dirty.list()) {
+    const view = dirty.view.bind(dirty);
+    dirty.view = () => {
+      seen.add(turns());
+      return view();
+    };
+  }
+  await host.drain();
+  expect(seen.size).toBe(ITEMS);
+});
+
+test('new items are fed in small batches while they come slowly; replaced ones wait for a full one', async () => {
+  let ms = 0;
+  const runtime = { ...createNodeRuntime(), monotonicMs: () => ms, after: () => () => undefined };
+  const { partition } = await PartitionNode.open({ number: 1, host: { runtime, batchItems: 40 } });
+  const write = async (from: number, to: number) => {
+    for (let id = from; id < to; id++) {
+      const render = () => Buffer.from(`{"id":"${id}"}`);
+      await partition.write(itemKey('00', `${id}`), () => ({ kind: 'put', priority: undefined, render }));
+    }
+  };
+  const expectFlushed = async (lsn: number) => {
+    await vi.waitFor(() => expect(partition.flushed.lsn).toBe(lsn));
+    await sleep(30);
+    expect(partition.flushed.lsn).toBe(lsn);
+  };
+  await write(0, 20);
+  await expectFlushed(0);
+  ms += 100;
+  await write(20, 21);
+  await expectFlushed(21);
+  ms += 100;
+  await write(0, 30);
+  await expectFlushed(21);
+  await write(30, 31);
+  await expectFlushed(52);
+});

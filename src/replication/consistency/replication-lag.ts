@@ -1,0 +1,136 @@
+import { assert } from '../../base/index.ts';
+import type { Origin } from '../../causality/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { PartitionTable } from '../../partition/index.ts';
+import type { Reports } from '../pull/reports.ts';
+import { OwnWrites } from './own-writes.ts';
+
+export interface ReplicationLagOptions {
+  readonly self: Origin;
+  readonly table: PartitionTable;
+  readonly reports: Reports;
+  /** On the monotonic clock. */
+  readonly nowMs: () => number;
+  /** Origins of the regions that take writes. */
+  readonly writers: () => readonly Origin[];
+  /**
+   * How many writes of `writer` `origin` had as far as was heard before this region started; 0 when nothing
+   * is on record. No lease may rest on it: its disk may be another one by now.
+   */
+  readonly heardBefore: (partition: PartitionNumber, origin: Origin, writer: Origin) => number;
+}
+
+/** How many writes a region lacks, and for how long the oldest of our own has waited for it. */
+export interface Backlog {
+  readonly origin: Origin;
+  readonly operations: number;
+  readonly ms: number;
+}
+
+/** Is told that so many writes became durable here so many milliseconds ago. */
+export type AgeListener = (ms: number, count: number) => void;
+
+/**
+ * What other regions lack of the writes that this one answers for: its own, and those it has inherited from
+ * origins that write no more, which nobody else would count.
+ */
+export class ReplicationLag {
+  readonly #options: ReplicationLagOptions;
+  readonly #own = new Map<PartitionNumber, OwnWrites>();
+
+  constructor(options: ReplicationLagOptions) {
+    this.#options = options;
+  }
+
+  /** A partition was opened with `count` writes of ours. `parent`: see OpenedListener. */
+  opened(partition: PartitionNumber, count: number, parent: PartitionNumber | undefined): void {
+    const own = parent === undefined ? undefined : this.#own.get(parent)?.copy();
+    this.#own.set(partition, own ?? new OwnWrites(count, this.#options.nowMs()));
+  }
+
+  /** `count` writes of ours are durable by now. */
+  durable(partition: PartitionNumber, count: number): void {
+    this.#own.get(partition)?.note(count, this.#options.nowMs());
+  }
+
+  dropped(partition: PartitionNumber): void {
+    this.#own.delete(partition);
+  }
+
+  /**
+   * How many writes of `writer` `origin` has on its disk. What it had once it still has, whoever is a member
+   * by now: a region with an older disk is refused before it asks for a lease, and one that lost its disk is
+   * another origin.
+   */
+  acknowledged(partition: PartitionNumber, origin: Origin, writer = this.#options.self): number {
+    const { table, reports } = this.#options;
+    const restedOn = table.get(partition)?.knownOf(origin)?.get(writer) ?? 0;
+    return Math.max(restedOn, reports.knownCount(partition, origin, writer));
+  }
+
+  /** Tells the ages of our writes after `before` and up to `until`, but for those of earlier lives. */
+  ages(partition: PartitionNumber, before: number, until: number, tell: AgeListener): void {
+    const nowMs = this.#options.nowMs();
+    this.#own.get(partition)?.each(before, until, (atMs, count) => tell(nowMs - atMs, count));
+  }
+
+  /** The same of all that `origin` is not known to have. */
+  lacking(origin: Origin, tell: AgeListener): void {
+    for (const partition of this.#own.keys()) {
+      this.ages(partition, this.acknowledged(partition, origin), Number.POSITIVE_INFINITY, tell);
+    }
+  }
+
+  /** Forgets the ages of what all these have. */
+  prune(partition: PartitionNumber, origins: readonly Origin[]): void {
+    let least = Number.POSITIVE_INFINITY;
+    for (const origin of origins) {
+      if (origin !== this.#options.self) least = Math.min(least, this.acknowledged(partition, origin));
+    }
+    this.#own.get(partition)?.prune(least);
+  }
+
+  /** Age of the oldest write that `origin` lacks: 0 for none, infinite when nobody here knows its age. */
+  oldestMs(origin: Origin): number {
+    const nowMs = this.#options.nowMs();
+    let oldest = 0;
+    for (const [partition, own] of this.#own) {
+      const has = (writer: Origin) => this.acknowledged(partition, origin, writer);
+      if (this.#inheritedLacking(partition, origin, has) > 0) return Number.POSITIVE_INFINITY;
+      oldest = Math.max(oldest, own.ageAfter(has(this.#options.self), nowMs));
+    }
+    return oldest;
+  }
+
+  /** How many of our durable writes `origin` lacks in the partition where it lacks the most. */
+  mostOperations(origin: Origin): number {
+    const { table, self } = this.#options;
+    let most = 0;
+    for (const partition of this.#own.keys()) {
+      const written = table.get(partition)?.vector.get(self) ?? 0;
+      most = Math.max(most, written - this.acknowledged(partition, origin));
+    }
+    return most;
+  }
+
+  /** `head`: own writes so far, durable or not. */
+  backlog(partition: PartitionNumber, origin: Origin, head: number): Backlog {
+    const { self, heardBefore, nowMs } = this.#options;
+    const own = this.#own.get(partition);
+    assert(own !== undefined, 'partitions are known before they are written to');
+    const has = (writer: Origin) =>
+      this.acknowledged(partition, origin, writer) || heardBefore(partition, origin, writer);
+    const acknowledged = has(self);
+    const operations = head - acknowledged + this.#inheritedLacking(partition, origin, has);
+    return { origin, operations, ms: own.waitingMs(acknowledged, nowMs()) };
+  }
+
+  #inheritedLacking(partition: PartitionNumber, origin: Origin, has: (writer: Origin) => number): number {
+    const { table, writers } = this.#options;
+    let lacking = 0;
+    for (const [writer, count] of table.get(partition)?.vector.entries() ?? []) {
+      if (writer !== origin && !writers().includes(writer)) lacking += Math.max(0, count - has(writer));
+    }
+    return lacking;
+  }
+}

@@ -1,0 +1,11 @@
+/** Runs pieces of work one after the other, in the order in which they were given. */
+export class SerialQueue {
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** Settles as `work` does, once everything before it has settled. */
+  take<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#last.then(work, work);
+    this.#last = turn.catch(() => undefined);
+    return turn;
+  }
+}
