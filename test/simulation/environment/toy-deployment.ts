@@ -40,7 +40,7 @@ export const MISTAKES = [
   'the winner is decided on arrival',
   'losers are dropped at once',
   'a delete names no incarnation',
-  'a mark of the tombstones is dropped by age',
+  'a tombstone is dropped by age',
   'entries are applied without what they saw',
   'only own entries are passed on',
   'the hybrid clock ignores what it receives',
@@ -471,7 +471,7 @@ class ToyPartition implements InspectedPartition {
     const nowMs = this.#options.machine.monotonicMs();
     for (const [key, state] of this.#items) {
       const isOld = nowMs - (this.#deletedAtMs.get(key) ?? 0) > MARK_AGE_MS;
-      const byAge = isOld && this.#has('a mark of the tombstones is dropped by age');
+      const byAge = isOld && this.#has('a tombstone is dropped by age');
       const isStable = (dot: Dot) => stable.covers(dot);
       const drops = this.#has('losers are dropped at once');
       const less = {
