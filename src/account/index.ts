@@ -1,4 +1,4 @@
-/** The account: its state, the commands that change it, and the directory that decides them one by one. */
+/** Account metadata: its state, the commands that change it, and the directory that serializes them. */
 
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
 export type { AccountLookups } from './account-view.ts';

@@ -5,43 +5,43 @@ import type { ContainerDefinition, EpkRange, ScriptDefinition, Throughput } from
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
 
-/** Which regions replicate with which directly; everything else is relayed. */
+/** Which pairs of regions replicate directly; writes between other pairs are relayed. */
 export type Topology =
-  /** Chosen by the account's level and the distances. */
+  /** Chosen from the account's consistency level and the distances between regions. */
   | { readonly kind: 'auto' }
   | { readonly kind: 'mesh' }
-  /** All with one; the first region unless named. */
+  /** Every region links to `hub`, by default the first region. */
   | { readonly kind: 'star'; readonly hub?: string }
-  /** Each with the next, in failover-priority order. */
+  /** Each region links to the next, in failover-priority order. */
   | { readonly kind: 'chain' }
-  /** The shortest links that join all, by distance where the regions' places are known. */
+  /** A minimum spanning tree, weighted by distance where the regions' locations are known. */
   | { readonly kind: 'tree' };
 
 export interface RegionRecord {
   readonly name: string;
-  /** The region's present storage life; a wipe gives it a new one and raises the account's `epoch`. */
+  /** The region's current replica id. A wipe assigns a new one and increments the account's `epoch`. */
   readonly origin: Origin;
-  /** Of those that the account has at one time no two have the same; from 0 on. Decides the region's port. */
+  /** A zero-based slot, unique among the account's current regions. Determines the region's port. */
   readonly place: number;
-  /** Undefined: clients are told of it, and it does its part. */
+  /** Undefined while the region is serving and advertised to clients. */
   readonly phase?: RegionPhase;
   /**
-   * It served until its removal began, and is leaving still, or joining because that failed. It may have
-   * acknowledged writes that nobody else has, and nobody has given them up.
+   * The region served until its removal began, and is still leaving, or is rejoining after a failed removal.
+   * It may hold acknowledged, unreplicated writes whose loss has not been accepted.
    */
   readonly isInterrupted?: true;
 }
 
-/** What keeps a region from doing its part. It holds the account's data all the same, and replicates. */
+/** Why a region is not serving. In every phase it still holds the account's data and replicates. */
 export type RegionPhase =
-  /** It has yet to learn what the others know. */
+  /** Catching up with the other regions. */
   | 'joining'
-  /** It takes no more writes, and is taken away when the others have what it wrote. */
+  /** Draining: rejects writes, and is removed once the other regions have replicated its writes. */
   | 'leaving'
-  /** Somebody said that it is lost. It may well come back, with writes that nobody else has. */
+  /** Declared lost. It may return with writes that no other region has. */
   | 'offline';
 
-/** The write region moves; by name of region. The first region is `from` until `to` has everything. */
+/** A change of write region, by region name. `from` stays the first region until `to` has caught up. */
 export interface Handover {
   readonly from: string;
   readonly to: string;
@@ -53,7 +53,7 @@ export interface DatabaseRecord {
   readonly etag: string;
   /** Unix seconds. */
   readonly ts: number;
-  /** Counts containers ever made in this database; container rids never repeat. */
+  /** The number of containers ever created in this database, so that container rids are never reused. */
   readonly containersMade: number;
 }
 
@@ -63,53 +63,53 @@ export interface PartitionRecord {
   readonly id: string;
   readonly number: PartitionNumber;
   readonly range: EpkRange;
-  /** Ranges that it came from by splits, oldest first; they are gone. */
+  /** Ids of the retired ranges that this partition was split from, oldest first. */
   readonly parents: readonly string[];
-  /** Their numbers; undefined for none. */
+  /** The partition numbers of `parents`; undefined if empty. */
   readonly ancestors?: readonly PartitionNumber[];
   /**
-   * Which of 2^ancestors.length equal shares of the numbers of new items is its own, from 0: so that items of
-   * all that came from one partition have different ones. Undefined: 0.
+   * Which of 2^ancestors.length equal shares of the item number space this partition allocates from;
+   * zero-based, 0 by default. Keeps item numbers unique among all descendants of one partition.
    */
   readonly share?: number;
   /**
-   * The range that clients know it by, once it or an ancestor was merged. Neighbours with the same id are one
-   * range.
+   * The range that clients see once this partition or an ancestor has been merged. Adjacent partitions with
+   * the same listing id form one range.
    */
   readonly listing?: {
     readonly id: string;
-    /** Ranges that it was a part of before, oldest first. */
+    /** The ranges that the partition previously belonged to, oldest first. */
     readonly parents: readonly string[];
   };
 }
 
-/** By id of partition, the entries of a version vector. */
+/** Version vector entries, keyed by partition id. */
 export type Positions = Readonly<Record<string, readonly (readonly [Origin, number])[]>>;
 
-/** Two neighbouring ranges that are to become one; they serve until then. See merges.ts. */
+/** A merge of two adjacent ranges. Both keep serving until it completes. See commands/merges.ts. */
 export interface MergeRecord {
-  /** Of the range that takes their place. */
+  /** Id of the merged range. */
   readonly id: string;
-  /** Their ids, the lower range first. */
+  /** Ids of the ranges being merged, the lower range first. */
   readonly parents: readonly [string, string];
-  /** The membership that the rounds so far were for. */
+  /** The membership epoch in which the rounds so far ran. */
   readonly epoch: number;
   readonly round: 'heard' | 'told' | 'reached';
-  /** Origins of the regions that have done their part in this round. */
+  /** Origins of the regions that have completed this round. */
   readonly ready: readonly Origin[];
-  /** All that the regions have told of. */
+  /** The union of the positions that the regions have reported. */
   readonly goal: Positions;
 }
 
-/** A range that is being split: it serves until the regions have made ready what takes its place. */
+/** A split in progress. The parent keeps serving until the regions have prepared its children. */
 export interface SplitRecord {
-  /** Id of its partition. */
+  /** Id of the partition being split. */
   readonly parent: string;
-  /** By rising range. */
+  /** In ascending range order. */
   readonly children: readonly PartitionRecord[];
   /** Origins of the regions that are ready. */
   readonly ready: readonly Origin[];
-  /** How often regions that are not asked to be waited for; undefined for never. */
+  /** How many times regions that are not ready have asked to delay the split; undefined if never. */
   readonly holds?: number;
 }
 
@@ -119,11 +119,11 @@ export interface ContainerRecord {
   readonly etag: string;
   readonly ts: number;
   readonly definition: ContainerDefinition;
-  /** Complete, by rising range. */
+  /** Covers the whole key space, in ascending range order. */
   readonly partitions: readonly PartitionRecord[];
-  /** Undefined for none. */
+  /** Splits in progress; undefined if empty. */
   readonly splits?: readonly SplitRecord[];
-  /** Undefined when none was ever begun. */
+  /** Undefined if no merge was ever started. */
   readonly merges?: readonly MergeRecord[];
 }
 
@@ -146,14 +146,14 @@ export interface ScriptRecord {
   readonly definition: ScriptDefinition;
 }
 
-/** Everything that is decided once for all regions. Plain data: it is stored and sent as JSON. */
+/** The metadata that all regions share. Plain data: it is stored and sent as JSON. */
 export interface AccountState {
   /** Counts the commands applied. */
   readonly revision: number;
   readonly id: string;
-  /** Random text that never changes: by it every region knows the tokens that one of them made. */
+  /** A random, immutable secret with which any region verifies the tokens that any region issued. */
   readonly tokenSecret: string;
-  /** Membership epoch: rises whenever the set of origins changes; the version of session tokens. */
+  /** The membership epoch: increases when the set of origins changes. Also the session token version. */
   readonly epoch: number;
   readonly multipleWriteRegions: boolean;
   readonly consistency: {
@@ -162,25 +162,25 @@ export interface AccountState {
     readonly stalenessSeconds: number;
   };
   /**
-   * The regions (by origin) that must hold a write durably before a Strong account answers it. Its epoch
-   * rises with each change.
+   * The quorum set: the origins that must hold a Strong write durably before it is acknowledged. Its epoch
+   * increases with each change.
    */
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
   readonly topology: Topology;
   /**
-   * Those that do their part first, in failover-priority order. The first is the write region of a
-   * single-write account, and the hub of any other.
+   * Serving regions come first, in failover-priority order. The first is the write region of a single-write
+   * account, or the hub of a multi-write account.
    */
   readonly regions: readonly RegionRecord[];
-  /** The regions that the account was made with: their origins are 1, 2, … */
+  /** The regions that the account was created with; their origins are 1, 2, … */
   readonly foundingRegions: readonly string[];
-  /** Set while the write region of a single-write account moves: until then nobody takes writes. */
+  /** Set while a single-write account changes its write region. No region accepts writes meanwhile. */
   readonly handover: Handover | null;
-  /** Whether a write region that is lost is replaced without anybody's saying so. */
+  /** Whether a lost write region is replaced without operator action. */
   readonly automaticFailover: boolean;
-  /** Origins of storage lives that ended; their writes live on in the logs of others. */
+  /** Origins no longer in use. Their writes remain in the logs of other regions. */
   readonly retiredOrigins: readonly Origin[];
-  /** Never used before: the next database, partition, offer, origin and script number. */
+  /** The next unused database, partition, offer, origin and script numbers. */
   readonly next: {
     readonly database: number;
     readonly partition: PartitionNumber;

@@ -1,4 +1,4 @@
-/** Pure: operations in, visible item out. No I/O, no clock, no randomness. */
+/** The item CRDT: merges operations into the visible item. Pure: no I/O, clock or randomness. */
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { collect } from './collection.ts';
 export { applyOperation, conflictsOf, losersOf } from './conflict.ts';

@@ -11,102 +11,102 @@ import type { Incarnation, Loser, Put } from './operation.ts';
 import { applyPending, isSeenBy, type PendingEdit } from './pending-edit.ts';
 
 /**
- * What several regions wrote to one item, reduced to the least that still decides what is visible.
+ * The CRDT state of one item: the minimum, from all regions' writes, that determines the visible version.
  *
- * Comparing each arriving write with the current winner diverges: "later beats earlier" and "the higher
- * priority wins" form cycles, so the outcome would depend on the order of arrival. The state therefore
- * keeps every *maximal* put (a sibling: no known operation is causally after it), and the winner is a
- * function of that set. Ended incarnations stay as marks, because a put that was made without seeing the
- * delete may still arrive and must not revive what the delete ended.
+ * Comparing each incoming write with the current winner would diverge: causal order and priority order form
+ * cycles, so the result would depend on arrival order. Like a multi-value register, the state therefore keeps
+ * every causally maximal put (a sibling: no known operation follows it), and the winner is a function of that
+ * set. Deleted incarnations remain as tombstones, because a concurrent put may still arrive and must not
+ * resurrect them.
  *
- * Callers' duty: causal delivery. An operation is applied once, after everything in its context and after
- * all earlier operations of its origin. It is what lets siblings do without their contexts: nothing that
- * arrives can be older than a sibling, so only the arriving operation's context is ever asked.
+ * Requires causal delivery: the caller applies each operation exactly once, after its causal context and all
+ * earlier operations of its origin. No incoming operation can then precede a sibling, so siblings need not
+ * store their contexts: only the incoming operation's context is consulted.
  */
 export interface ItemState {
-  /** The maximal puts of live incarnations, best first (see `sorted`). */
+  /** The causally maximal puts of live incarnations, winner first (see `sorted`). */
   readonly siblings: readonly StoredPut[];
-  /** By rising incarnation. Never shares an incarnation with a sibling. */
+  /** Sorted by incarnation, ascending. A tombstone never shares an incarnation with a sibling. */
   readonly tombstones: readonly Tombstone[];
-  /** What patches did that a concurrent patch may still have to be merged with; undefined for nothing. */
+  /** Patch edits that may still have to be merged with a concurrent patch; undefined if empty. */
   readonly pending?: readonly PendingEdit[] | undefined;
   /**
-   * Whole writes that no other whole write has seen and that are no siblings any more, by origin and n;
-   * undefined for none. A patch that had not seen one of them merges with nothing.
+   * Full writes that are no longer siblings and that no other full write has observed, sorted by dot;
+   * undefined if empty. A patch that had not observed one of them merges with no other patch.
    */
   readonly wholes?: readonly Dot[] | undefined;
-  /** Heads of lineages that compete no more, by origin and n; undefined for none. See apply-write.ts. */
+  /** Lineage heads that can no longer win, sorted by dot; undefined if empty. See apply-write.ts. */
   readonly withdrawn?: readonly WithdrawnHead[] | undefined;
-  /** By base; undefined for none. */
+  /** Lineages with conflicting patches, sorted by base; undefined if empty. */
   readonly contested?: readonly ContestedLineage[] | undefined;
-  /** Conflicts that were covered meanwhile and that nobody has settled; undefined for none. */
+  /** Unresolved conflicts whose losing writes have since been superseded; undefined if empty. */
   readonly conflicts?: readonly Loser[] | undefined;
   /**
-   * The maximal puts of dead incarnations that are kept for somebody to decide, by origin and n; undefined
-   * for none.
+   * The causally maximal puts of deleted incarnations, kept for conflict resolution. Sorted by dot; undefined
+   * if empty.
    */
   readonly buried?: readonly Loser[] | undefined;
-  /** Conflicts that were settled; undefined for none. */
+  /** Resolved conflicts; undefined if empty. */
   readonly settled?: readonly Settlement[] | undefined;
-  /** Conflicts that were referred to people, with the operations that did; undefined for none. */
+  /** Conflicts marked for manual resolution, with the operations that marked them; undefined if empty. */
   readonly referred?: readonly Referral[] | undefined;
 }
 
-/** A put without its context, which is no longer needed once it is applied, unless it is a patch. */
+/** An applied put. Its causal context is dropped, since only a patch still needs one. */
 export interface StoredPut extends Omit<Put, 'kind' | 'context' | 'patch' | 'losers'> {
   readonly patch?: StoredPatch | undefined;
 }
 
-/** What is kept of a patch beside its pending edits. */
+/** The metadata stored for a patch, in addition to its pending edits. */
 export interface StoredPatch {
-  /** What its lineage goes back to. Its own dot for a patch that is in none, and so merges with no other. */
+  /** The base of the patch's lineage. A patch outside any lineage has its own dot here and never merges. */
   readonly base: Dot;
-  /** What it had seen; undefined once nothing can come that had not seen it. */
+  /** The patch's causal context; undefined once no concurrent operation can arrive. */
   readonly context: VersionVector | undefined;
-  /** The concurrent patches that the body is merged from, by origin and n; undefined for one write's own. */
+  /** The concurrent patches merged into the body, sorted by dot; undefined for the body of a single write. */
   readonly merged: readonly Dot[] | undefined;
 }
 
-/** A patch that no other of its lineage has seen, and that was covered or settled. */
+/** A superseded or settled patch that no other patch of its lineage has observed. */
 export interface WithdrawnHead {
   readonly put: StoredPut;
-  /** The first operation of each origin that did so, by origin. */
+  /** Each origin's first operation that superseded or settled the patch, sorted by origin. */
   readonly by: readonly Dot[];
 }
 
-/** A lineage in which two patches did something to one place, and somebody is to decide. */
+/** A lineage in which two patches edited the same path, which requires conflict resolution. */
 export interface ContestedLineage {
   readonly base: Dot;
   readonly incarnation: Incarnation;
-  /** By origin and n: once they are stable no more patches of the base can come. */
+  /** Sorted by dot. Once the heads are stable, no more patches with this base can arrive. */
   readonly heads: readonly Dot[];
 }
 
-/** A conflict that was settled: its mark stays until every `settle` that named it is stable. */
+/** Records a resolved conflict. Kept until every `settle` that named the conflict is stable. */
 export interface Settlement {
   readonly conflict: Dot;
-  /** By origin and n. */
+  /** Sorted by dot. */
   readonly settles: readonly Dot[];
 }
 
 /**
- * A conflict that was referred: its mark stays until it is stable, and for as long as the write is there, be
- * it a conflict at the moment or not.
+ * Records that a conflict needs manual resolution. Kept until the referral is stable, and for as long as the
+ * write exists, whether or not that write is currently a conflict.
  */
 export interface Referral {
   readonly conflict: Dot;
-  /** By origin and n. */
+  /** Sorted by dot. */
   readonly refers: readonly Dot[];
 }
 
 /** An incarnation that was deleted. */
 export interface Tombstone {
   readonly incarnation: Incarnation;
-  /** Every delete that named it, by origin and n: the mark may go when they are stable. */
+  /** Every delete of the incarnation, sorted by dot. The tombstone is collectible once they are stable. */
   readonly deletes: readonly Dot[];
 }
 
-/** An item that nobody wrote, or of which nothing needs to be known any more. */
+/** The state of an item that was never written or has been fully garbage-collected. */
 export const EMPTY_ITEM: ItemState = { siblings: [], tombstones: [] };
 
 type Ranked = Pick<Put, 'priority' | 'time' | 'dot'>;

@@ -2,21 +2,22 @@ import type { Dot, HybridTime, VersionVector } from '../causality/index.ts';
 import type { PathEdit } from '../resource/index.ts';
 
 /**
- * Number of an item's *incarnation*, unique in its partition set: a create makes a new one, a replace keeps
- * it. It also is the low half of the item's resource id, and grows with the order of insertion.
+ * Identifies one life of an item, uniquely within its partition set: a create assigns a new number, a replace
+ * keeps it. It is also the low half of the item's resource id, and increases in insertion order.
  */
 export type Incarnation = number;
 
 interface Operation {
   readonly dot: Dot;
   /**
-   * The origin's version vector at the moment of the write, its own earlier writes included, this one not.
+   * The causal context: the origin's version vector at the time of the write. Includes the origin's earlier
+   * writes, but not this one.
    */
   readonly context: VersionVector;
   readonly time: HybridTime;
 }
 
-/** A create (new incarnation) or a replace (known incarnation): both bring a whole body. */
+/** A create (new incarnation) or a replace (existing incarnation). Both carry the full body. */
 export interface Put extends Operation {
   readonly kind: 'put';
   readonly incarnation: Incarnation;
@@ -27,58 +28,58 @@ export interface Put extends Operation {
   readonly priority: number | undefined;
   /** The item's own time to live in seconds, -1 for never; undefined when it has none. */
   readonly ttl?: number | undefined;
-  /** For a write that changed only some places of the item; undefined for one of the whole item. */
+  /** Set for a partial update; undefined for a full write. */
   readonly patch?: Patch | undefined;
-  /** Whether this write is kept as a conflict where it loses: its container has no rule to decide. */
+  /** Keep this write as a conflict if it loses: its container has no automatic resolution rule. */
   readonly keeps?: true | undefined;
-  /** The same where a concurrent delete ends its item: somebody is to decide whether it stays ended. */
+  /** Keep this write as a conflict if it loses to a concurrent delete, so that resolution can restore it. */
   readonly contestsDeletes?: true | undefined;
-  /** Whether the item stays out of indexes with this write; queries pass it by. */
+  /** Excludes this version of the item from indexes; queries skip it. */
   readonly isUnindexed?: true | undefined;
-  /** What its origin saw lose, and covers with this write; see conflict.ts. */
+  /** The losers that the origin had seen and that this write supersedes; see conflict.ts. */
   readonly losers?: readonly Loser[] | undefined;
-  /** The complete item as JSON text, as its origin showed it after the write. */
+  /** The complete item as JSON text, as visible at the origin after the write. */
   readonly body: Uint8Array;
 }
 
-/** A write that lost against a concurrent one, kept for somebody to decide. */
+/** A write that lost to a concurrent write and is kept for conflict resolution. */
 export interface Loser {
   readonly dot: Dot;
   readonly time: HybridTime;
   readonly incarnation: Incarnation;
-  /** Whether it was about another incarnation than the winner: two creates of one item. */
+  /** Whether its incarnation differs from the winner's: two concurrent creates of one item. */
   readonly isCreate: boolean;
-  /** Whether a merge procedure could not decide it, so that it is for people; see Refer. */
+  /** Whether a merge procedure failed to resolve the conflict, leaving it to manual resolution; see Refer. */
   readonly isReferred?: true | undefined;
   /** Whether it lost against a delete. */
   readonly isTombstone?: true | undefined;
   readonly body: Uint8Array;
 }
 
-/** What a partial write did, so that it can be merged with concurrent ones. */
+/** The edits of a partial update, recorded so that concurrent patches can be merged. */
 export interface Patch {
-  /** The write that the patched item goes back to: patches merge with patches of the same base only. */
+  /** The write that the patched item descends from. Only patches with the same base merge. */
   readonly base: Dot;
   /** In the order in which they were applied. */
   readonly edits: readonly PathEdit[];
 }
 
-/** Ends the incarnations that its origin could see. */
+/** Deletes the incarnations that its origin had observed. */
 export interface Delete extends Operation {
   readonly kind: 'delete';
   readonly incarnations: readonly Incarnation[];
-  /** As a put's. */
+  /** See `Put.losers`. */
   readonly losers?: readonly Loser[] | undefined;
 }
 
-/** Somebody has dealt with conflicts of the item: they are conflicts, and candidates to win, no more. */
+/** Marks conflicts as resolved: the losing writes stop being conflicts and can no longer win. */
 export interface Settle extends Operation {
   readonly kind: 'settle';
   /** The losing writes. */
   readonly conflicts: readonly Dot[];
 }
 
-/** Nobody but people can deal with conflicts of the item: they stay what they are, and are to be shown. */
+/** Marks conflicts for manual resolution: they stay unresolved and appear in the conflicts feed. */
 export interface Refer extends Operation {
   readonly kind: 'refer';
   /** The losing writes. */
@@ -86,12 +87,12 @@ export interface Refer extends Operation {
 }
 
 /**
- * Takes away what its origin had seen, once that had expired: it ends no incarnation, so a write that is
- * concurrent with it stays, whatever it is.
+ * A TTL expiry: removes the expired versions that its origin had observed. It ends no incarnation, so any
+ * concurrent write survives.
  */
 export interface Expiry extends Operation {
   readonly kind: 'expire';
-  /** As a put's. */
+  /** See `Put.losers`. */
   readonly losers?: readonly Loser[] | undefined;
 }
 

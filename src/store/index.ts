@@ -1,4 +1,4 @@
-/** The ordered store for views: its interface and its engines. */
+/** The ordered key-value store for materialized views: its interface and storage engines. */
 export { destroyLevelStore, type LevelStoreOptions, openLevelStore } from './level-store.ts';
 export { createMemoryStore, type MemoryStoreOptions, MemoryStoreState } from './memory-store.ts';
 export {

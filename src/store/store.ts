@@ -21,12 +21,12 @@ export class StoreVersionError extends Error {
   override name = 'StoreVersionError';
 }
 
-/** Somebody else has the store open. Nothing is damaged, so nothing may be destroyed. */
+/** Another process or instance has the store open. It is not corrupt and must not be destroyed. */
 export class StoreLockedError extends Error {
   override name = 'StoreLockedError';
 }
 
-/** The machine lacks what it takes to open the store. Nothing is damaged, so nothing may be destroyed. */
+/** The system lacks the resources to open the store. It is not corrupt and must not be destroyed. */
 export class StoreShortageError extends Error {
   override name = 'StoreShortageError';
 }
@@ -40,36 +40,34 @@ export class StoreShortageError extends Error {
  * not changed until it resolves; buffers that come from the store are never changed.
  */
 export interface Store {
-  /** Cheapest single read; may block for a cold block, so only for point lookups. */
+  /** The cheapest single read. May block on an uncached block, so use it only for point lookups. */
   get(key: Uint8Array): Buffer | undefined;
   getMany(keys: readonly Uint8Array[]): Promise<(Buffer | undefined)[]>;
-  /** The store as it is at this moment, whatever is written later. Always close it; it holds space. */
+  /** A point-in-time view, unaffected by later writes. Always close it: it pins storage space. */
   snapshot(): StoreSnapshot;
   /**
-   * Applies all writes or none, durable when it resolves. Later writes of one key in the list win, and calls
-   * take effect in their order, also when they do not wait for each other. Reads may see it before it
-   * resolves.
+   * Applies the writes atomically; they are durable when the promise resolves, and may be readable earlier.
+   * The last write to a key in the list wins. Calls take effect in call order, even when they overlap.
    */
   write(writes: readonly StoreWrite[]): Promise<void>;
-  /** The same for many writes, gathered one by one: nothing of them is kept in memory twice. */
+  /** Like `write`, but built incrementally, so that a large batch is not held in memory twice. */
   batch(): StoreBatch;
   /**
-   * Deletes every key in [from, to) that writes called before have made, durably; not atomic, may be
-   * repeated.
-   * Do not write into the range before it resolves.
+   * Durably deletes every key in [from, to) written by earlier calls. Idempotent, but not atomic. Do not
+   * write to the range until the promise resolves.
    */
   clear(from: Uint8Array, to: Uint8Array): Promise<void>;
-  /** Finishes writes under way and waits until every snapshot is closed. */
+  /** Completes in-flight writes and waits until every snapshot is closed. */
   close(): Promise<void>;
 }
 
-/** Writes that will be applied together. Commit it or abandon it, once. */
+/** An atomic write batch. Call either `commit` or `abandon`, exactly once. */
 export interface StoreBatch {
   /** `undefined` deletes. Later writes of one key win. */
   set(key: Uint8Array, value: Uint8Array | undefined): void;
-  /** Applies all or none, durable when it resolves. Batches take effect in the order of their commits. */
+  /** Applies the batch atomically and resolves once it is durable. Batches take effect in commit order. */
   commit(): Promise<void>;
-  /** Forgets what was gathered. */
+  /** Discards the buffered writes. */
   abandon(): Promise<void>;
 }
 
@@ -81,7 +79,7 @@ export interface StoreSnapshot {
   close(): Promise<void>;
 }
 
-/** One call at a time. */
+/** Iterates over a key range. Calls must not overlap. */
 export interface StoreCursor {
   /** Up to `count` further pairs in order; fewer only at the end, empty after it. */
   next(count: number): Promise<[key: Buffer, value: Buffer][]>;

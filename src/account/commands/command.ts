@@ -14,20 +14,20 @@ import type {
 import type { MergeReport } from './merges.ts';
 
 /**
- * What can be asked of the directory, as plain data. Time comes inside (`timeMs`, Unix milliseconds), so that
- * a command has one outcome for one state wherever and whenever it is applied. Records are named by rid: a
- * name could by then mean a recreated one.
+ * A directory command, as plain data. Commands carry their own timestamp (`timeMs`, Unix milliseconds), so
+ * applying one is deterministic. They identify records by rid, because a name could refer to a re-created
+ * record by the time the command applies.
  */
 export type Command =
   | {
       readonly kind: 'createDatabase';
       readonly id: string;
-      /** Shared by the containers that have none of their own. */
+      /** Shared by the containers without dedicated throughput. */
       readonly throughput?: Throughput | undefined;
       readonly timeMs: number;
     }
   | {
-      /** With all its containers. */
+      /** Deletes the database and all its containers. */
       readonly kind: 'deleteDatabase';
       readonly rid: string;
       readonly ifMatch?: string | undefined;
@@ -48,12 +48,12 @@ export type Command =
     }
   | { readonly kind: 'deleteContainer'; readonly rid: string; readonly ifMatch?: string | undefined }
   | {
-      /** Ranges stay as they are: splitting them is a command of its own. */
+      /** Leaves ranges unchanged: splitting is a separate command. */
       readonly kind: 'replaceOffer';
       readonly rid: string;
       readonly throughput: Throughput;
       readonly ifMatch?: string | undefined;
-      /** What the resource stores, in GB; raises the minimum. */
+      /** The resource's storage size in GB, which raises its minimum throughput. */
       readonly storedGb?: number;
       readonly timeMs: number;
     }
@@ -72,28 +72,25 @@ export type Command =
     }
   | { readonly kind: 'deleteScript'; readonly rid: string; readonly ifMatch?: string | undefined }
   | {
-      /** The region lost its storage: its new life gets a new origin, and the membership epoch rises. */
+      /** Assigns a new origin to a region that lost its storage, and increments the membership epoch. */
       readonly kind: 'renewOrigin';
       readonly region: string;
     }
   | {
       /**
-       * An older copy of everything was put back, this account with it: all regions go on under new origins,
-       * with what their logs hold.
+       * Follows a restore of the whole deployment, account included, from an older copy: every region
+       * continues from its log under a new origin.
        */
       readonly kind: 'renewAllOrigins';
     }
   | {
-      /**
-       * Which regions must hold a Strong write from here on; refused unless `expectedEpoch` is the
-       * present.
-       */
+      /** Sets the quorum set for Strong writes. Rejected unless `expectedEpoch` is the current one. */
       readonly kind: 'changeQuorum';
       readonly expectedEpoch: number;
       readonly origins: readonly Origin[];
     }
   | {
-      /** Level and bounds for all requests from here on; clients notice when they are made anew. */
+      /** Sets the level and staleness bounds for later requests. Clients notice once re-created. */
       readonly kind: 'changeConsistency';
       readonly consistency: AccountState['consistency'];
       /** Permits bounds below the published minimum, for tests. */
@@ -101,17 +98,17 @@ export type Command =
     }
   | { readonly kind: 'changeTopology'; readonly topology: Topology }
   | {
-      /** Two ranges are to take the place of one, once the regions are ready. */
+      /** Starts splitting a range in two. The split completes once the regions are ready. */
       readonly kind: 'beginSplit';
       readonly containerRid: string;
       readonly rangeId: string;
-      /** Effective partition key at which the second one begins; the middle of the range unless given. */
+      /** The effective partition key at which the second child starts; by default the range's midpoint. */
       readonly at?: string | undefined;
     }
   | {
       /**
-       * A region has made ready what takes the range's place; the last one's word splits it. Here and in the
-       * next two, `rangeId` is the split's `parent`.
+       * Reports that a region has prepared the children; the last report completes the split. Here and in
+       * `holdSplit` and `finishSplit`, `rangeId` is the split's `parent`.
        */
       readonly kind: 'reportSplit';
       readonly containerRid: string;
@@ -119,7 +116,7 @@ export type Command =
       readonly origin: Origin;
     }
   | {
-      /** A region that is not ready is at it still, and is to be waited for. */
+      /** Delays the split for a region that is still preparing the children. */
       readonly kind: 'holdSplit';
       readonly containerRid: string;
       readonly rangeId: string;
@@ -131,7 +128,7 @@ export type Command =
       readonly rangeId: string;
     }
   | {
-      /** One range is to take the place of this one and the one above it, once the regions are ready. */
+      /** Starts merging a range with the next higher one. Completes once the regions are ready. */
       readonly kind: 'beginMerge';
       readonly containerRid: string;
       readonly rangeId: string;
@@ -139,49 +136,49 @@ export type Command =
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
   | RegionCommand;
 
-/** Commands that change which regions there are, and which of them writes. All name regions. */
+/** Commands that change region membership or the write region. They identify regions by name. */
 export type RegionCommand =
   | {
-      /** It gets a new origin and has to learn what the others know before it is admitted. */
+      /** Adds a region under a new origin. It must catch up before it is admitted. */
       readonly kind: 'addRegion';
       readonly region: string;
-      /** How many regions there is room for. */
+      /** The maximum number of regions. */
       readonly placesMax?: number;
     }
   | {
-      /** A joining region has learnt what the others knew. */
+      /** Admits a joining region that has caught up. */
       readonly kind: 'admitRegion';
       readonly region: string;
       readonly origin: Origin;
     }
   | { readonly kind: 'beginRemoval'; readonly region: string }
   | {
-      /** The others have what a leaving region wrote, or are to do without. */
+      /** Removes a leaving region once its writes are replicated or their loss is accepted. */
       readonly kind: 'completeRemoval';
       readonly region: string;
     }
   | {
-      /** Names all regions that do their part; the write region of a single-write account stays the first. */
+      /** Must list all serving regions. The write region of a single-write account must stay first. */
       readonly kind: 'changePriorities';
       readonly regions: readonly string[];
     }
   | {
-      /** The write region takes no more writes, so that `to` can come to have all of them. */
+      /** Stops writes in the write region, so that `to` can catch up. */
       readonly kind: 'beginHandover';
       readonly to: string;
     }
   | {
-      /** `to` has them: it is the write region, though it does not write yet. */
+      /** Makes the caught-up target the write region. It does not accept writes yet. */
       readonly kind: 'passHandover';
     }
   | {
-      /** The old write region is known to have heard, or to be able to do nothing: the new one writes. */
+      /** Enables writes in the new write region, once the old one has acknowledged or is unable to act. */
       readonly kind: 'completeHandover';
     }
   | { readonly kind: 'cancelHandover' }
   | {
       /**
-       * The region is given up as lost. If it was the write region, `successor` is that from here on, and
+       * Declares a region lost. If it was the write region, `successor` takes that role at once and accepts
        * writes after `completeHandover`.
        */
       readonly kind: 'takeOffline';
@@ -189,7 +186,7 @@ export type RegionCommand =
       readonly successor?: string | undefined;
     }
   | {
-      /** A region that was offline, or was to leave, joins the others again. */
+      /** Makes an offline or leaving region rejoin. */
       readonly kind: 'bringOnline';
       readonly region: string;
     }
@@ -210,7 +207,7 @@ export interface CommandResults {
   readonly changeQuorum: AccountState['quorum'];
   readonly changeConsistency: AccountState['consistency'];
   readonly changeTopology: Topology;
-  /** Ids of the ranges that take its place. */
+  /** Ids of the child ranges. */
   readonly beginSplit: readonly string[];
   readonly reportSplit: ContainerRecord;
   readonly holdSplit: ContainerRecord;

@@ -3,27 +3,25 @@ import type { Command, CommandResult } from '../commands/command.ts';
 import type { AccountState } from '../state.ts';
 
 /**
- * The account's state and the one way to change it. Linearizable: commands take effect one after another, and
- * what an answer or `state` shows will not be taken back.
+ * The state machine that owns account metadata. Linearizable: commands apply in a total order, and a change
+ * visible in a result or in `state` is never rolled back.
  */
 export interface Directory extends AccountLookups {
-  /** Immutable: a change makes a new object, and shares with the old one what it does not touch. */
+  /** Immutable: each change produces a new object that shares its unchanged parts with the previous one. */
   readonly state: AccountState;
   /**
-   * The command's answer, once it is durable and `state` of this directory contains it.
-   * Rejects with the DatabaseError that refuses the command, and else with `ServiceUnavailable` (it was not
-   * tried) or `RequestTimeout` (nobody knows whether it took effect).
+   * Resolves once the command is durable and this directory's `state` reflects it. Rejects with the command's
+   * own DatabaseError if it is refused, with `ServiceUnavailable` if it was not attempted, or with
+   * `RequestTimeout` if its outcome is unknown.
    */
   execute<C extends Command>(command: C): Promise<CommandResult<C>>;
   /**
-   * Calls `listener` after each change of `state`, before the command that made it answers. Returns its
-   * removal.
+   * Calls `listener` after each change of `state`, before the command that caused it resolves. Returns a
+   * function that unsubscribes.
    */
   onChange(listener: ChangeListener): () => void;
-  /**
-   * Resolves with the reason once no command can succeed here any more; `state` then stays what it was last.
-   */
+  /** Resolves with the cause once this directory can execute no more commands; `state` then stays frozen. */
   readonly closed: Promise<unknown>;
-  /** Finishes commands under way. */
+  /** Completes in-flight commands, then closes. */
   close(): Promise<void>;
 }
