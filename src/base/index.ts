@@ -1,4 +1,4 @@
-/** Small values that know nothing of databases. */
+/** General-purpose types and utilities, with no database logic. */
 export { AssertionError, assert, unreachable } from './assert.ts';
 export { BloomFilter } from './bloom-filter.ts';
 export { ByteReader, ByteWriter } from './byte-codec.ts';

@@ -1,4 +1,4 @@
-/** Who had seen what: version vectors, hybrid time, session tokens. */
+/** Causality tracking: version vectors, hybrid logical clocks and session tokens. */
 export { HybridClock, type HybridTime, hybridTime, unixMs } from './hybrid-clock.ts';
 export { formatMergedToken, withoutLanes } from './merged-token.ts';
 export { type ClockReading, type ClockStatus, PeerClocks, READING_MS_MAX } from './peer-clocks.ts';

@@ -1,4 +1,4 @@
-/** The options tables, read once; the only place that looks at the environment. */
+/** Configuration: the option tables, parsed once. The only module that reads environment variables. */
 export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';
 export { describeOptions } from './help.ts';

@@ -7,18 +7,18 @@ import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 
 /**
- * The one inner face of a region: resource operations as plain data. APIs decode requests into
- * these calls and encode the answers; nothing here knows a wire format.
+ * The internal interface of a region: resource operations as plain data. APIs decode requests into these
+ * calls and encode the results; the engine is independent of wire formats.
  *
- * A `ContainerPath` names database and container by id or by rid, as the caller addressed them.
- * Every operation rejects with DatabaseError for what the caller did or must handle.
+ * A `ContainerPath` names database and container by id or by rid, as the caller addressed them. Every
+ * operation rejects with DatabaseError for errors that the caller caused or must handle.
  */
 export interface ContainerPath {
   readonly database: string;
   readonly container: string;
 }
 
-/** What every data request may carry. */
+/** Options common to all data requests. */
 export interface RequestContext {
   /** Session-token header as received. */
   readonly sessionToken?: string;
@@ -27,8 +27,8 @@ export interface RequestContext {
   /** When it differs from the container's rid the request is refused (400/1024). */
   readonly intendedContainerRid?: string;
   /**
-   * When the request came of which this is one of several operations, on the monotonic clock: they have its
-   * time together. May be left out when the operation is all there is.
+   * The monotonic arrival time of the enclosing request, whose operations share one timeout. May be omitted
+   * for a request with a single operation.
    */
   readonly requestedAtMs?: number;
 }
@@ -38,12 +38,12 @@ export interface Preconditions {
   readonly ifNoneMatch?: string;
 }
 
-/** Of a write: whether the item goes into indexes, whatever the container's policy says of new items. */
+/** A write's indexing directive: overrides the container's default for whether new items are indexed. */
 export interface IndexingChoice {
   readonly indexing?: 'Include' | 'Exclude';
 }
 
-/** What every data answer carries, errors included (see `ResultError`). */
+/** Metadata common to all data results, including errors (see `ResultError`). */
 export interface ResultHead {
   readonly containerRid: string;
   /** Owner path by name, `dbs/d/colls/c`. */
@@ -51,7 +51,7 @@ export interface ResultHead {
   readonly rangeId: string;
   readonly sessionToken: string;
   readonly lsn: number;
-  /** The position in this region's log that the answer rests on; 0 when another region vouches for it. */
+  /** The LSN in this region's log that the result depends on; 0 if another region served the request. */
   readonly basedOn: number;
   /** Request units. */
   readonly charge: number;
@@ -81,9 +81,9 @@ export interface QueryMetrics {
   readonly retrievedBytes: number;
   readonly outputCount: number;
   readonly outputBytes: number;
-  /** Share of retrieved items that satisfied the condition, from 0 to 1. */
+  /** The fraction of retrieved items that matched the filter, from 0 to 1. */
   readonly indexHitRatio: number;
-  /** What was read and how, over all ranges together; undefined when only times were asked for. */
+  /** What was read and by which access paths, across all ranges; undefined if only timings were requested. */
   readonly explanation: Explanation | undefined;
 }
 
@@ -98,7 +98,7 @@ export interface ItemTarget extends RequestContext, Preconditions, IndexingChoic
   /** Item id, or the item's rid when the container was addressed by rid. */
   readonly id: string;
   readonly partitionKey: PartitionKey | undefined;
-  /** Of a replace or delete; left out when there are none. */
+  /** Triggers for a replace or delete; omitted if there are none. */
   readonly triggers?: TriggerNames;
 }
 
@@ -108,11 +108,11 @@ export interface ItemWrite extends RequestContext, Preconditions, IndexingChoice
   readonly partitionKey: PartitionKey | undefined;
   /** JSON text as received. */
   readonly body: Buffer;
-  /** Left out when there are none: nearly always. */
+  /** Omitted if there are none, which is the common case. */
   readonly triggers?: TriggerNames;
 }
 
-/** One operation of a batch; what it needs beside its conditions depends on its kind. */
+/** One operation of a batch: its preconditions, plus the fields that its kind requires. */
 export type BatchOperation = Preconditions &
   (
     | { readonly kind: 'create' | 'upsert'; readonly body: Buffer }
@@ -120,7 +120,7 @@ export type BatchOperation = Preconditions &
     | { readonly kind: 'read' | 'delete'; readonly id: string }
   );
 
-/** Operations on items of one logical partition: all of them happen, or none. */
+/** An atomic batch of operations on the items of one logical partition. */
 export interface BatchRequest extends RequestContext {
   readonly path: ContainerPath;
   readonly partitionKey: PartitionKey | undefined;
@@ -131,7 +131,7 @@ export type BatchOperationResult =
   | Pick<ItemResult, 'status' | 'etag' | 'body' | 'charge'>
   /** Why the batch failed. */
   | { readonly error: DatabaseError }
-  /** Not done, since another operation failed. */
+  /** Not applied, because another operation failed. */
   | 'failed dependency';
 
 export interface BatchResult extends ResultHead {
@@ -145,7 +145,7 @@ export interface FeedScope extends RequestContext {
   /** A full key or a prefix of a hierarchical one. */
   readonly partitionKey?: PartitionKey;
   readonly rangeId?: string;
-  /** Confines further, inside the range. */
+  /** Narrows the scope to a part of the range. */
   readonly epkRange?: EpkRange;
   /** -1 or undefined: the engine decides. */
   readonly itemCountMax?: number;
@@ -154,40 +154,40 @@ export interface FeedScope extends RequestContext {
 
 export interface QueryRequest extends FeedScope {
   readonly spec: QuerySpec;
-  /** What the answer's metrics tell; without it there are none. */
+  /** The level of detail of the result's metrics; omit for no metrics. */
   readonly metrics?: TraceDetail;
-  /** When the named range was split or merged, those that have its keys answer as the one that it was. */
+  /** If the named range was split or merged, its successors serve the query as if they were that range. */
   readonly followsSplits?: boolean;
-  /** Refuses a query that concerns several ranges, unless it names one or filters by one partition key. */
+  /** Rejects a cross-partition query, unless it names one range or filters by one partition key. */
   readonly staysInOneKey?: boolean;
 }
 
-/** Where to begin with changes. */
+/** The start position of a change feed read. */
 export type ChangeStart =
   | { readonly kind: 'beginning' | 'now' }
-  /** With what was written at this time or later, in Unix milliseconds. */
+  /** Starts with the writes made at or after this time, in Unix milliseconds. */
   | { readonly kind: 'time'; readonly ms: number }
-  /** Where an earlier answer ended. */
+  /** Resumes where an earlier result ended. */
   | { readonly kind: 'etag'; readonly etag: string };
 
-/** Asks what has changed; `continuation` is of no meaning. */
+/** A change feed read. `continuation` is ignored. */
 export interface ChangeRequest extends FeedScope {
-  /** The newest version of each item, or each version and each end of one. */
+  /** `latest`: the newest version of each item. `all`: every version and every deletion. */
   readonly mode: 'latest' | 'all';
   readonly start: ChangeStart;
 }
 
 export interface ChangeResult extends FeedResult {
-  /** Where the reader goes on. */
+  /** The position from which the next read resumes. */
   readonly etag: string;
-  /** Whether there was anything to tell, or may be more; else the reader has come to the end for now. */
+  /** True if there are changes or more may follow; false once the reader has caught up. */
   readonly isModified: boolean;
 }
 
 /**
- * Operations on items, as the account's consistency level promises them. Callers' faults and expected states
- * (a conflict, a missing item, no lease) reject with a DatabaseError, mostly an ResultError that carries the
- * answer's head.
+ * Item operations, with the guarantees of the account's consistency level. Caller errors and expected
+ * failures (a conflict, a missing item, no read lease) reject with a DatabaseError, usually a ResultError
+ * that carries the ResultHead.
  */
 export interface Items {
   create(write: ItemWrite): Promise<ItemResult>;
@@ -196,18 +196,19 @@ export interface Items {
   /** `body` is the PATCH body: operations, optionally with a condition. */
   patch(target: ItemTarget, body: Buffer): Promise<ItemResult>;
   delete(target: ItemTarget): Promise<ItemResult>;
-  /** Answers at once when the item is in memory and nothing has to be waited for. */
+  /** Returns synchronously if the item is in memory and the read need not wait. */
   read(target: ItemTarget): ItemResult | Promise<ItemResult>;
   list(scope: FeedScope): Promise<FeedResult>;
   query(request: QueryRequest): Promise<FeedResult>;
   /**
-   * What has changed.
-   * @throws DatabaseError `BadRequest` for an etag that is not one of the container's changes, and in mode
-   * `all` for a start that lies before what the container keeps.
+   * Reads the change feed.
+   *
+   * @throws DatabaseError `BadRequest` for an etag that is not from this container's change feed, and in mode
+   * `all` for a start before the container's retention window.
    */
   changes(request: ChangeRequest): Promise<ChangeResult>;
   deletePartitionKey(scope: FeedScope): Promise<ResultHead>;
-  /** Resolves also when an operation fails, since then all have: see `isCommitted`. */
+  /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;
 }
 
@@ -231,8 +232,9 @@ export interface Resources {
   readOffer(rid: string): JsonObject;
   replaceOffer(rid: string, body: JsonObject, ifMatch?: string): Promise<JsonObject>;
   /**
-   * For signing and for `x-ms-content-path`: the rid of what a path names. @throws `OwnerNotFound` /
-   * `NotFound`.
+   * Resolves a database to its rid, for request signing and `x-ms-content-path`.
+   *
+   * @throws `OwnerNotFound` / `NotFound`.
    */
   databaseRid(database: string): string;
   /** The partition key definition, for query plans. */
@@ -241,42 +243,44 @@ export interface Resources {
   usage(path: ContainerPath): ContainerUsage;
 }
 
-/** What a container has in this region. */
+/** A container's storage usage in this region. */
 export interface ContainerUsage {
   readonly itemCount: number;
   readonly itemBytes: number;
-  /** How much of the index is as the policy wants it; 100 unless the policy was changed not long ago. */
+  /** Reindexing progress in percent; 100 unless the indexing policy changed recently. */
   readonly indexPercent: number;
 }
 
-/** A stored procedure to be run; see ScriptResources for its upkeep. */
+/** A stored procedure call. ScriptResources manages the procedures themselves. */
 export interface ScriptExecution extends RequestContext {
   readonly path: ContainerPath;
   /** Id or rid of the procedure. */
   readonly id: string;
-  /** The logical partition that it works on. */
+  /** The logical partition that the procedure runs in. */
   readonly partitionKey: PartitionKey | undefined;
   readonly arguments: readonly Json[];
-  /** Whether what it logs is to be kept. */
+  /** Whether to capture the procedure's log output. */
   readonly isLogging: boolean;
 }
 
 export interface ScriptResult extends ResultHead {
-  /** JSON text of what the procedure left as its answer; empty when it left none. */
+  /** The procedure's response body as JSON text; empty if it set none. */
   readonly body: Buffer;
   readonly log: string;
 }
 
-/** Scripts as resources, and the running of stored procedures. */
+/** Script management and stored procedure execution. */
 export interface Scripts extends ScriptResources {
   /**
    * Runs a stored procedure as one transaction.
-   * @throws DatabaseError `BadRequest` when it throws, `ScriptTimeout` when it takes too long by itself.
+   *
+   * @throws DatabaseError `BadRequest` if the procedure throws, `ScriptTimeout` if its own execution exceeds
+   * the time limit.
    */
   execute(execution: ScriptExecution): Promise<ScriptResult>;
 }
 
-/** One region's face, for every API. */
+/** The interface through which every API accesses one region. */
 export interface Engine {
   readonly account: AccountState;
   /** Name of the region that this engine serves. */

@@ -1,4 +1,4 @@
-/** The one inner face of a region: resource operations as plain data. */
+/** The internal interface of a region, shared by all APIs: resource operations as plain data. */
 
 export { numbersOf, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';

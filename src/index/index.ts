@@ -1,4 +1,4 @@
-/** How JSON values become ordered keys, which paths of an item have them, and how postings are packed. */
+/** The inverted index: order-preserving encoding of JSON values, indexed paths and packed posting lists. */
 export {
   type CompositeIndex,
   compositeIndex,

@@ -1,16 +1,16 @@
 /**
- * Position of an entry in one partition's log. The first entry of a log has LSN 1; 0 means "before all".
- * Logical: engines keep the entries of all partitions of a node in one physical stream.
+ * Log sequence number: an entry's position in one partition's log. The first entry has LSN 1; 0 precedes all
+ * entries. LSNs are logical: engines multiplex all partitions of a node into one physical stream.
  */
 export type Lsn = number;
 
 /** Names a log; the same physical partition has the same number in every region. From 1 to 2^32 - 1. */
 export type PartitionNumber = number;
 
-/** Of one entry. */
+/** The maximum size of one entry. */
 export const ENTRY_BYTES_MAX = 16 << 20;
 
-/** The caller's idea of the tail is not the log's: somebody else appended, so the caller leads no more. */
+/** The log does not end at the expected tail: another writer appended, so the caller is no longer leader. */
 export class FencedError extends Error {
   override name = 'FencedError';
   readonly expected: Lsn;
@@ -23,7 +23,7 @@ export class FencedError extends Error {
   }
 }
 
-/** Bytes that were once durable can no longer be read. Never repaired by cutting: the operator must know. */
+/** Durable bytes have become unreadable. Never repaired by truncation: the operator must be told. */
 export class LogDamagedError extends Error {
   override name = 'LogDamagedError';
 }
@@ -41,7 +41,7 @@ export class LogVersionError extends Error {
   }
 }
 
-/** Somebody else has the log open; two writers would destroy it. */
+/** Another process or instance has the log open; two writers would corrupt it. */
 export class LogLockedError extends Error {
   override name = 'LogLockedError';
 
@@ -51,49 +51,49 @@ export class LogLockedError extends Error {
 }
 
 /**
- * A durable, totally ordered log for each partition. Only this module makes anything durable.
+ * A durable, totally ordered log for each partition. This module is the only source of durability.
  *
- * Callers' duties: one writer for each partition; `append` calls of a partition may follow each other
- * without waiting, each expecting the tail that the one before will leave; entries are not changed after
- * the call. Entries are 1 byte to `ENTRY_BYTES_MAX`.
+ * Callers must use a single writer per partition and must not mutate entries after passing them in. Appends
+ * may be pipelined, each expecting the tail that the previous one will produce. An entry has 1 to
+ * `ENTRY_BYTES_MAX` bytes.
  */
 export interface Log {
   /** LSN of the last durable entry; 0 when empty or unknown. */
   tail(partition: PartitionNumber): Lsn;
-  /** LSN of the oldest entry that is still kept; tail + 1 when none is. */
+  /** LSN of the oldest retained entry; tail + 1 if there is none. */
   head(partition: PartitionNumber): Lsn;
   /**
-   * Appends all entries or none after `expectedTail` and resolves with the new tail once they are durable.
-   * Rejects with FencedError when the log does not end at `expectedTail` (counting appends under way).
-   * When the disk fails, this and all later calls reject and `failed` resolves: the process must stop,
-   * since a second fsync can report success for pages that the first one lost.
+   * Atomically appends the entries after `expectedTail` and resolves with the new tail once they are durable.
+   * Rejects with FencedError if the log, including in-flight appends, does not end at `expectedTail`. After a
+   * disk failure, this and all later calls reject and `failed` resolves: the process must stop, since a
+   * retried fsync can report success for pages that the first one lost.
    */
   append(partition: PartitionNumber, expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<Lsn>;
   /**
-   * Durable entries from `fromLsn` on, in order, up to about `bytesMax` bytes but at least one if there is
-   * one; empty at the tail. Rejects with RangeError when `fromLsn` is below the head, with LogDamagedError on
-   * damage. Entries may be views of larger buffers: copy those that live long.
+   * Reads durable entries in order from `fromLsn`: up to about `bytesMax` bytes, but at least one entry if
+   * any exists; empty at the tail. Rejects with RangeError if `fromLsn` is below the head, and with
+   * LogDamagedError on corruption. Entries may be views of larger buffers: copy any that you retain.
    */
   read(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]>;
   /**
-   * Calls `listener` each time a group became durable, with the partitions that grew: after their tails moved
-   * and before the code that awaits the appends goes on. Returns its removal.
+   * Calls `listener` after each group commit with the partitions that grew: after their tails advance and
+   * before the callers awaiting the appends resume. Returns a function that unsubscribes.
    */
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void;
   /**
-   * Allows the engine to forget entries up to and including `lsn`, the tail at most; resolves when that is
-   * durable. Space is freed in whole segments, when all of a segment may go.
+   * Allows the engine to discard entries up to and including `lsn`, at most the tail; resolves once the trim
+   * is durable. Space is reclaimed per segment, when all of a segment's entries can be discarded.
    */
   trim(partition: PartitionNumber, lsn: Lsn): Promise<void>;
   /**
-   * Forgets a partition and its entries; resolves when that is durable. Its number may not be used again:
-   * appends reject with DatabaseError `PartitionKeyRangeGone` from the call on.
+   * Deletes a partition and its entries; resolves once the deletion is durable. The number must not be
+   * reused: appends after this call reject with DatabaseError `PartitionKeyRangeGone`.
    */
   drop(partition: PartitionNumber): Promise<void>;
   /** Numbers of all partitions with a log, including empty ones that were appended to once. */
   partitions(): PartitionNumber[];
-  /** Resolves with the reason once the log can no longer promise anything. */
+  /** Resolves with the cause once the log has failed and can no longer uphold its guarantees. */
   readonly failed: Promise<unknown>;
-  /** Finishes appends under way. */
+  /** Completes in-flight appends, then closes. */
   close(): Promise<void>;
 }

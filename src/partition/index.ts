@@ -1,5 +1,6 @@
 /**
- * Physical partitions: the write path, applying, recovery, reads. Knows no wire format and no other region.
+ * Physical partitions: the write path, log application, recovery and reads. Independent of wire formats and
+ * of other regions.
  */
 export { etagOf, type StoredPut } from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';

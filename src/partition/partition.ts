@@ -1,11 +1,11 @@
 /**
- * One physical partition in one region: the only place where writes are ordered.
+ * One physical partition in one region: the only component that orders writes.
  *
- * A write is decided against the newest state, stamped (dot, context, hybrid time), handed to the log and
- * applied to memory, all in one synchronous step; it is answered when the log has it. Between those two
- * moments it is *in flight*: later writes build on it, and whoever reads it waits for it, so nothing that
- * could still vanish in a crash is ever shown. The store follows behind (see view-flusher.ts): until it has
- * an item, the item stays *dirty* in memory and hides what the store says of it.
+ * In one synchronous step, a write is validated against the latest state, stamped (dot, causal context,
+ * hybrid time), submitted to the log and applied in memory. It is acknowledged once durable. Until then it is
+ * *in flight*: later writes build on it and readers wait for it, so no read returns data that a crash could
+ * lose. The store is updated asynchronously (see flush/view-flusher.ts): until an item is flushed, it stays
+ * *dirty* in memory and shadows the stored version.
  */
 import { assert } from '../base/index.ts';
 import type { Origin, VersionVector } from '../causality/index.ts';

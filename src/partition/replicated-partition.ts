@@ -1,36 +1,34 @@
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 
-/** A physical partition as replication sees it: a durable sequence of entries with a vector. */
+/** Replication's interface to a physical partition: a durable sequence of entries with a version vector. */
 export interface ReplicatedPartition {
   readonly number: PartitionNumber;
-  /** What is durable and applied here. Changes in place; clone to keep. */
+  /** The writes that are durable and applied in this region. Mutated in place; clone it to retain it. */
   readonly vector: VersionVector;
   /** LSN of the last durable entry. */
   tail(): Lsn;
   /**
-   * Everything up to this LSN is surely covered by `vector`; a good place to start reading for someone who
-   * has it.
+   * An LSN up to which `vector` is guaranteed to cover every entry: a safe position from which to stream to a
+   * peer that has this vector.
    */
   coveredLsn(vector: VersionVector): Lsn;
   /** Durable entries from `fromLsn` on; see Log.read. */
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]>;
   /**
-   * What another region must have had on its disk, since what this one has dropped rests on it; undefined for
-   * nothing. Not to be changed.
+   * The writes that `origin` must have held durably, because garbage collection in this region relied on
+   * that; undefined if none. Do not mutate the result.
    */
   knownOf(origin: Origin): VersionVector | undefined;
   /**
-   * Appends and applies entries of other regions, in the order given. Entries that are already covered are
-   * skipped; each other one must be deliverable when its turn comes (n follows on, context covered).
-   * Resolves when all are durable. Rejects with ViewsForgetfulError when the views must be made anew first.
+   * Appends and applies remote entries in the order given, skipping duplicates. Every other entry must be
+   * causally deliverable when it is reached: next in its origin's sequence, with its context covered.
+   * Resolves once all are durable. Rejects with ViewsForgetfulError if the views must be rebuilt first.
    */
   receive(entries: readonly Uint8Array[]): Promise<void>;
 }
 
-/**
- * `parent`: the partition whose place it takes, and which is dropped in the same step; undefined for none.
- */
+/** `parent` is the partition that the opened one replaces, if any; it is dropped in the same step. */
 export type OpenedListener = (number: PartitionNumber, parent?: PartitionNumber) => void;
 
 /** The partitions of one region's node. */
@@ -38,8 +36,8 @@ export interface PartitionTable {
   get(number: PartitionNumber): ReplicatedPartition | undefined;
   numbers(): Iterable<PartitionNumber>;
   /**
-   * Listeners learn of partitions that appear later, of groups that became durable, and of dropped ones.
-   * Each returns its removal.
+   * `onOpened`, `onDurable` and `onDropped` subscribe to newly opened partitions, group commits and dropped
+   * partitions. Each returns a function that unsubscribes.
    */
   onOpened(listener: OpenedListener): () => void;
   onDurable(listener: (numbers: readonly PartitionNumber[]) => void): () => void;

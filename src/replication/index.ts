@@ -1,4 +1,4 @@
-/** Between regions: streams, causal delivery, relaying, and the faults of links. */
+/** Replication between regions: log streaming, causal delivery, relaying and link fault injection. */
 
 export { type LeaseStatus, type LevelDemand, Levels, type LevelsOptions } from './consistency/levels.ts';
 export type { Member } from './pull/pull-link.ts';

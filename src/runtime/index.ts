@@ -1,4 +1,4 @@
-/** Clock, timers, randomness, disks, sockets and threads: the only module that touches the real ones. */
+/** Clocks, timers, randomness, disks, sockets and threads: the only module that accesses them directly. */
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';

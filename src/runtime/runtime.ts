@@ -1,9 +1,9 @@
-/** Stops what it was given for; calling it twice, or too late, does nothing. */
+/** Cancels a scheduled task. Calling it again, or after the task ran, has no effect. */
 export type Cancel = () => void;
 
 /**
- * The one door through which time and chance enter. The real implementation is `createNodeRuntime`; the
- * simulator has its own, so product code that goes round this door cannot be replayed.
+ * The only source of time and randomness. Production uses `createNodeRuntime` and the simulator injects its
+ * own implementation, so code that bypasses this interface cannot be replayed deterministically.
  */
 export interface Runtime {
   /** Wall clock in Unix milliseconds. May step backwards. */
@@ -16,10 +16,7 @@ export interface Runtime {
   uuid(): string;
   /** Runs `task` once, no sooner than `delayMs` from now. */
   after(delayMs: number, task: () => void): Cancel;
-  /**
-   * Runs `task` once, after the events that are already waiting: lets work of one moment gather into a
-   * group.
-   */
+  /** Runs `task` once, after the events already queued, so that their work can be batched. */
   soon(task: () => void): void;
 }
 

@@ -4,7 +4,7 @@ import type { EffectivePartitionKey, EpkRange } from '../resource/index.ts';
 /** Number of an item within its partition; grows with the order of insertion. See merge's `Incarnation`. */
 export type ItemNumber = number;
 
-/** An item as queries meet it: stored text, parsed only when an operator asks for it. */
+/** An item as a query reads it: stored text, parsed lazily when an operator needs it. */
 export interface SourceItem {
   readonly number: ItemNumber;
   /** The complete item as JSON text, system properties included. */
@@ -24,7 +24,7 @@ export interface Posting {
   readonly number: ItemNumber;
 }
 
-/** What all cursors of a source have in common. */
+/** The interface common to all cursors of a source. */
 export interface Cursor<T> {
   next(count: number): Promise<T[]>;
   close(): Promise<void>;
@@ -41,17 +41,17 @@ export interface PostingCursor {
 /** Some of the items that have `value` (encoded) at a path. */
 export interface ValuePostings {
   readonly value: Buffer;
-  /** Rising, not empty. */
+  /** Ascending and non-empty. */
   readonly numbers: readonly ItemNumber[];
 }
 
 export interface ValueCursor {
-  /** Further values, with about `count` postings together; none only at the end. */
+  /** The next values, totalling about `count` postings; empty only at the end. */
   next(count: number): Promise<ValuePostings[]>;
   close(): Promise<void>;
 }
 
-/** Part of an index: the entries of a path with a value in the range. */
+/** An index range: the postings of one path whose values lie in `range`. */
 export interface IndexScope {
   readonly pathId: Uint8Array;
   readonly range: ValueRange;
@@ -63,82 +63,82 @@ export interface Estimate {
 }
 
 export interface NumberCursor {
-  /** Up to `count` further numbers in rising order; fewer only at the end. */
+  /** Up to `count` further numbers in ascending order; fewer only at the end. */
   next(count: number): Promise<ItemNumber[]>;
   close(): Promise<void>;
 }
 
 /**
- * What a query reads from: one physical partition at one moment. Everything read through one source is
- * consistent, and only visible items appear. Index scans know nothing of partition keys: a query confined to
- * a key range intersects with `scanNumbers`, or checks `epk` of what it loads. Always close it.
+ * A consistent snapshot of one physical partition, containing only visible items. Index scans ignore
+ * partition keys: a query restricted to a key range intersects with `scanNumbers`, or checks the `epk` of
+ * each item it loads. Always close the source.
  */
 export interface QuerySource {
-  /** Which paths indexes know, and know wholly. */
+  /** Which paths are indexed, and which of them completely. */
   readonly indexer: Pick<Indexer, 'coverage' | 'composites'>;
   /** Postings of one indexed path, starting after `after` when given (in the direction of the scan). */
   scanIndex(scan: IndexScope & { readonly reverse?: boolean; readonly after?: Posting }): PostingCursor;
   /**
-   * Only the numbers, at a fraction of the cost: rising when the range holds one value, else in no order, and
-   * then those of several values of an array come several times.
+   * Like `scanIndex`, but returns only item numbers and is much cheaper. Ascending if the range holds one
+   * value; otherwise unordered, and an item repeats for each of its array values in the range.
    */
   scanIndexNumbers(scan: IndexScope & { readonly after?: Posting }): NumberCursor;
   /**
-   * Values with their numbers, in no order; one with many numbers comes in several parts. The cheapest way to
-   * read all of an index.
+   * Values with their item numbers, unordered; a long posting list arrives in several chunks. The cheapest
+   * way to scan a whole index.
    */
   scanValues(scan: IndexScope): ValueCursor;
   /**
-   * Numbers of all items, or of those whose effective partition key lies in `epkRange`, above `after`.
-   * `isBare`: the items will not be loaded, so their texts are not worth reading on the way.
+   * Item numbers above `after`: of all items, or of those whose effective partition key lies in `epkRange`.
+   * Set `isBare` if the items will not be loaded, to skip prefetching their bodies.
    */
   scanNumbers(scan: {
     readonly epkRange?: EpkRange;
     readonly after?: ItemNumber;
     readonly isBare?: boolean;
   }): NumberCursor;
-  /** How many entries the part of the index has, exactly; how many items there are without `scope`. */
+  /** The exact number of postings in `scope`, or of items if `scope` is omitted. */
   count(scope?: IndexScope): Promise<number>;
   /**
-   * Between which bounds the number of entries lies, or of items with a key in the range, or of all items:
-   * at once, from what indexes know of themselves. What was written of late is left out.
+   * Cardinality bounds for the postings in an index range, the items in a key range, or all items. Computed
+   * synchronously from index statistics, which exclude recent writes.
    */
   estimate(scope: IndexScope | { readonly epkRange: EpkRange } | undefined): Estimate;
-  /** Asks the vector index of a path; undefined when there is none that could tell now. */
+  /** Searches the vector index of a path; undefined if no index can currently serve the search. */
   nearest?(request: NearestRequest): Promise<Nearest | undefined>;
   /**
-   * Of a source that is several, each with a band of numbers of its own: these, by rising key range. Queries
-   * that gather read one after the other, which costs less than side by side.
+   * The parts of a composite source, in ascending key range order, each with its own band of item numbers.
+   * Aggregating queries read them sequentially, which is cheaper than interleaving them.
    */
   readonly apart?: readonly QuerySource[];
-  /** Names what is read from and its state: sources with one name have the same items. */
+  /** Identifies the data and its version: sources with equal `state` contain the same items. */
   readonly state: string;
-  /** Items by number; undefined for one that does not exist (any more) at this moment. */
+  /** Loads items by number; undefined for an item that does not exist in this snapshot. */
   load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]>;
   close(): Promise<void>;
 }
 
-/** What to look for in a vector index. */
+/** A nearest-neighbour search in a vector index. */
 export interface NearestRequest {
   /** The property with the vectors. */
   readonly path: readonly string[];
   readonly vector: readonly number[];
-  /** Items wanted, 1 or more. */
+  /** The number of neighbours to find, at least 1. */
   readonly count: number;
-  /** Vectors kept in view by an approximate search: more find more surely, at more cost. */
+  /** The beam width of an approximate search: a wider beam improves recall and costs more. */
   readonly beam: number;
   /** Whether all vectors must be compared. */
   readonly isExact: boolean;
-  /** Only these are wanted; needs `isExact`. */
+  /** Restricts the search to these items; requires `isExact`. */
   readonly members?: ReadonlySet<ItemNumber>;
 }
 
 export interface Nearest {
   /**
-   * Items among which the `count` nearest are, or most of them when the search was approximate; mostly
-   * nearest first. Some may not exist (any more), and how near they are is to be seen from themselves.
+   * Candidates that include the `count` nearest items (most of them, for an approximate search), roughly
+   * nearest first. Some may not exist in the snapshot; the caller computes distances from the loaded items.
    */
   readonly numbers: ItemNumber[];
-  /** Whether no other item (of the members) has a vector. */
+  /** Whether `numbers` includes every item that has a vector (within `members`, if given). */
   readonly isComplete: boolean;
 }

@@ -1,4 +1,4 @@
-/** Scripts of users, run in a sandbox that has nothing but the language and what the host answers. */
+/** The sandbox for user scripts, which can access only JavaScript built-ins and the host's calls. */
 export { createInProcessRunner } from './in-process-runner.ts';
 export { loadInstance, type ScriptInstance } from './sandbox.ts';
 export { createScriptPool, type ScriptPoolOptions } from './script-pool.ts';

@@ -2,30 +2,30 @@ import type { Json, JsonObject } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { ThreadWaits } from './thread-waits.ts';
 
-/** What a script is run as: decides what it finds around it. */
+/** The kind of a script, which determines the environment that it runs in. */
 export type ScriptKind =
   /** Stored procedures and merge procedures: the context, and arguments. */
   | 'procedure'
   /** Triggers: the context, with the request (and for post-triggers the response) of the write. */
   | 'trigger'
-  /** Functions of queries: nothing but the language. */
+  /** User-defined functions in queries: JavaScript built-ins only. */
   | 'function';
 
 export interface ScriptLimits {
-  /** From the first instruction to the end, waiting for the database included. */
+  /** The limit on elapsed time from the first instruction, including waits for the database. */
   readonly timeMs: number;
-  /** Of WebAssembly memory, everything included. */
+  /** The limit on total WebAssembly memory. */
   readonly memoryBytes: number;
   /**
-   * A bound of work that no clock decides: some ten thousand instructions each. It makes runs end where time
-   * stands still, as in the simulator, and end at the same place each time.
+   * A deterministic work limit, in interrupts of roughly ten thousand instructions each. It stops a run at
+   * the same instruction every time, even when the clock does not advance, as in the simulator.
    */
   readonly interrupts: number;
-  /** Calls of the collection in one run: one more is not accepted. */
+  /** The maximum number of collection calls in one run; further calls are not accepted. */
   readonly requests: number;
 }
 
-/** What the hosted service states, where it states anything. */
+/** The default limits: those of the hosted service, where it publishes any. */
 export const SCRIPT_LIMITS: ScriptLimits = {
   timeMs: 5000,
   memoryBytes: 64 << 20,
@@ -33,10 +33,10 @@ export const SCRIPT_LIMITS: ScriptLimits = {
   requests: 10_000,
 };
 
-/** Share of the time after which calls are no longer accepted, so that a script can end in good order. */
+/** The fraction of the time limit after which calls are refused, so that a script can finish gracefully. */
 export const ACCEPT_SHARE = 0.8;
 
-/** One call of the collection. `link` and the rest are as the script gave them: nothing was checked. */
+/** One collection call. `link` and the other fields come from the script and are not validated. */
 export interface HostRequest {
   readonly op: 'create' | 'read' | 'replace' | 'upsert' | 'delete' | 'query' | 'list';
   readonly link: Json | undefined;
@@ -45,16 +45,18 @@ export interface HostRequest {
   readonly options: JsonObject;
 }
 
-/** The answer to one request, as the script's callback gets it. `number`: like an HTTP status. */
+/** The result of one request, as passed to the script's callback. `number` is an HTTP-like status. */
 export type HostResult =
   | { readonly resource: Json | undefined }
   | { readonly feed: readonly Json[]; readonly continuation: string | undefined }
   | { readonly error: { readonly number: number; readonly body: string } };
 
 /**
- * The database as one run sees it. Must not reject for what the script did wrong: that is an answer. It may
- * answer only the first few, and is asked for the rest again. `endMs`: when the run's time is up, on the
- * monotonic clock. It may be over then without the answer, and is when the host rejects with `outOfTime`.
+ * Executes the database requests of one run. Errors caused by the script must be returned as results, not as
+ * rejections. The host may handle only a prefix of the requests; the runner resubmits the rest.
+ *
+ * `endMs` is the run's deadline on the monotonic clock. At the deadline the run may end without waiting for
+ * the results; it always ends if the host rejects with `outOfTime`.
  */
 export type ScriptHost = (requests: readonly HostRequest[], endMs: number) => Promise<readonly HostResult[]>;
 
@@ -66,9 +68,9 @@ export interface ScriptRun {
   readonly kind: ScriptKind;
   /** Source text of a function. */
   readonly source: string;
-  /** Of a function: for each row its arguments, each an array of one value, or of none for undefined. */
+  /** For a user-defined function: each row's arguments, each wrapped as `[value]`, or `[]` for undefined. */
   readonly arguments: readonly Json[];
-  /** The same as JSON, instead of `arguments`: large values take long to be written. */
+  /** Pre-serialized JSON that replaces `arguments`, since large values are slow to serialize. */
   readonly argumentsText?: string;
   /** The container's links, as `getSelfLink` and `getAltLink` give them. */
   readonly selfLink?: string;
@@ -78,47 +80,48 @@ export interface ScriptRun {
   readonly operationType?: string;
   /** The response of a post-trigger. */
   readonly responseBody?: Json | undefined;
-  /** Whether `console.log` is kept. */
+  /** Whether to capture `console.log` output. */
   readonly isLogging?: boolean;
   readonly limits: ScriptLimits;
-  /** On the monotonic clock: it fails for time then, whatever its limits leave, even if it still waits. */
+  /** A monotonic deadline at which the run times out regardless of `limits`, even if it is still waiting. */
   readonly endMs?: number;
-  /** Where it is noted how long it waits for a thread. */
+  /** Records how long the run waits for a thread. */
   readonly waits?: ThreadWaits;
 }
 
 export type ScriptOutcome =
   | {
       readonly kind: 'done';
-      /** What `setBody` left in the response; undefined when nothing did. */
+      /** The response body set by `setBody`; undefined if none was set. */
       readonly body: Json | undefined;
       readonly requestBody: Json | undefined;
       readonly log: string;
-      /** Whether calls of the collection were not accepted: what the script does may be half done. */
+      /** Whether any collection call was refused, in which case the script's work may be incomplete. */
       readonly hasRefused: boolean;
     }
   | {
       readonly kind: 'failed';
       /**
-       * `exception`: the script threw; `time`, `memory`: it went beyond a limit; `crash`: the sandbox
-       * itself broke, and went.
+       * `exception`: the script threw. `time`, `memory`: it exceeded that limit. `crash`: the sandbox itself
+       * failed and was discarded.
        */
       readonly reason: 'exception' | 'time' | 'memory' | 'crash';
       readonly message: string;
       /** The `number` of the error that was thrown, if it is an integer. */
       readonly number: number | undefined;
       readonly log: string;
-      /** Whether calls of the collection were not accepted, which may be why it threw. */
+      /** Whether any collection call was refused, which may be why the script threw. */
       readonly hasRefused: boolean;
     };
 
-/** The one face of the sandbox. */
+/** The sandbox's only interface. */
 export interface ScriptRunner {
   /**
-   * Runs a script from beginning to end. Resolves, also when the script fails in whatever way.
-   * @throws DatabaseError `TooManyRequests` when too many runs wait already; what `host` rejects with.
+   * Runs a script to completion. Any script failure resolves as a `failed` outcome.
+   *
+   * @throws DatabaseError `TooManyRequests` if too many runs are queued. Rejections of `host` propagate.
    */
   run(run: ScriptRun, host: ScriptHost): Promise<ScriptOutcome>;
-  /** Runs under way fail; later ones are refused. */
+  /** Fails in-flight runs and rejects new ones. */
   close(): void;
 }

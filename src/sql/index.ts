@@ -1,4 +1,4 @@
-/** Queries: from text to a syntax tree, to a plan over the indexes, to pages of rows. */
+/** The SQL query engine: parses a query, plans it over the indexes and executes it into pages of rows. */
 
 export { type CompiledQuery, compileQuery, prepareQuery } from './binder/compiled-query.ts';
 export {

@@ -4,7 +4,7 @@ import type { Origin } from '../../causality/index.ts';
 import type { OperationCounts } from '../../engine/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 
-/** What can be done to a deployment, however its regions run. Region names are checked by the caller. */
+/** Management operations on a deployment, however its regions are hosted. Callers validate region names. */
 export interface Deployment {
   readonly regions: readonly string[];
   readonly directory: Pick<Directory, 'state' | 'execute'>;
@@ -16,44 +16,45 @@ export interface Deployment {
    */
   kill(region: string): Promise<void>;
   /**
-   * Resolves when the region answers clients, or when it runs but will need long for that.
-   * @throws DatabaseError `ServiceUnavailable` when what lies on its disk cannot be used.
+   * Resolves once the region serves clients, or once it is running if it will take long to start serving.
+   *
+   * @throws DatabaseError `ServiceUnavailable` if its data on disk is unusable.
    */
   start(region: string): Promise<void>;
   wipe(region: string): Promise<void>;
   collect(region: string): Promise<void>;
-  /** Undefined for a region that is down or does not answer. */
+  /** Undefined if the region is down or unresponsive. */
   status(region: string): Promise<RegionStatus | undefined>;
-  /** The same for what a region counts. */
+  /** Undefined if the region is down or unresponsive. */
   metrics(region: string): Promise<RegionMetrics | undefined>;
-  /** What was found on the disk of a region that is down because of it. */
+  /** Describes the disk corruption that keeps a region down, if any. */
   damage(region: string): string | undefined;
 }
 
 /**
- * What the account's regions go through while it runs. All reject with the DatabaseError that refuses, and
- * with `ServiceUnavailable` when the regions do not get there in good time: then everything is as it was.
+ * Online membership changes and failover. Each method rejects with a DatabaseError if the change is refused,
+ * or with `ServiceUnavailable` if it times out, in which case it is rolled back.
  */
 export interface RegionChanges {
-  /** Resolves when the region serves, or when it runs and will need long to catch up. Gives its name. */
+  /** Resolves with the region's name once it serves, or once it is running if catching up will take long. */
   add(region: string): Promise<string>;
   /**
-   * Resolves when the region is gone. `isForced`: also when the others cannot get what it wrote last;
-   * `isDrained` tells whether they did.
+   * Resolves once the region is removed. `isForced` removes it even if its last writes cannot be replicated;
+   * `isDrained` reports whether they were.
    */
   remove(region: string, how: { readonly isForced: boolean }): Promise<{ readonly isDrained: boolean }>;
-  /** Makes the region the write region, and loses no write. */
+  /** Planned failover: makes `to` the write region without losing writes. */
   failOver(to: string): Promise<void>;
-  /** Gives the region up as lost; another one writes in its place. */
+  /** Forced failover: declares the region lost, and another region takes over its write role. */
   takeOffline(region: string): Promise<void>;
-  /** As `add`, for a region that was offline. */
+  /** Like `add`, for an offline region. */
   bringOnline(region: string): Promise<void>;
 }
 
-/** The faults in force, each undone by its id. */
+/** The active injected faults, each removable by its id. */
 export interface Faults {
   list(): readonly { readonly id: string; readonly fault: Fault }[];
-  /** Gives the fault's id once it is in force. */
+  /** Resolves with the fault's id once the fault is active. */
   add(fault: Fault): Promise<string>;
   /** False when there is no such fault. */
   remove(id: string): Promise<boolean>;
@@ -63,20 +64,20 @@ export interface Faults {
 export type Fault = LinkFault | { readonly kind: 'pause'; readonly region: string } | ClockFault;
 
 export type ClockFault =
-  /** The wall clock shows so much more than it should. */
+  /** Sets the region's wall clock ahead by `ms`. */
   | { readonly kind: 'skew'; readonly region: string; readonly ms: number }
-  /** All clocks run fast by so many millionths. */
+  /** Makes all of the region's clocks run fast by `ppm` parts per million. */
   | { readonly kind: 'drift'; readonly region: string; readonly ppm: number };
 
 export interface RegionStatus {
   readonly region: string;
   readonly origin: Origin;
   readonly role: 'readWrite' | 'read';
-  /** Whether clients are answered: not while a new storage life learns what the others know. */
+  /** Whether the region serves clients; false while it catches up under a new origin. */
   readonly isServing: boolean;
-  /** Of the account's state that the region goes by. */
+  /** The revision of the account state that the region has applied. */
   readonly revision: number;
-  /** Whether all that the region decided to write is in its log, and so in `partitions`. */
+  /** Whether every write that the region accepted is in its log, and therefore reflected in `partitions`. */
   readonly isSettled: boolean;
   /** Whether nothing waits to be sent, received or applied. */
   readonly isIdle: boolean;
@@ -87,42 +88,42 @@ export interface PartitionStatus {
   readonly container: string;
   readonly pkRangeId: string;
   readonly vector: readonly (readonly [Origin, number])[];
-  /** Last durable entry of the log, and how far the store has come. */
+  /** The LSN of the last durable entry; `applied` is the last LSN flushed to the store. */
   readonly lsn: number;
   readonly applied: number;
-  /** Of the items that are visible, as text. */
+  /** The total size of the visible items as JSON text. */
   readonly bytes: number;
   readonly siblings: number;
   readonly tombstones: number;
   readonly conflicts: number;
-  /** Whether the region may answer reads of the account's level by itself, and for how long that is sure. */
+  /** The read lease: whether, and for how long, the region may serve reads locally at the account's level. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number };
   /**
-   * Per other region: how many of its own writes this one lacks, and for how long it has known of the
-   * oldest.
+   * Replication lag per peer: how many of the peer's own writes this region lacks, and how long this region
+   * has known of the oldest.
    */
   readonly lag: Readonly<Record<string, { readonly operations: number; readonly ms: number }>>;
 }
 
-/** What a region counts, since it was opened. Plain data. */
+/** A region's metrics since it was opened, as plain data. */
 export interface RegionMetrics {
   readonly region: string;
   readonly operations: readonly OperationCounts[];
   readonly peers: readonly PeerMetrics[];
-  /** Undefined at levels that need none. */
+  /** The read lease; undefined at consistency levels that need none. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number } | undefined;
-  /** Of a Strong account: the regions that every write waits for. */
+  /** The quorum set of a Strong account: the regions that every write waits for. */
   readonly quorum: { readonly epoch: number; readonly size: number } | undefined;
-  /** How far the wall clock is ahead of what it is taken for; see PeerClocks. */
+  /** How far the wall clock is ahead of the corrected time; see PeerClocks. */
   readonly clockCorrectionMs: number;
-  /** Times of other regions that were too far ahead to be followed. */
+  /** The number of remote timestamps not adopted because they exceeded the drift limit. */
   readonly clockRefusals: number;
-  /** Bytes of items in memory: kept for reading, and waiting for the store. */
+  /** Bytes of items in the read cache; `dirtyBytes` counts those awaiting a flush. */
   readonly cachedBytes: number;
   readonly dirtyBytes: number;
-  /** What its log takes on disk, and in how many segments the last scrub found damage. */
+  /** The log's size on disk, and the number of corrupt segments found by the last scrub. */
   readonly log: { readonly sizeBytes: number; readonly damagedSegments: number };
-  /** The process that the region lives in, perhaps with others. */
+  /** The process that hosts the region, possibly along with other regions. */
   readonly process: { readonly id: number; readonly residentBytes: number; readonly heapBytes: number };
 }
 
@@ -132,8 +133,8 @@ export interface PeerMetrics {
   readonly lag: { readonly operations: number; readonly ms: number };
   readonly roundTripMs: number | undefined;
   readonly unacknowledgedBytes: number;
-  /** Milliseconds from a write's being durable here to its being durable there. */
+  /** Milliseconds from a write becoming durable in this region to becoming durable in the peer. */
   readonly visibility: HistogramSnapshot | undefined;
-  /** The same of writes that are missing there yet, up to now. */
+  /** Like `visibility`, measured up to now, for the writes that the peer still lacks. */
   readonly missing: HistogramSnapshot;
 }

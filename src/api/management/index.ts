@@ -1,4 +1,4 @@
-/** The management listener's API. */
+/** The management API: status, metrics, regions, ranges and fault injection. */
 
 export type {
   ClockFault,

@@ -1,4 +1,4 @@
-/** The SQL (NoSQL) protocol: HTTP requests in, engine calls, HTTP answers out. */
+/** The SQL (NoSQL) API: translates HTTP requests into engine calls, and results into HTTP responses. */
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
 export { createRefusal } from './http/refusal.ts';

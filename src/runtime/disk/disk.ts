@@ -1,32 +1,32 @@
 /**
- * A file system as the log engine needs it. Bytes written are only *durable* after `sync` of the file,
- * a created, renamed or removed name only after `syncDirectory` of its folder. The simulated disk takes
- * everything else away at a power loss.
+ * The file system operations that the log engine needs. Written bytes are durable only after `sync` of the
+ * file; a create, rename or remove only after `syncDirectory` of its directory. The simulated disk discards
+ * unsynced changes on power loss.
  *
  * Failures reject with the platform's error (`code` such as ENOENT, ENOSPC, EIO).
  */
 export interface Disk {
   /**
-   * `create` fails when the file exists, `write` and `read` when it does not. `readers`: who on this machine
-   * may read a file that is created; all unless given.
+   * `create` fails if the file exists, `write` and `read` if it does not. `readers` sets the read permission
+   * of a new file; the default is `all`.
    */
   open(path: string, mode: 'read' | 'write' | 'create', readers?: Readers): Promise<DiskFile>;
-  /** Names (not paths) in the folder, sorted; empty when there is no such folder. */
+  /** The sorted entry names (not paths) of a directory; empty if it does not exist. */
   list(directory: string): Promise<string[]>;
   /**
-   * Makes the folder and its parents, durably; no error when it exists. `readers`: who may look into those
-   * that are made; all unless given.
+   * Durably creates the directory and its parents; no error if it exists. `readers` sets the read permission
+   * of the new directories; the default is `all`.
    */
   makeDirectory(directory: string, readers?: Readers): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Removes a file; no error when it is missing. */
   remove(path: string): Promise<void>;
-  /** Removes a folder with all it holds; no error when it is missing. */
+  /** Removes a directory recursively; no error when it is missing. */
   removeTree(directory: string): Promise<void>;
   syncDirectory(directory: string): Promise<void>;
   /**
-   * Takes an exclusive lock that a crash of the holder releases; undefined when another holder lives.
-   * The returned function releases it.
+   * Acquires an exclusive lock, which is released if its holder crashes. Returns a function that releases it,
+   * or undefined if the lock is already held.
    */
   lock(path: string): Promise<(() => Promise<void>) | undefined>;
 }
@@ -39,7 +39,7 @@ export interface DiskFile {
   write(position: number, chunks: readonly Uint8Array[]): Promise<void>;
   /** Makes all bytes written so far survive a power loss (fdatasync). */
   sync(): Promise<void>;
-  /** As `write`, and these bytes survive a power loss once it resolves; of others it promises nothing. */
+  /** Like `write`, but these bytes are durable once it resolves. Other writes may remain unsynced. */
   writeDurably(position: number, bytes: Uint8Array): Promise<void>;
   truncate(length: number): Promise<void>;
   size(): Promise<number>;

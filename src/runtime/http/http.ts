@@ -1,11 +1,11 @@
-/** One HTTP request, read whole. Header names are lower-case, as node:http gives them. */
+/** A fully buffered HTTP request. Header names are lower-case, as in node:http. */
 export interface HttpRequest {
   readonly method: string;
   /** The raw request target, percent escapes and all, starting with '/'. */
   readonly target: string;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly body: Buffer;
-  /** Whether the client came by TLS. */
+  /** Whether the connection uses TLS. */
   readonly secure: boolean;
 }
 
@@ -14,35 +14,33 @@ export interface HttpResponse {
   /** Flat name, value, name, value … list: node:http writes it without a look-up per header. */
   readonly headers: readonly string[];
   readonly body: Uint8Array | string | undefined;
-  /**
-   * Called at the most once, when `body` is not read any more. Not called when the connection ends before.
-   */
+  /** Called at most once, when the server is done with `body`. Not called if the connection closes first. */
   readonly onSent?: () => void;
-  /** The connection ends after this answer, and the client is told so in it. */
+  /** Closes the connection after this response, and announces that in the response. */
   readonly isLast?: boolean;
 }
 
-/** Never rejects: failures are answers. */
+/** Never rejects: failures are returned as error responses. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;
 
-/** Why a request was answered without the handler: malformed, too slow, body too large, header too large. */
+/** The status of a request rejected before the handler: malformed, timed out, body or header too large. */
 export type HttpRefusal = 400 | 408 | 413 | 431;
 
 export interface HttpListener {
   readonly port: number;
-  /** Takes no new connections, closes idle ones, finishes requests in flight, then resolves. */
+  /** Graceful shutdown: stops accepting, closes idle connections and completes in-flight requests. */
   close(): Promise<void>;
 }
 
 export interface HttpListenOptions {
   readonly host: string;
-  /** 0 picks a free one. */
+  /** 0 picks a free port. */
   readonly port: number;
   readonly handler: HttpHandler;
-  /** PEM texts; with them the listener also answers TLS on the same port (the first byte decides). */
+  /** PEM key and certificate. If set, the same port also accepts TLS, detected by the first byte. */
   readonly tls?: { readonly key: string; readonly cert: string };
-  /** Larger request bodies are answered 413 without being read whole. In bytes. */
+  /** The request body limit in bytes. Larger bodies get 413 without being read in full. */
   readonly bodyBytesMax: number;
-  /** Builds the answer to a request that never reaches the handler; a plain JSON body without it. */
+  /** Builds the response to a request rejected before the handler; the default has a plain JSON body. */
   readonly refuse?: (status: HttpRefusal) => HttpResponse;
 }

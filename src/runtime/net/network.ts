@@ -1,12 +1,12 @@
 /**
- * Frames between regions. A channel delivers whole frames in order or closes; it promises nothing about
- * frames that were under way when it closed. Faults (see replication's links) may sit in between and
- * lose, delay, repeat or reorder frames, so users of a channel number their frames.
+ * The framed transport between regions. A channel delivers whole frames in order or closes; frames in flight
+ * at that point may be lost. Fault injection (see replication's links) may also drop, delay, duplicate or
+ * reorder frames, so protocols on a channel use sequence numbers.
  */
 export interface Network {
-  /** Rejects when nobody answers at `address`. */
+  /** Rejects if no listener is reachable at `address`. */
   connect(address: string): Promise<Channel>;
-  /** Calls `accept` for each incoming channel. `address` may name port 0; the result tells the real one. */
+  /** Calls `accept` for each incoming channel. `address` may use port 0; the result has the bound port. */
   listen(address: string, accept: (channel: Channel) => void): Promise<NetworkListener>;
 }
 
@@ -18,11 +18,11 @@ export interface NetworkListener {
 export interface Channel {
   /** Frames are at most 64 MiB. Sending on a closed channel does nothing. */
   send(frame: Uint8Array): void;
-  /** Bytes accepted by `send` and not yet handed to the other side's machine; senders pause on it. */
+  /** Bytes accepted by `send` but not yet transmitted to the peer; senders use it for backpressure. */
   readonly queuedBytes: number;
-  /** Bytes that are here of a frame that is not whole yet: on a slow network, the only sign of life. */
+  /** Bytes received of an incomplete frame: on a slow network, the only liveness signal. */
   readonly arrivingBytes: number;
-  /** Set once by the owner, before the next event; frames that arrive earlier wait. */
+  /** The channel's owner sets the handler once, before the next event; earlier frames are buffered. */
   onFrame(handler: (frame: Buffer) => void): void;
   onClose(handler: () => void): void;
   close(): void;

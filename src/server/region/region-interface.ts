@@ -1,4 +1,4 @@
-/** What a region's node is opened with, and what it then can do. */
+/** The options and the interface of a region's node. */
 import type { Directory } from '../../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import type { Origin } from '../../causality/index.ts';
@@ -11,29 +11,29 @@ import type { Store } from '../../store/index.ts';
 
 export interface RegionOptions {
   readonly runtime: Runtime;
-  /** This region's end of the links to the others. */
+  /** The transport to the other regions. */
   readonly network: Network;
   readonly log: Log;
   readonly store: Store;
   readonly directory: Directory;
   readonly region: string;
-  /** What runs the scripts of users; not closed by the region. */
+  /** Runs user scripts. The region does not close it. */
   readonly runner: ScriptRunner;
-  /** Where this region listens for the others, and where they listen; undefined while unknown. */
+  /** This region's listen addresses. `addressesOf` gives a peer's, or undefined while they are unknown. */
   readonly listenAddresses: RegionAddresses;
   readonly addressesOf: (region: string) => RegionAddresses | undefined;
   readonly memory?: RegionMemory;
-  /** Upper bound of every operation on items, in milliseconds; 5,000 unless given. */
+  /** The timeout of every item operation, in milliseconds; 5,000 by default. */
   readonly operationTimeoutMs?: number;
-  /** A range that stores more bytes of items is split; the published 50 GB unless given. */
+  /** The item bytes above which a range is split; by default the published limit of 50 GB. */
   readonly rangeBytesMax?: number;
-  /** The region's storage life is new: it vouches for nothing before `admit`. */
+  /** The region has a new origin: its data is not authoritative until `admit` is called. */
   readonly awaitsAdmission?: boolean;
-  /** For the person who runs the server: what is wrong and goes on. */
+  /** Reports non-fatal problems to the operator. */
   readonly warn?: (line: string) => void;
   /** See PartitionHostOptions. */
   readonly spareTime?: SpareTime | undefined;
-  /** The region can go on no longer; it must be closed and opened anew. */
+  /** Called on a fatal failure: the region must be closed and reopened. */
   readonly onFailed: (reason: unknown) => void;
 }
 
@@ -49,32 +49,32 @@ export interface RegionMemory {
   readonly batchItems?: number;
 }
 
-/** What a region says of itself; whether it answers clients is for those to say who let them in. */
+/** The status that a region reports itself. The layer that admits client requests adds `isServing`. */
 export type NodeStatus = Omit<RegionStatus, 'isServing'>;
-/** What a region counts; its process and its files are known to those who own them. */
+/** The metrics that a region collects itself. The owner of its process and log files adds the rest. */
 export type NodeMetrics = Omit<RegionMetrics, 'process' | 'log'>;
 
 export interface Region {
   readonly name: string;
   readonly origin: Origin;
   readonly engine: Engine;
-  /** Of this region's machine, but with a wall clock that is held near those of the other regions. */
+  /** The host's runtime, with the wall clock corrected to stay close to those of the other regions. */
   readonly runtime: Runtime;
   readonly partitions: PartitionTable;
-  /** Where it really listens, with ports filled in. */
+  /** The bound addresses, with their actual ports. */
   readonly addresses: RegionAddresses;
   status(): NodeStatus;
   metrics(): NodeMetrics;
-  /** Drops merge state that nobody can need any more, by what is known now. */
+  /** Garbage-collects the merge state that, by current knowledge, no region can still need. */
   collect(): Promise<void>;
-  /** The region has learnt what the others knew. */
+  /** Marks the region as caught up with its peers. */
   admit(): void;
-  /** Stops and resumes taking part in replication. */
+  /** Suspends replication until `resume`. */
   pause(): void;
   resume(): void;
   membersChanged(): void;
-  /** Feeds the store what is left, then stops. The log and the store stay open, they are the caller's. */
+  /** Flushes dirty items to the store, then stops. The caller owns the log and the store, which stay open. */
   close(): Promise<void>;
-  /** Stops as a crash would: nothing is flushed, nobody is told. */
+  /** Stops like a crash, without flushing or sending notifications. */
   abandon(): Promise<void>;
 }
