@@ -4,7 +4,7 @@
  * In one synchronous step, a write is validated against the latest state, stamped (dot, causal context,
  * hybrid time), submitted to the log and applied in memory. It is acknowledged once durable. Until then it is
  * *in flight*: later writes build on it and readers wait for it, so no read returns data that a crash could
- * lose. The store is updated asynchronously (see flush/view-flusher.ts): until an item is flushed, it stays
+ * lose. The store is updated asynchronously (see flush/flusher.ts): until an item is flushed, it stays
  * *dirty* in memory and shadows the stored version.
  */
 import { assert } from '../base/index.ts';

@@ -11,7 +11,7 @@ export interface ScanRange {
   readonly reverse?: boolean;
 }
 
-/** The store cannot be trusted any more: close it, open it again, and if that fails build it anew. */
+/** The store has failed: close and reopen it, and rebuild it if reopening fails. */
 export class StoreFailedError extends Error {
   override name = 'StoreFailedError';
 }
@@ -32,7 +32,7 @@ export class StoreShortageError extends Error {
 }
 
 /**
- * Ordered key-value store for views that can be thrown away and made again from the log.
+ * Ordered key-value store for materialized views, which can be discarded and rebuilt from the log.
  * Every method rejects (or throws) with StoreFailedError once the engine reported damage, a full disk or the
  * like, and after `close`.
  *
