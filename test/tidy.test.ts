@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest';
 import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
 
 /**
- * The rules of the house that no linter knows, as data. Each failure names file, line and what to write
- * instead. A new arrow or a new exception is a line in this file, so that a review sees it.
+ * Project conventions that no linter checks, as data. Each failure names file, line and what to write
+ * instead. A new module dependency or exception needs a line in this file, so that reviewers see it.
  */
 
 /** Top to bottom: imports point downward only. */
@@ -16,7 +16,7 @@ const ORDER = [
 ];
 
 /**
- * Every allowed arrow between modules; all may use `errors` and `base`. The server wires, so it may use all.
+ * Allowed module dependencies. All may use `errors` and `base`; `server`, the composition root, all below it.
  */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['server', 'config'],
@@ -54,7 +54,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
 
 interface Ban {
   readonly text: RegExp;
-  /** Modules (or paths below src) where it may stand; tests may do what they need. */
+  /** Modules (or paths below src) where the pattern is allowed; tests are exempt. */
   readonly only: readonly string[];
   readonly use: string;
 }
@@ -78,7 +78,7 @@ const BANNED: readonly Ban[] = [
   {
     text: /^import (?!type ).*'node:(fs|net|tls|http|https|http2|dgram|dns|worker_threads)(\/\w+)?'/m,
     only: ['runtime'],
-    use: 'the Disk, Network and HTTP faces of runtime',
+    use: 'the Disk, Network and HTTP interfaces of runtime',
   },
   { text: /'node:(child_process|cluster)'/, only: ['runtime', 'server'], use: 'runtime' },
   { text: /from 'classic-level'/, only: ['store', 'runtime/disk/file-lock.ts'], use: 'Store' },
@@ -150,7 +150,7 @@ function moduleOf(path: string): string | undefined {
   return /^src\/([^/]+)\//.exec(path)?.[1];
 }
 
-/** What only its `index.ts` may be imported of from outside: a module, or one API of `api`. */
+/** The module, or single API of `api`, that owns a path. Outside code may import only its `index.ts`. */
 function boundaryOf(path: string): string {
   // The integration tests of a module count as part of it.
   return /^(?:src|test\/integration)\/(api\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? 'test';
@@ -164,8 +164,8 @@ function placesOf(file: { path: string }, code: string, pattern: RegExp): string
   );
 }
 
-describe('arrows', () => {
-  test('the list itself points downward only, so modules form no circle', () => {
+describe('module dependencies', () => {
+  test('the list itself points downward only, so modules form no cycle', () => {
     expect(Object.keys(ARROWS)).toEqual(ORDER);
     const upward = Object.entries(ARROWS).flatMap(([from, targets]) =>
       targets.filter((to) => ORDER.indexOf(to) <= ORDER.indexOf(from)).map((to) => `${from} -> ${to}`),
@@ -178,7 +178,7 @@ describe('arrows', () => {
     expect(folders.filter((folder) => !ORDER.includes(folder))).toEqual([]);
   });
 
-  test('modules import along the arrows only', () => {
+  test('modules import only their allowed dependencies', () => {
     const wrong = product.flatMap((file) => {
       const from = moduleOf(file.path) ?? '';
       const allowed = [from, 'errors', 'base', ...(ARROWS[from] ?? [])];
@@ -190,14 +190,14 @@ describe('arrows', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('a module is entered by its index.ts, and never from inside', () => {
+  test('a module is imported through its index.ts, except by its own files', () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       file.imports.flatMap(({ target }) => {
         if (target === undefined || !target.startsWith('src/')) return [];
         const isForeign = boundaryOf(file.path) !== boundaryOf(target);
         const isEntry = target === `src/${boundaryOf(target)}/index.ts`;
         const isOwnEntry = !isForeign && isEntry && !file.path.endsWith('.test.ts');
-        // The command line has no face: it is where everything starts.
+        // The command line has no index.ts: it is the entry point.
         const isMain = target === 'src/cli/main.ts' && file.path.startsWith('test/');
         return (isForeign && !isEntry && !isMain) || isOwnEntry ? [`${file.path} -> ${target}`] : [];
       }),
@@ -205,7 +205,7 @@ describe('arrows', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('front doors know nothing of each other', () => {
+  test('APIs do not import each other', () => {
     const wrong = product.flatMap((file) =>
       file.imports.flatMap(({ target }) => {
         const [from, to] = [boundaryOf(file.path), boundaryOf(target ?? '')];
@@ -217,7 +217,7 @@ describe('arrows', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('a face only re-exports, by name', () => {
+  test('an index.ts only re-exports, by name', () => {
     const wrong = product
       .filter((file) => file.path === `src/${boundaryOf(file.path)}/index.ts`)
       .filter((file) => file.code.replaceAll(/export (type )?\{[^}]*\} from '\.[^']*';/g, '').trim() !== '')
@@ -225,7 +225,7 @@ describe('arrows', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('files form no circle', () => {
+  test('files form no cycle', () => {
     const circles: string[] = [];
     const state = new Map<string, 'open' | 'done'>();
     const visit = (path: string, trail: readonly string[]): void => {
@@ -260,7 +260,7 @@ describe('banned', () => {
     ).toEqual([]);
   });
 
-  test('no test is switched off or runs alone', () => {
+  test('no test is skipped or focused', () => {
     const pattern = /\b(test|it|describe|suite)\.(only|skip|todo)\b/;
     expect([...sources, ...tests].flatMap((file) => placesOf(file, file.code, pattern))).toEqual([]);
   });
@@ -271,7 +271,7 @@ describe('banned', () => {
     expect(others.flatMap((file) => placesOf(file, file.text, pattern))).toEqual([]);
   });
 
-  test('no path of one machine', () => {
+  test('no machine-specific path', () => {
     const files = ['src', 'test', 'conformance', 'bench', 'docs', '.ci']
       .flatMap((folder) => listFiles(folder, /\.(ts|mjs|md|json|sh)$|^run$/))
       .filter((path) => !path.endsWith('package-lock.json'))
@@ -289,7 +289,7 @@ describe('size', () => {
   });
 
   test(`lines have at most ${LINE_CHARACTERS_MAX} characters`, () => {
-    // A literal that cannot be broken without hurting the search for it may stand on a long line of a test.
+    // Tests may exceed the limit for a long literal, since splitting it would make it unsearchable.
     const hasLongLiteral = (line: string): boolean => /(['"`/]).{50,}\1|`[^`]{50,}$/.test(line);
     const wrong = [...sources, ...tests].flatMap((file) =>
       file.text.split('\n').flatMap((line, index) => {
@@ -345,9 +345,9 @@ describe('pages', () => {
     const page = [
       '# Decisions',
       '',
-      'One page each: the context, the choice, what was refused and why. Numbers never change, tens belong to one area; a',
-      'decision that is given up keeps its page and names its successor. This list is made from the pages:',
-      '`npx vitest run --project tidy -u` writes it anew.',
+      'One page each: the context, the choice, the rejected alternatives and why. Numbers never change, tens belong to one area; a',
+      'superseded decision keeps its page and names its successor. This list is generated from the pages:',
+      '`npx vitest run --project tidy -u` regenerates it.',
       '',
       ...titles.sort(),
       '',
@@ -360,13 +360,13 @@ describe('pages', () => {
 
 describe('errors', () => {
   const advice: Readonly<Record<Advice, string>> = {
-    'fix-request': 'Mend the request; the same one will fail again.',
-    'other-replica': 'Ask another region, or the same one a little later.',
-    'after-refresh': 'Read the metadata again (container, partition key ranges), then repeat.',
-    'after-delay': 'Wait for the time in `x-ms-retry-after-ms`, then repeat.',
-    'other-region': 'Read the account document again and repeat in another region.',
-    'unknown-outcome': 'The write may or may not have happened: read before you repeat it.',
-    report: 'A fault of the server: report it, with the activity id.',
+    'fix-request': 'Fix the request; the same one will fail again.',
+    'other-replica': 'Retry in another region, or in the same one after a short delay.',
+    'after-refresh': 'Refresh the metadata (container, partition key ranges), then retry.',
+    'after-delay': 'Wait for the time in `x-ms-retry-after-ms`, then retry.',
+    'other-region': 'Refresh the account document and retry in another region.',
+    'unknown-outcome': 'The write may or may not have happened: read before you retry it.',
+    report: 'A server error: report it, with the activity id.',
   };
 
   function renderCatalogue(): string {
@@ -378,9 +378,9 @@ describe('errors', () => {
       '# Errors',
       '',
       'Every failure that a caller may act on. The SQL protocol shows *name* as `code` in the body, *status* as the',
-      'HTTP status and what follows the slash as `x-ms-substatus`; other front doors map them to their own protocols.',
+      'HTTP status and what follows the slash as `x-ms-substatus`; other APIs map them to their own protocols.',
       '',
-      'This page is made from `src/errors/catalogue.ts`: `npx vitest run --project tidy -u` writes it anew.',
+      'This page is generated from `src/errors/catalogue.ts`: `npx vitest run --project tidy -u` regenerates it.',
       '',
       '| error | status | name | what to do |',
       '|---|---|---|---|',
