@@ -6,6 +6,7 @@ export {
   type Store,
   type StoreBatch,
   type StoreCursor,
+  StoreDamagedError,
   StoreFailedError,
   StoreLockedError,
   StoreShortageError,
@@ -13,3 +14,4 @@ export {
   StoreVersionError,
   type StoreWrite,
 } from './store.ts';
+export { scrubTables } from './table-verification.ts';

@@ -150,14 +150,14 @@ describe('damage is found on opening, and a store can be built anew', () => {
 });
 
 test('damage found while running makes every later call fail', async () => {
-  await fill(30);
+  await fill(1);
+  const store = await openLevelStore({ directory, cacheBytes: 0 });
   for (const name of await readdir(directory)) {
     const path = join(directory, name);
     if (!name.endsWith('.ldb')) continue;
     const content = await readFile(path);
-    await writeFile(path, content.fill(0xff, 0, content.length >> 2));
+    await writeFile(path, content.fill(0xff, 0, content.length >> 2), { flag: 'r+' });
   }
-  const store = await openLevelStore({ directory });
   expect(() => readAllKeys(store)).toThrow(StoreFailedError);
   await expect(store.write([{ key: key(1), value: Buffer.of(1) }])).rejects.toThrow(StoreFailedError);
   await expect(store.getMany([key(1)])).rejects.toThrow(StoreFailedError);

@@ -4,11 +4,11 @@
  * An LSM tree, because index keys fall all over the key space and a B-tree would rewrite a page for each.
  * Every batch is synced: LevelDB's recovery skips damaged records, so after a power cut an unsynced position
  * key could be there while earlier batches are not. Whatever still gets lost in the middle, the marks tell
- * (write-marks.ts).
+ * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, table-verification.ts).
  */
 import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
-import { GradualDeletion } from '../runtime/index.ts';
+import { createNodeDisk, GradualDeletion } from '../runtime/index.ts';
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
 import { clearRange } from './range-clearing.ts';
 import {
@@ -25,6 +25,7 @@ import {
 } from './store.ts';
 import { StoreLife } from './store-life.ts';
 import { fromStored, toStored } from './stored-value.ts';
+import { verifyTables } from './table-verification.ts';
 import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
 import { WriteTurns } from './write-turns.ts';
 
@@ -47,6 +48,8 @@ const OTHER_FILES = 10;
 const GRADUAL_FILES = 128;
 /** The engine tells of ENOSPC, EDQUOT, EMFILE, ENFILE and ENOMEM in the system's words alone. */
 const SHORTAGE = /No space left on device|quota exceeded|Too many open files|Cannot allocate memory/;
+/** Node.js reports the same by code. */
+const SHORTAGE_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM'];
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
@@ -81,6 +84,10 @@ export interface LevelStoreOptions {
  * damaged: then `destroyLevelStore` and build it anew.
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
+  // Before the engine opens: a compaction would copy damaged bytes into blocks with valid checksums.
+  await verifyTables({ disk: createNodeDisk(), directory: options.directory }).catch((error: unknown) => {
+    throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
+  });
   const level: Level = new ClassicLevel(options.directory, {
     ...ENCODINGS,
     writeBufferSize: options.writeBufferBytes ?? 16 * MIB,
@@ -125,7 +132,8 @@ function openingError(error: unknown, directory: string): Error {
   const reason = cause instanceof Error ? cause.message : String(cause);
   if (code === 'LEVEL_LOCKED') return new StoreLockedError(`${directory} is in use: ${reason}`, { cause });
   const message = `${directory} cannot be opened: ${reason}`;
-  return new (SHORTAGE.test(reason) ? StoreShortageError : StoreFailedError)(message, { cause });
+  const isShortage = SHORTAGE.test(reason) || SHORTAGE_CODES.includes(code);
+  return new (isShortage ? StoreShortageError : StoreFailedError)(message, { cause });
 }
 
 async function readReserved(level: Level): Promise<[Buffer, Buffer][]> {
@@ -179,7 +187,7 @@ class LevelStore implements Store {
   get(key: Uint8Array): Buffer | undefined {
     this.#life.check();
     try {
-      return fromStoredIfAny(this.#level.getSync(key));
+      return fromStoredIfAny(key, this.#level.getSync(key));
     } catch (error) {
       throw this.#life.fail(error);
     }
@@ -221,7 +229,7 @@ class LevelStore implements Store {
         assert(batch !== undefined, 'a batch that has ended takes nothing');
         assert(key.length > 0, 'keys have at least one byte');
         assert(key[0] !== 0xff || compareBytes(key, RESERVED) < 0, 'keys sort below the reserved ones');
-        batch.set(key, value && toStored(value));
+        batch.set(key, value && toStored(key, value));
       },
       commit: async () => this.#commit(end()),
       abandon: async () => this.#batches.giveBack(end()),
@@ -305,7 +313,8 @@ async function readMany(
   life.enter();
   try {
     // The engine reads the list before it returns the promise and does not change it.
-    return (await level.getMany(keys as Uint8Array[], options)).map(fromStoredIfAny);
+    const stored = await level.getMany(keys as Uint8Array[], options);
+    return keys.map((key, index) => fromStoredIfAny(key, stored[index]));
   } catch (error) {
     throw life.fail(error);
   } finally {
@@ -313,8 +322,8 @@ async function readMany(
   }
 }
 
-function fromStoredIfAny(stored: Uint8Array | undefined): Buffer | undefined {
-  return stored === undefined ? undefined : fromStored(stored as Buffer);
+function fromStoredIfAny(key: Uint8Array, stored: Uint8Array | undefined): Buffer | undefined {
+  return stored === undefined ? undefined : fromStored(key, stored as Buffer);
 }
 
 class LevelSnapshot implements StoreSnapshot {
@@ -335,7 +344,7 @@ class LevelSnapshot implements StoreSnapshot {
   get(key: Uint8Array): Buffer | undefined {
     this.#check();
     try {
-      return fromStoredIfAny(this.#level.getSync(key, this.#options));
+      return fromStoredIfAny(key, this.#level.getSync(key, this.#options));
     } catch (error) {
       throw this.#life.fail(error);
     }
@@ -411,7 +420,7 @@ class LevelCursor implements StoreCursor {
       if (more.length === 0) break;
       for (const pair of more) pairs.push(pair);
     }
-    for (const pair of pairs) pair[1] = fromStored(pair[1]);
+    for (const pair of pairs) pair[1] = fromStored(pair[0], pair[1]);
     return pairs;
   }
 

@@ -1,5 +1,5 @@
 import { assert } from '../base/index.ts';
-import { StoreFailedError } from './store.ts';
+import { StoreDamagedError, StoreFailedError } from './store.ts';
 
 /** Whether a store may still be used, and by how many it is: what every engine has to keep count of. */
 export class StoreLife {
@@ -45,6 +45,7 @@ export class StoreLife {
   #failedError(): StoreFailedError {
     const cause = this.#failure?.cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    return new StoreFailedError(`the store failed: ${reason}`, { cause });
+    const Failure = cause instanceof StoreDamagedError ? StoreDamagedError : StoreFailedError;
+    return new Failure(`the store failed: ${reason}`, { cause });
   }
 }

@@ -16,6 +16,11 @@ export class StoreFailedError extends Error {
   override name = 'StoreFailedError';
 }
 
+/** Stored bytes differ from what was written. Reopening cannot help: rebuild the store. */
+export class StoreDamagedError extends StoreFailedError {
+  override name = 'StoreDamagedError';
+}
+
 /** A newer program wrote the store. Nothing is damaged, so nothing may be destroyed. */
 export class StoreVersionError extends Error {
   override name = 'StoreVersionError';
@@ -36,8 +41,8 @@ export class StoreShortageError extends Error {
  * Every method rejects (or throws) with StoreFailedError once the engine reported damage, a full disk or the
  * like, and after `close`.
  *
- * Callers' duties: keys have at least one byte and sort below eight bytes 0xFF; what is handed to `write` is
- * not changed until it resolves; buffers that come from the store are never changed.
+ * Callers' duties: keys have at least one byte and sort below eight bytes 0xFF; what is handed to `write` or
+ * `getMany` is not changed until it resolves; buffers that come from the store are never changed.
  */
 export interface Store {
   /** The cheapest single read. May block on an uncached block, so use it only for point lookups. */

@@ -1,27 +1,37 @@
 /**
- * Values as they are handed to classic-level, which must never be an empty one: for each empty value that is
- * put, its binding (3.0.0) loses 32 bytes for ever (it allocates a copy, and frees only copies that are not
- * empty). Index entries have no values, and a million items have more than ten million of them.
+ * A stored value is the caller's value followed by a checksum of its key and itself, verified on every read.
  *
- * So an empty value is stored as one FILLER, and a value of nothing but FILLERs gets one more.
+ * A stored value is therefore never empty, which matters: classic-level 3.0.0 leaks 32 bytes for each empty
+ * value that is put.
  */
-const FILLER = 0x1b;
+import { crc32 } from 'node:zlib';
+import { crc32c } from './crc32c.ts';
+import { StoreDamagedError } from './store.ts';
 
-const ONE_FILLER = Buffer.of(FILLER);
+const CHECKSUM_BYTES = 4;
 const EMPTY = Buffer.alloc(0);
+const SCRATCH = Buffer.allocUnsafeSlow(64 << 10);
 
-export function toStored(value: Uint8Array): Uint8Array {
-  if (value.length === 0) return ONE_FILLER;
-  return isFilled(value) ? Buffer.concat([value, ONE_FILLER]) : value;
+/** The result is valid only until the next call: the engine copies it at once. */
+export function toStored(key: Uint8Array, value: Uint8Array): Buffer {
+  const length = value.length + CHECKSUM_BYTES;
+  const stored = length <= SCRATCH.length ? SCRATCH.subarray(0, length) : Buffer.allocUnsafe(length);
+  stored.set(value);
+  stored.writeUInt32LE(checksum(key, value), value.length);
+  return stored;
 }
 
-export function fromStored(stored: Buffer): Buffer {
-  if (!isFilled(stored)) return stored;
-  return stored.length === 1 ? EMPTY : stored.subarray(1);
+/** @throws StoreDamagedError when the key or the value differs from what was written. */
+export function fromStored(key: Uint8Array, stored: Buffer): Buffer {
+  const length = stored.length - CHECKSUM_BYTES;
+  const value = length > 0 ? stored.subarray(0, length) : EMPTY;
+  if (length < 0 || stored.readUInt32LE(length) !== checksum(key, value))
+    throw new StoreDamagedError('a record does not match its checksum');
+  return value;
 }
 
-/** Most values differ in their first byte, so this costs next to nothing. */
-function isFilled(value: Uint8Array): boolean {
-  for (let i = 0; i < value.length; i++) if (value[i] !== FILLER) return false;
-  return true;
+/** Keys are short, so JavaScript sums them faster than a call into zlib would. */
+function checksum(key: Uint8Array, value: Uint8Array): number {
+  const ofKey = crc32c(key);
+  return value.length === 0 ? ofKey : crc32(value, ofKey);
 }

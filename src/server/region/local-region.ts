@@ -33,7 +33,14 @@ import type {
   SpareTime,
 } from '../../runtime/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
-import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../../store/index.ts';
+import {
+  destroyLevelStore,
+  openLevelStore,
+  type Store,
+  StoreDamagedError,
+  StoreFailedError,
+  scrubTables,
+} from '../../store/index.ts';
 import { SerialQueue } from '../deployment/serial-queue.ts';
 import { LogScrub } from '../jobs/log-scrub.ts';
 import { openRegion } from './region.ts';
@@ -74,6 +81,8 @@ interface Open {
   readonly store: Store;
   readonly api: SqlApi;
   readonly scrub: LogScrub;
+  readonly stopTableScrub: () => void;
+  hasStoreFailed?: boolean;
   /** Requests that wait for their answer: how to answer each of them when the region is killed. */
   readonly waiting: Slots<() => void>;
 }
@@ -88,9 +97,9 @@ const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 /**
  * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
  * 7: how far the views have forgotten; 8: patches that are conflicts; 9: lineages; 10: no posting twice,
- * and a chain of marks. What an older program left is built anew from the log.
+ * and a chain of marks; 11: record checksums. What an older program left is built anew from the log.
  */
-const STORE_FORMAT = 10;
+const STORE_FORMAT = 11;
 
 /** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
 const AGAIN_MS = 60_000;
@@ -214,9 +223,10 @@ export class LocalRegion {
         throw failure;
       }
       const api = this.#createApi(region, fail, isOver);
-      const { runtime } = this.#options;
+      const { runtime, disk, paths } = this.#options;
+      const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
-      open = { region, log, store, api, scrub, waiting: new Slots() };
+      open = { region, log, store, api, scrub, stopTableScrub, waiting: new Slots() };
       return open;
     } catch (error) {
       await store.close();
@@ -274,16 +284,17 @@ export class LocalRegion {
       this.#goDown(open, damage);
       return;
     }
-    const isForgetful = reason instanceof ViewsForgetfulError;
+    const needsRebuild = reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError;
     this.#options.log(
-      isForgetful
+      needsRebuild
         ? `region ${this.name}: ${reason.message}; building the store anew from the log`
         : `region ${this.name} failed: ${describe(reason)}`,
     );
-    if (!(reason instanceof StoreFailedError) && !isForgetful) {
+    if (!(reason instanceof StoreFailedError) && !needsRebuild) {
       this.#options.onFatal(reason);
       return;
     }
+    open.hasStoreFailed = true;
     const recovery = this.#turns.take(async () => {
       // A failure is often told more than once.
       if (this.#open !== open) return;
@@ -291,7 +302,7 @@ export class LocalRegion {
       const isAgain = nowMs - this.#failedAtMs < AGAIN_MS;
       this.#failedAtMs = nowMs;
       await this.#abandon(open);
-      this.#open = await this.#begin(isAgain || isForgetful);
+      this.#open = await this.#begin(isAgain || needsRebuild);
       // The word may have come while there was no region to hear it.
       if (this.#isAdmitted) this.#open.region.admit();
     });
@@ -331,8 +342,13 @@ export class LocalRegion {
     if (this.#isGone) return this.#seeOff(request, open);
     if (open === undefined) return unavailable(this.name);
     const answer = open.api.handler(request);
-    return answer instanceof Promise ? this.#unlessKilled(open, answer) : answer;
+    return answer instanceof Promise ? this.#unlessKilled(open, answer) : this.#retryable(open, answer);
   };
+
+  /** A request that met a failed store gets 503, which clients retry, in place of 500. */
+  #retryable(open: Open, response: HttpResponse): HttpResponse {
+    return response.status === 500 && open.hasStoreFailed ? unavailable(this.name) : response;
+  }
 
   /**
    * The global endpoint may have passed this connection on while the region was the foremost. So the account
@@ -346,12 +362,13 @@ export class LocalRegion {
   }
 
   /** A killed region answers no more, whatever its objects are still busy with. */
-  #unlessKilled({ waiting }: Open, answer: Promise<HttpResponse>): Promise<HttpResponse> {
+  #unlessKilled(open: Open, answer: Promise<HttpResponse>): Promise<HttpResponse> {
+    const { waiting } = open;
     return new Promise((resolve) => {
       const slot = waiting.add(() => resolve(unavailable(this.name)));
       void answer.then((response) => {
         waiting.remove(slot);
-        resolve(response);
+        resolve(this.#retryable(open, response));
       });
     });
   }
@@ -409,9 +426,10 @@ export class LocalRegion {
     });
   }
 
-  async #abandon({ region, log, store, waiting, scrub }: Open): Promise<void> {
+  async #abandon({ region, log, store, waiting, scrub, stopTableScrub }: Open): Promise<void> {
     this.#open = undefined;
     scrub.stop();
+    stopTableScrub();
     // What was paused is gone, and whoever waited for it with it.
     this.#paused?.end();
     this.#paused = undefined;
@@ -429,6 +447,7 @@ export class LocalRegion {
       this.#life += 1;
       this.#open = undefined;
       open.scrub.stop();
+      open.stopTableScrub();
       await open.region.close();
       await open.log.close();
       await open.store.close();

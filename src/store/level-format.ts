@@ -1,0 +1,152 @@
+/** Decoders for as much of LevelDB's file formats as it takes to find and verify every table block. */
+import { maskedCrc32c } from './crc32c.ts';
+import { StoreDamagedError } from './store.ts';
+
+export const FOOTER_BYTES = 48;
+const TABLE_MAGIC = 0xdb4775248b80fb57n;
+/** After each block: one byte that names its compression, and four of checksum. */
+const TRAILER_BYTES = 5;
+const UNCOMPRESSED = 0;
+
+const MANIFEST_PAGE_BYTES = 32 << 10;
+/** Checksum (4), length (2), fragment type (1). */
+const FRAGMENT_HEADER_BYTES = 7;
+const FRAGMENT = { whole: 1, last: 4 } as const;
+/** Fields of a manifest record. Each of the others holds one number. */
+const FIELD = { comparator: 1, compactionPointer: 5, deletedTable: 6, newTable: 7 } as const;
+
+/** Where a block lies in its table, trailer included. */
+export interface BlockHandle {
+  readonly offset: number;
+  readonly length: number;
+}
+
+class Decoder {
+  readonly #bytes: Buffer;
+  #at = 0;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  get hasMore(): boolean {
+    return this.#at < this.#bytes.length;
+  }
+
+  skip(length: number): number {
+    if (!(this.#at + length <= this.#bytes.length)) throw new StoreDamagedError('a field is cut short');
+    this.#at += length;
+    return this.#at - length;
+  }
+
+  bytes(length: number): Buffer {
+    return this.#bytes.subarray(this.skip(length), this.#at);
+  }
+
+  fixed(length: number): number {
+    return this.#bytes.readUIntLE(this.skip(length), length);
+  }
+
+  varint(): number {
+    for (let value = 0, scale = 1; ; scale *= 128) {
+      const byte = this.fixed(1);
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+    }
+  }
+
+  skipString(): void {
+    this.skip(this.varint());
+  }
+
+  handle(): BlockHandle {
+    return { offset: this.varint(), length: this.varint() + TRAILER_BYTES };
+  }
+}
+
+/** Sizes by file name of the tables in use. Other tables are obsolete, or unfinished after a crash. */
+export function liveTables(manifest: Buffer): Map<string, number> {
+  const tables = new Map<string, number>();
+  const nameOf = (number: number) => `${String(number).padStart(6, '0')}.ldb`;
+  for (const record of manifestRecords(manifest)) {
+    const fields = new Decoder(record);
+    while (fields.hasMore) {
+      const field = fields.varint();
+      if (field === FIELD.comparator) fields.skipString();
+      else fields.varint(); // A level, or the field's only number.
+      if (field === FIELD.compactionPointer) fields.skipString();
+      if (field === FIELD.deletedTable) tables.delete(nameOf(fields.varint()));
+      if (field === FIELD.newTable) {
+        tables.set(nameOf(fields.varint()), fields.varint());
+        fields.skipString(); // Smallest key.
+        fields.skipString(); // Largest key.
+      }
+    }
+  }
+  return tables;
+}
+
+/** Ends at a torn or damaged record: LevelDB verifies the manifest itself when it opens. */
+function* manifestRecords(manifest: Buffer): Generator<Buffer> {
+  const fragments: Buffer[] = [];
+  for (let at = 0; at + FRAGMENT_HEADER_BYTES <= manifest.length; ) {
+    const start = at + FRAGMENT_HEADER_BYTES;
+    const end = start + manifest.readUInt16LE(at + 4);
+    if (maskedCrc32c(manifest.subarray(start - 1, end)) !== manifest.readUInt32LE(at)) return;
+    fragments.push(manifest.subarray(start, end));
+    const type = manifest[start - 1];
+    if (type === FRAGMENT.whole || type === FRAGMENT.last) yield Buffer.concat(fragments.splice(0));
+    const restOfPage = MANIFEST_PAGE_BYTES - (end % MANIFEST_PAGE_BYTES);
+    at = restOfPage < FRAGMENT_HEADER_BYTES ? end + restOfPage : end;
+  }
+}
+
+/** A table's two index blocks: one lists the filter block, the other the data blocks. */
+export function indexHandles(footer: Buffer): BlockHandle[] {
+  if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== TABLE_MAGIC)
+    throw new StoreDamagedError('the footer is wrong');
+  const fields = new Decoder(footer);
+  return [fields.handle(), fields.handle()];
+}
+
+/** Whether a block, given with its trailer, matches its checksum. */
+export function isIntact(block: Buffer): boolean {
+  return maskedCrc32c(block.subarray(0, -4)) === block.readUInt32LE(block.length - 4);
+}
+
+/** The blocks that an intact index block lists, in file order. */
+export function listedHandles(block: Buffer): BlockHandle[] {
+  const stored = block.subarray(0, -TRAILER_BYTES);
+  const content = block[stored.length] === UNCOMPRESSED ? stored : decompressSnappy(stored);
+  const restartPoints = content.readUInt32LE(content.length - 4);
+  const entries = new Decoder(content.subarray(0, -4 * (restartPoints + 1)));
+  const handles: BlockHandle[] = [];
+  while (entries.hasMore) {
+    entries.varint(); // Bytes shared with the previous key.
+    const keyBytes = entries.varint();
+    entries.varint(); // Length of the handle.
+    entries.skip(keyBytes);
+    handles.push(entries.handle());
+  }
+  return handles;
+}
+
+function decompressSnappy(compressed: Buffer): Buffer {
+  const input = new Decoder(compressed);
+  const output = Buffer.alloc(input.varint());
+  for (let at = 0; input.hasMore; ) {
+    const tag = input.fixed(1);
+    const kind = tag & 3;
+    const argument = tag >> 2;
+    if (kind === 0) {
+      const literalBytes = 1 + (argument < 60 ? argument : input.fixed(argument - 59));
+      at += input.bytes(literalBytes).copy(output, at);
+      continue;
+    }
+    const end = at + (kind === 1 ? 4 + (argument & 7) : 1 + argument);
+    const distance = kind === 1 ? ((tag >> 5) << 8) | input.fixed(1) : input.fixed(kind === 2 ? 2 : 4);
+    // Byte by byte, since a copy may overlap its own output.
+    for (; at < end; at++) output[at] = output[at - distance] as number;
+  }
+  return output;
+}
