@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-const LAUNCH = fileURLToPath(new URL('../../../dist/cli/launch.cjs', import.meta.url));
+export const LAUNCH = fileURLToPath(new URL('../../../dist/cli/launch.cjs', import.meta.url));
 const READY_MS = 30_000;
 /** The state of a socket in /proc/net/tcp. */
 const LISTENING = '0A';
@@ -27,8 +27,8 @@ export class ServerProcess {
   stdout = '';
   stderr = '';
 
-  constructor(flags: readonly string[], env: Readonly<Record<string, string>> = {}) {
-    this.#child = spawn(process.execPath, [LAUNCH, 'start', ...flags], {
+  constructor(flags: readonly string[], env: Readonly<Record<string, string>> = {}, launch = LAUNCH) {
+    this.#child = spawn(process.execPath, [launch, 'start', ...flags], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
     });

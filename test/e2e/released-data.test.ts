@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest';
+import { type Exchange, ORDERS, REGIONS, send, unpack } from '../fixtures/recorded-data.ts';
+import { ownServers } from './kit/own-servers.ts';
+import { manage, ServerProcess } from './kit/server-process.ts';
+import { keyHeader, SqlClient } from './kit/sql-client.ts';
+
+const FIXTURE = new URL('../fixtures/3a69bcc-data.json.br', import.meta.url);
+const own = ownServers();
+
+async function startAndReplay(exchanges: Exchange[]) {
+  const { server, ready } = await ServerProcess.start('--data', own.data, ...REGIONS);
+  const clients = ready.regions.map(({ endpoint }) => new SqlClient(endpoint));
+  own.running.push(server);
+  own.clients.push(...clients);
+  for (const { region, request, response } of exchanges) {
+    const actual = await send(clients[region] as SqlClient, request);
+    expect(actual, `region ${region}: ${JSON.stringify(request)}`).toMatchObject(response as object);
+  }
+  return { server, ready, clients };
+}
+
+test('a data directory of 3a69bcc opens whole, honours its tokens and takes writes', async () => {
+  const exchanges = unpack(FIXTURE, own.data);
+  expect(exchanges).toHaveLength(54);
+  await (await startAndReplay(exchanges)).server.stop();
+
+  const { server, ready, clients } = await startAndReplay(exchanges);
+  expect(server.stderr, 'only the first start rebuilds').not.toContain('from the log');
+  const item = `${ORDERS}/docs/o0`;
+  const headers = keyHeader('p0');
+  const body = { operations: [{ op: 'incr', path: '/total', value: 1 }] };
+  for (const client of clients) {
+    expect((await client.ask('PATCH', item, { headers, body })).status).toBe(200);
+    expect((await manage(ready, 'POST', '/faults/quiesce', {})).json.equal).toBe(true);
+  }
+  for (const client of clients) expect((await client.ask('GET', item, { headers })).json.total).toBe(2);
+});
