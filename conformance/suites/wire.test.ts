@@ -376,7 +376,7 @@ describe('headers', () => {
     );
   });
 
-  test('a token from the future is 404/1002, and told soon', async () => {
+  test('a token from the future is 404/1002 at the deadline', async () => {
     const written = await createItem({ id: 'token', pk: 'p' });
     const token = String(written.headers['x-ms-session-token']);
     const future = token

@@ -47,6 +47,8 @@ export interface EngineOptions {
   readonly onFailed: (reason: unknown) => void;
   /** How long a request waits for its session token before another region is asked, in milliseconds. */
   readonly sessionTimeoutMs: number;
+  /** When a request stops waiting for its session token: just below `operationTimeoutMs`. */
+  readonly sessionDeadlineMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
   readonly backpressureTimeoutMs: number;
   /** Resolves when the clock may date writes; undefined when it may. */

@@ -99,9 +99,16 @@ describe('a server', () => {
   });
 
   test.each(['none', 'process'])('finishes requests in flight (isolation %s)', async (isolation) => {
-    const { server, client } = await start('--regions', 'One', '--isolation', isolation);
+    const { server, client } = await start(
+      '--regions',
+      'One',
+      '--isolation',
+      isolation,
+      '--operation-timeout',
+      '1500',
+    );
     await client.makeContainer('d', 'c');
-    // A position that nobody will ever reach is waited for, about a second.
+    // A position that no region will ever reach is waited for until the deadline.
     const headers = { 'x-ms-session-token': '0:1#99#1=99' };
     const waiting = Array.from({ length: 5 }, () => client.read(DOCS, 'x', headers));
     await pause(300);

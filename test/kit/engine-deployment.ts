@@ -170,6 +170,7 @@ export class EngineRegion {
       peersOf: () => new Map(),
       onFailed: (reason) => this.failures.push(reason),
       sessionTimeoutMs,
+      sessionDeadlineMs: sessionTimeoutMs + 300,
       backpressureTimeoutMs: 100,
       operationTimeoutMs: 5_000,
     });

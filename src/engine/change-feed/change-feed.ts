@@ -26,7 +26,7 @@ import { scopeOf } from '../feeds/feed-scope.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { changesCharge } from '../requests/charge.ts';
-import { tooLate } from '../requests/deadlines.ts';
+import { beginPace, type Pace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import {
   advanced,
@@ -63,8 +63,6 @@ const ITEM_COUNT_DEFAULT = 100;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** Whoever follows more than that has to name ranges: each has its place in the etag. */
 const RANGES_MAX = 64;
-/** A long search for something to show is answered, and gone on with, after this share of the time. */
-const PAGE_TIME_SHARE = 0.6;
 
 const NO_KEYS: EpkRange = { min: '', max: '' };
 
@@ -77,13 +75,11 @@ interface Step {
 }
 
 /** An answer in the making. */
-interface Page {
+interface Page extends Pace {
   readonly request: ChangeRequest;
   /** The keys that are asked for. */
   readonly confine: EpkRange;
   readonly itemCountMax: number;
-  readonly turn: () => Promise<void>;
-  readonly isOverdue: () => boolean;
   readonly rows: Buffer[];
   bytes: number;
   /** Whether the reader has come to the end of what was read. */
@@ -145,17 +141,12 @@ export class ChangeFeed {
   }
 
   #begin(request: ChangeRequest, confine: Page['confine']): Page {
-    const { runtime, operationTimeoutMs } = this.#options;
     const { itemCountMax = -1 } = request;
-    const startMs = runtime.monotonicMs();
-    const used = () => (runtime.monotonicMs() - startMs) / operationTimeoutMs;
-    const turn = this.#turns.begin();
     return {
+      ...beginPace(this.#options, this.#turns.begin()),
       request,
       confine,
       itemCountMax: itemCountMax < 1 ? ITEM_COUNT_DEFAULT : itemCountMax,
-      turn: () => (used() > 1 ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
-      isOverdue: () => used() > PAGE_TIME_SHARE,
       rows: [],
       bytes: 0,
       isAll: true,
@@ -216,21 +207,21 @@ export class ChangeFeed {
     const session = sessionDemand(record, request);
     const demand = session === undefined ? place.demand : union(place.demand, session);
     if (partition.vector.coversAll(demand)) return true;
-    const isRefusable = session !== undefined && !partition.vector.coversAll(session);
-    if (page.rows.length > 0 || (page.hasWaited && !isRefusable)) return false;
-    page.hasWaited = true;
-    if (await items.reach(partition, demand)) return true;
-    page.hasWaitedInVain = true;
-    try {
-      return (await items.forwardOrRefuse(step, demand, (forwarder, region) =>
-        forwarder.call(region, { kind: 'changes', request }),
-      )) as ChangeResult;
-    } catch (error) {
-      // Nothing new can be told before this region has the old: the reader will ask again.
-      const isBehind = error instanceof DatabaseError && error.code === 'ReadSessionNotAvailable';
-      if (isBehind && !isRefusable) return false;
-      throw error;
+    const call = { kind: 'changes', request } as const;
+    if (page.rows.length > 0) return false;
+    if (session !== undefined && !partition.vector.coversAll(session)) {
+      const outcome = await items.reach({ partition, demand: session, request, call });
+      if (outcome === false) throw items.sessionNotAvailable(step);
+      page.resume();
+      return outcome === true ? this.#reach(step, page) : (outcome as ChangeResult);
     }
+    if (page.hasWaited) return false;
+    page.hasWaited = true;
+    // A region that is only behind the reader's etag reports no changes, and the reader polls again.
+    const outcome = await items.reach({ partition, demand, request, call, isOptional: true });
+    page.resume();
+    page.hasWaitedInVain = outcome === false;
+    return outcome as boolean | ChangeResult;
   }
 
   /**

@@ -44,7 +44,8 @@ type Outcome =
 
 /** Asks another region; rejects with `ServiceUnavailable` when it does not answer in time. */
 export interface Forwarder {
-  call(region: string, call: ForwardedCall): Promise<ItemResult | FeedResult>;
+  /** `timeoutMs` replaces the forwarder's default for this call. */
+  call(region: string, call: ForwardedCall, timeoutMs?: number): Promise<ItemResult | FeedResult>;
   close(): void;
 }
 
@@ -55,7 +56,8 @@ export interface ForwarderOptions {
   readonly timeoutMs: number;
 }
 
-export function createForwarder({ runtime, network, addressOf, timeoutMs }: ForwarderOptions): Forwarder {
+export function createForwarder(options: ForwarderOptions): Forwarder {
+  const { runtime, network, addressOf } = options;
   const callers = new Map<string, Promise<Caller>>();
   let isClosed = false;
   const connect = (region: string): Promise<Caller> => {
@@ -72,7 +74,7 @@ export function createForwarder({ runtime, network, addressOf, timeoutMs }: Forw
     return new Caller(runtime, await network.connect(address), onClosed);
   };
   // Where nobody answers, systems try to connect for minutes.
-  const inTime = (connecting: Promise<Caller>): Promise<Caller> =>
+  const inTime = (connecting: Promise<Caller>, timeoutMs: number): Promise<Caller> =>
     new Promise((resolve, reject) => {
       const cancel = runtime.after(timeoutMs, () => reject(new NoResponseError('no connection in time')));
       connecting.then(resolve, reject).finally(cancel);
@@ -86,13 +88,13 @@ export function createForwarder({ runtime, network, addressOf, timeoutMs }: Forw
     );
   };
   return {
-    async call(region, call) {
+    async call(region, call, timeoutMs = options.timeoutMs) {
       if (isClosed) throw unavailable(region);
       const connecting = callers.get(region) ?? connect(region);
       const startMs = runtime.monotonicMs();
       let outcome: Outcome;
       try {
-        const caller = await inTime(connecting);
+        const caller = await inTime(connecting, timeoutMs);
         const leftMs = Math.max(0, timeoutMs - (runtime.monotonicMs() - startMs));
         outcome = (await caller.call(call, leftMs)) as Outcome;
       } catch {

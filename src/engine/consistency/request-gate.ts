@@ -15,7 +15,6 @@ import {
 } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Partition } from '../../partition/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { RequestContext, ResultHead } from '../engine.ts';
 
@@ -57,26 +56,6 @@ export function atItsLevel<R extends RequestContext>(state: AccountState, read: 
 export function sessionDemand(record: PartitionRecord, context: RequestContext): VersionVector | undefined {
   if (context.sessionToken === undefined || context.sessionToken === '') return undefined;
   return parseSessionTokens(context.sessionToken, [record.id, ...record.parents]);
-}
-
-/** Waits for `demand`, at most `timeoutMs`; false when the partition did not get there. */
-export async function waitFor(
-  runtime: Runtime,
-  partition: Partition,
-  demand: VersionVector,
-  timeoutMs: number,
-): Promise<boolean> {
-  const covering = partition.covering(demand);
-  if (covering === undefined) return true;
-  const reached = covering.promise.then(() => true);
-  let cancel: () => void = () => undefined;
-  const tooLate = new Promise<false>((resolve) => {
-    cancel = runtime.after(timeoutMs, () => resolve(false));
-  });
-  const isReached = await Promise.race([reached, tooLate]);
-  cancel();
-  if (!isReached) covering.cancel();
-  return isReached;
 }
 
 /**

@@ -5,7 +5,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Partition, SourceView } from '../../partition/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import { type QuerySource } from '../../scan/index.ts';
+import type { QuerySource } from '../../scan/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import {
   beginEnvironment,
@@ -42,7 +42,7 @@ import {
 import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
-import { tooLate } from '../requests/deadlines.ts';
+import { beginPace, type Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
@@ -78,23 +78,7 @@ const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 const PAGE_BYTES_MAX = ANSWER_BYTES_MAX - 256;
 /** Ranges that a page reads at most: each adds its session token to the answer's header. */
 const RANGES_MAX = 64;
-/**
- * A scan that finds little gives what it has, and a continuation, after this share of an operation's
- * time.
- */
-const PAGE_TIME_SHARE = 0.6;
-/** The same for looking up what an index finds, of a page that could do without. */
-const GATHERING_TIME_SHARE = 0.3;
 const LIST: QuerySpec = { query: 'SELECT * FROM c', parameters: [] };
-
-/** What bounds one request's work. */
-interface Pace {
-  readonly startMs: number;
-  /** Lets others have their turn; rejects when nobody waits for the answer any more. */
-  readonly turn: () => Promise<void>;
-  readonly isOverdue: () => boolean;
-  readonly isLate: () => boolean;
-}
 
 /** A page in the making. */
 interface Page {
@@ -142,11 +126,10 @@ export class Feeds {
 
   async #run(request: QueryRequest, call: ForwardedCall): Promise<FeedResult> {
     const { directory, containers, runtime, seal } = this.#options;
-    const startMs = runtime.monotonicMs();
     const handle = containers.owner(request.path);
     checkConsistency(directory.state, request.consistency);
     checkIntendedContainer(handle, request);
-    const pace = this.#paceFrom(startMs);
+    const pace = beginPace(this.#options, this.#turns.begin());
     const compiled = await compiledFor(request.spec, handle, pace.turn);
     const compiledMs = runtime.monotonicMs();
     // Code that never ran before is slow: all of a first query in one turn is long, however small it is.
@@ -186,12 +169,12 @@ export class Feeds {
       const parts: Part[] = [];
       for (const record of step.records) {
         const partition = await containers.partition(handle, record);
-        if (answer === undefined || page.rows.length === 0) {
+        if (!isReached(record, partition, request)) {
+          // The next page waits for this range, or goes where it can be read; this one has something to show.
+          if (answer !== undefined && page.rows.length > 0) return answer;
           const elsewhere = await this.#reach(handle, record, partition, request, call);
           if (elsewhere !== undefined) return elsewhere;
-        } else if (!isReached(record, partition, request)) {
-          // The next page waits for this range, or goes where it can be read; this one has something to show.
-          return answer;
+          pace.resume();
         }
         parts.push({ record, partition });
       }
@@ -205,7 +188,7 @@ export class Feeds {
         headOf(directory.state, handle, record, partition, page.charge),
       );
       page.tokens.push(...heads.map(({ sessionToken }) => sessionToken));
-      const times = { startMs, compiledMs, endMs: runtime.monotonicMs() };
+      const times = { startMs: pace.startMs, compiledMs, endMs: runtime.monotonicMs() };
       const rest = { startedMs: environment.startedMs, segments: segmentsOf(left) };
       answer = {
         ...(heads[0] as ResultHead),
@@ -263,18 +246,6 @@ export class Feeds {
     return isApart || isNarrower ? scope : scopeOf(handle, request, key);
   }
 
-  #paceFrom(startMs: number): Pace {
-    const { runtime, operationTimeoutMs } = this.#options;
-    const turn = this.#turns.begin();
-    const used = () => (runtime.monotonicMs() - startMs) / operationTimeoutMs;
-    return {
-      startMs,
-      turn: () => (used() > 1 ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
-      isOverdue: () => used() > PAGE_TIME_SHARE,
-      isLate: () => used() > GATHERING_TIME_SHARE,
-    };
-  }
-
   async #notServable(
     { record, search }: ContainerHandle,
     spec: QuerySpec,
@@ -304,11 +275,10 @@ export class Feeds {
   ): Promise<FeedResult | undefined> {
     const { items } = this.#options;
     const demand = sessionDemand(record, request);
-    if (demand === undefined || (await items.reach(partition, demand))) return undefined;
-    const place = { handle, record, partition };
-    return items.forwardOrRefuse(place, demand, (forwarder, region) =>
-      forwarder.call(region, call),
-    ) as Promise<FeedResult>;
+    if (demand === undefined) return undefined;
+    const outcome = await items.reach({ partition, demand, request, call });
+    if (outcome === false) throw items.sessionNotAvailable({ handle, record, partition });
+    return outcome === true ? undefined : (outcome as FeedResult);
   }
 
   /** A part of the page, of which it notes what somebody wants to know. */

@@ -2,10 +2,10 @@
  * Point operations on items. Each resolves its container and partition, passes the gate, and hands the
  * partition a decision to take atomically against the newest state.
  */
-import { type Directory, demandWriteRole, type PartitionRecord } from '../../account/index.ts';
+import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
-import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { epkOf, etagOf, type HeldItem, idIn, itemKey, Partition } from '../../partition/index.ts';
 import {
   completeKey,
@@ -21,17 +21,18 @@ import type { Runtime } from '../../runtime/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { isGone, throughSplits } from '../catalog/region-partitions.ts';
-import type { Forwarder } from '../consistency/forwarding.ts';
-import { hedgedRequest } from '../consistency/hedged-request.ts';
-import type { LevelGate } from '../consistency/level-gate.ts';
 import {
   checkConsistency,
   checkIntendedContainer,
   headOf,
-  regionsThatLead,
   sessionDemand,
-  waitFor,
 } from '../consistency/request-gate.ts';
+import {
+  awaitSession,
+  type SessionOutcome,
+  type SessionWait,
+  type SessionWaitOptions,
+} from '../consistency/session-wait.ts';
 import type {
   IndexingChoice,
   ItemResult,
@@ -58,16 +59,8 @@ import {
 import { isByRid, keyByRid } from './item-rid.ts';
 import { PatchCondition, YieldingWrites } from './patch-condition.ts';
 
-export interface ItemOperationsOptions {
-  readonly runtime: Runtime;
-  readonly region: string;
-  readonly directory: Directory;
+export interface ItemOperationsOptions extends SessionWaitOptions {
   readonly containers: Containers;
-  /** Undefined for an engine that answers forwarded requests: those go no further. */
-  readonly forwarder: Forwarder | undefined;
-  readonly gate: LevelGate;
-  /** How long a request waits for its session token before another region is asked, in milliseconds. */
-  readonly sessionTimeoutMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
   readonly backpressureTimeoutMs: number;
   /** Upper bound of every operation, in milliseconds. */
@@ -83,9 +76,6 @@ interface ItemLocation {
   readonly partition: Partition;
   readonly key: string;
 }
-
-/** Why another region cannot tell; `OwnerNotFound`: it has not heard of the container yet. */
-const NO_ANSWER: readonly ErrorCode[] = ['ServiceUnavailable', 'ReadSessionNotAvailable', 'OwnerNotFound'];
 
 const NOT_THERE = 'Entity with the specified id does not exist in the system.';
 
@@ -113,9 +103,10 @@ export class ItemOperations {
   #readFrom(place: ItemLocation, target: ItemTarget): ItemResult | Promise<ItemResult> {
     const demand = sessionDemand(place.record, target);
     if (demand !== undefined && !place.partition.vector.coversAll(demand)) {
-      return this.#readLater(place, target).catch((error: unknown) => {
+      const dated = this.#dated(target);
+      return this.#readLater(place, dated, demand).catch((error: unknown) => {
         if (!isGone(error)) throw error;
-        return this.read(target);
+        return this.read(dated);
       });
     }
     if (!isByRid(place.handle, target)) return this.#readHere(place, target);
@@ -129,38 +120,29 @@ export class ItemOperations {
     return settled.then(() => this.#readAnswer(place, target, item));
   }
 
-  async #readLater(place: ItemLocation, target: ItemTarget): Promise<ItemResult> {
-    const demand = sessionDemand(place.record, target);
-    if (demand === undefined || (await this.reach(place.partition, demand))) {
-      this.#options.containers.requireOpen(place.handle, place.record, place.partition);
-      return this.#readFrom(place, target);
-    }
-    return this.forwardOrRefuse(place, demand, (forwarder, region) =>
-      forwarder.call(region, { kind: 'read', request: target }),
-    ) as Promise<ItemResult>;
+  async #readLater(place: ItemLocation, request: ItemTarget, demand: VersionVector): Promise<ItemResult> {
+    const { handle, record, partition } = place;
+    const outcome = await this.reach({ partition, demand, request, call: { kind: 'read', request } });
+    if (outcome === false) throw this.sessionNotAvailable(place);
+    if (outcome !== true) return outcome as ItemResult;
+    this.#options.containers.requireOpen(handle, record, partition);
+    return this.#readFrom(place, request);
   }
 
-  /** Waits for a session token's demand; false when the partition did not get there, or never will. */
-  async reach(partition: Partition, demand: VersionVector): Promise<boolean> {
-    const { runtime, gate, sessionTimeoutMs } = this.#options;
-    if (gate.isLost(partition.number, demand)) return false;
-    return waitFor(runtime, partition, demand, sessionTimeoutMs);
+  /** Fixes the start of a request's deadline, so that a wait that restarts after a split keeps it. */
+  #dated<R extends RequestContext>(request: R): R {
+    return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
   }
 
-  /** Asks the others, whoever is ahead first; the token cannot be served (404/1002) when none can answer. */
-  async forwardOrRefuse<T>(
-    place: Omit<ItemLocation, 'key'>,
-    demand: VersionVector,
-    ask?: (forwarder: Forwarder, region: string) => Promise<T>,
-  ): Promise<T> {
-    const { runtime, forwarder, directory, region, gate } = this.#options;
-    if (ask !== undefined && forwarder !== undefined && !gate.isLost(place.partition.number, demand)) {
-      const others = regionsThatLead(directory.state, region, place.partition.vector, demand);
-      const asks = others.map((other) => () => ask(forwarder, other));
-      const answer = await hedgedRequest(runtime, asks, NO_ANSWER);
-      if (answer !== undefined) return answer;
-    }
-    throw new ResultError(
+  /** Waits for a session token's demand: see `awaitSession`. */
+  reach(wait: SessionWait): Promise<SessionOutcome> {
+    return awaitSession(this.#options, wait);
+  }
+
+  /** The refusal (404/1002) of a request whose session token no region could serve in time. */
+  sessionNotAvailable(place: Omit<ItemLocation, 'key'>): ResultError {
+    const { directory } = this.#options;
+    return new ResultError(
       'ReadSessionNotAvailable',
       'The read session is not available for the input session token.',
       headOf(directory.state, place.handle, place.record, place.partition, LOOKUP_CHARGE),
@@ -363,7 +345,7 @@ export class ItemOperations {
     const demand = directory.state.multipleWriteRegions ? sessionDemand(record, context) : undefined;
     const isAtHand = partition instanceof Partition && demand === undefined && backpressure() === undefined;
     if (isAtHand) return { handle, record, partition, key };
-    return this.#waitForWrite({ handle, record, key }, partition, demand);
+    return this.#waitForWrite({ handle, record, key }, partition, demand, context);
   }
 
   /**
@@ -383,6 +365,7 @@ export class ItemOperations {
       { handle, record, key: itemKey(epk, '') },
       partition,
       sessionDemand(record, context),
+      context,
     );
   }
 
@@ -390,16 +373,19 @@ export class ItemOperations {
     where: Omit<ItemLocation, 'partition'>,
     opening: Partition | Promise<Partition>,
     demand: VersionVector | undefined,
+    context: RequestContext,
   ): Promise<ItemLocation> {
     const { runtime, backpressure, backpressureTimeoutMs } = this.#options;
     let place = { ...where, partition: await opening };
     if (demand !== undefined) {
-      const isReached = await this.reach(place.partition, demand).catch(async (error: unknown) => {
+      const request = this.#dated(context);
+      const reach = () => this.reach({ partition: place.partition, demand, request });
+      const isReached = await reach().catch(async (error: unknown) => {
         if (!isGone(error)) throw error;
         place = await this.#follow(place);
-        return this.reach(place.partition, demand);
+        return reach();
       });
-      if (!isReached) return this.forwardOrRefuse(place, demand);
+      if (!isReached) throw this.sessionNotAvailable(place);
     }
     const waiting = backpressure();
     if (waiting !== undefined) await withinTimeout(runtime, waiting, backpressureTimeoutMs);

@@ -60,7 +60,10 @@ export class TimedItems implements Items {
       if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
       const served = atItsLevel(directory.state, target);
       const news = this.#options.news.awaited(served);
-      answer = news === undefined ? this.#inner.read(served) : news.then(() => this.#inner.read(served));
+      answer =
+        news === undefined
+          ? this.#inner.read(served)
+          : news.then(() => this.#inner.read({ ...served, requestedAtMs: startMs }));
     } catch (error) {
       this.#reads.failed(runtime.monotonicMs() - startMs, error);
       throw ranges.outwardFailure(error, target);
@@ -71,15 +74,15 @@ export class TimedItems implements Items {
   }
 
   list(scope: FeedScope): Promise<FeedResult> {
-    return this.run('list', scope, (inward) => this.#inner.list(inward), true);
+    return this.run('list', this.dated(scope), (inward) => this.#inner.list(inward), true);
   }
 
   query(request: QueryRequest): Promise<FeedResult> {
-    return this.run('query', request, (inward) => this.#inner.query(inward), true);
+    return this.run('query', this.dated(request), (inward) => this.#inner.query(inward), true);
   }
 
   changes(request: ChangeRequest): Promise<ChangeResult> {
-    return this.run('changes', request, (inward) => this.#inner.changes(inward), true);
+    return this.run('changes', this.dated(request), (inward) => this.#inner.changes(inward), true);
   }
 
   create(write: ItemWrite): Promise<ItemResult> {
@@ -135,7 +138,7 @@ export class TimedItems implements Items {
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
     const answering = this.#isOver(request)
       ? Promise.reject(tooLateToBegin(deadlines.lengthMs))
-      : (news.awaited(served)?.then(() => begin(served)) ?? begin(served));
+      : (news.awaited(served)?.then(() => begin({ ...served, requestedAtMs: startMs })) ?? begin(served));
     return this.#inTime(meter.of(operation), startMs, answering, request);
   }
 

@@ -46,6 +46,8 @@ import { StabilityTable } from './stability-table.ts';
 const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
 const COLLECT_EVERY_MS = 1000;
 const SESSION_TIMEOUT_MS = 1000;
+/** Share of the operation timeout after which a session wait ends, so that 404/1002 comes before 408. */
+const SESSION_DEADLINE_SHARE = 0.98;
 const FORWARD_TIMEOUT_MS = 2000;
 const BACKPRESSURE_TIMEOUT_MS = 5000;
 const OPERATION_TIMEOUT_MS = 5000;
@@ -145,6 +147,7 @@ class RegionNode implements Region {
         if (!this.#isStopped) onFailed(reason);
       },
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      sessionDeadlineMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * SESSION_DEADLINE_SHARE,
       clockCheck: () => this.#clock.checking,
       backpressureTimeoutMs: BACKPRESSURE_TIMEOUT_MS,
     });

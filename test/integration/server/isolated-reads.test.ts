@@ -29,8 +29,8 @@ test('with a token that nobody within reach can serve is 404/1002, however many 
   for (let time = 0; time < 2; time++) {
     const [code, ms] = await refused('F', { sessionToken });
     expect(code).toBe('ReadSessionNotAvailable');
-    expect(ms).toBeGreaterThanOrEqual(1_000);
-    expect(ms).toBeLessThan(4_500);
+    expect(ms).toBeGreaterThanOrEqual(4_800);
+    expect(ms).toBeLessThan(5_100);
   }
 });
 

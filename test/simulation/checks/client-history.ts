@@ -101,8 +101,32 @@ export function judgeHistory(records: readonly OperationRecord[], judgement: His
   judgeDeletes(records, judgement);
   const asked = valuesAsked(records);
   for (const record of records) {
-    if (record.request.kind === 'read' && isPromise(record, judgement)) judgeRead(record, judgement, asked);
+    if (!isPromise(record, judgement)) continue;
+    if (record.request.kind === 'read') judgeRead(record, judgement, asked);
+    judgeSessionRefusal(record, judgement);
   }
+}
+
+/** The operation timeout, less room for a clock that runs fast. */
+const SESSION_WAIT_MS_MIN = 4_500;
+
+/**
+ * Real clients drop their token on 404/1002. So a region may refuse only while it lacks the token's writes,
+ * and before the deadline only if they never arrive.
+ */
+function judgeSessionRefusal(record: OperationRecord, { ledger, violations }: HistoryJudgement): void {
+  const { outcome, request } = record;
+  if (outcome?.kind !== 'refused' || outcome.code !== 'ReadSessionNotAvailable') return;
+  const demand = demandOf(request.sessionToken ?? '', record.rangeId) ?? new VersionVector();
+  const covering = ledger.log(record.region, record.partition).firstCovering(demand);
+  if (covering === undefined) return;
+  const waitedMs = record.completedAtMs - record.invokedAtMs;
+  if (covering > record.tailAfter && waitedMs >= SESSION_WAIT_MS_MIN) return;
+  const state = `at LSN ${record.tailAfter}; LSN ${covering} covers [${demand}]`;
+  violations.report(
+    'I11 session token promise',
+    `${describe(record)} was refused after ${waitedMs} ms ${state}`,
+  );
 }
 
 /** Values that clients asked to be written. */

@@ -72,7 +72,7 @@ const PARTITIONS = [1, 2] as const;
 const GOSSIP_MS = 400;
 const COLLECT_MS = 400;
 const SYNC_MS_MAX = 8;
-const SESSION_TIMEOUT_MS = 1_000;
+const SESSION_TIMEOUT_MS = 5_000;
 const MARK_AGE_MS = 1_500;
 
 /** What a region's machine keeps when the power goes. */

@@ -1,0 +1,38 @@
+import type { Runtime } from '../../runtime/index.ts';
+import { tooLate } from './deadlines.ts';
+
+/** A scan that finds little returns what it has, and a continuation, after this share of its time. */
+const PAGE_TIME_SHARE = 0.6;
+/** Optional index lookups end after this share. */
+const GATHERING_TIME_SHARE = 0.3;
+
+/** The time budget of one page of a query, list or change feed. */
+export interface Pace {
+  readonly startMs: number;
+  /** Yields to other requests; rejects once the operation has timed out. */
+  readonly turn: () => Promise<void>;
+  readonly isOverdue: () => boolean;
+  readonly isLate: () => boolean;
+  /** After a wait for replication, shares count from now: otherwise a late page would come back empty. */
+  readonly resume: () => void;
+}
+
+/** Starts a page's time budget now. */
+export function beginPace(
+  { runtime, operationTimeoutMs }: { readonly runtime: Runtime; readonly operationTimeoutMs: number },
+  turn: () => Promise<void>,
+): Pace {
+  const startMs = runtime.monotonicMs();
+  const endMs = startMs + operationTimeoutMs;
+  let fromMs = startMs;
+  const hasUsed = (share: number) => runtime.monotonicMs() > fromMs + share * (endMs - fromMs);
+  return {
+    startMs,
+    turn: () => (hasUsed(1) ? Promise.reject(tooLate(operationTimeoutMs)) : turn()),
+    isOverdue: () => hasUsed(PAGE_TIME_SHARE),
+    isLate: () => hasUsed(GATHERING_TIME_SHARE),
+    resume: () => {
+      fromMs = runtime.monotonicMs();
+    },
+  };
+}
