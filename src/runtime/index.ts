@@ -13,12 +13,12 @@ export type {
   HttpRequest,
   HttpResponse,
 } from './http/http.ts';
+export { HttpProxy, unproxied } from './http/http-proxy.ts';
 export { listenHttp } from './http/node-http.ts';
 export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';
-export { listenTcpProxy, type TcpProxy } from './net/tcp-proxy.ts';
 export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export {

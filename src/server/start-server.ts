@@ -17,7 +17,6 @@ import {
   type Disk,
   type HttpListener,
   listenHttp,
-  listenTcpProxy,
   type Runtime,
 } from '../runtime/index.ts';
 import { DataDirectory, DataDirectoryError } from './deployment/data-directory.ts';
@@ -26,6 +25,7 @@ import { LocalDeployment } from './deployment/local-deployment.ts';
 import { ProcessDeployment } from './deployment/process-deployment.ts';
 import { loadCertificate, type ServerCertificate } from './listeners/certificates.ts';
 import { endpointsFor, urlHost } from './listeners/endpoints.ts';
+import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { BODY_BYTES_MAX } from './listeners/limits.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
@@ -177,26 +177,21 @@ class Server {
       }),
       log: terminal.log,
     });
-    // The regions finish their requests in flight while the proxy still carries the answers.
-    let closeProxy: (() => Promise<void>) | undefined;
+    const endpoint = createGlobalEndpoint({ runtime, host, regionPort: () => deployment.foremostPort() });
+    let global: HttpListener | undefined;
     this.#closers.push(
       async () => {
-        await deployment.close();
-        await closeProxy?.();
+        // The regions finish their requests in flight while the global endpoint still carries the answers.
+        await Promise.all([global?.close(), deployment.close()]);
+        endpoint.close();
       },
       () => this.#closeListeners(),
     );
     this.#ports = () => deployment.places();
     await deployment.open();
-    const target = () => {
-      const foremost = deployment.foremostPort();
-      return foremost === undefined
-        ? undefined
-        : { host: host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host, port: foremost };
-    };
-    const proxy = await listenTcpProxy({ host, port, target });
-    closeProxy = () => proxy.close();
-    return { deployment, globalPort: proxy.port };
+    const { handle: handler, refuse } = endpoint;
+    global = await listenHttp({ host, port, handler, refuse, tls, bodyBytesMax: BODY_BYTES_MAX });
+    return { deployment, globalPort: global.port };
   }
 
   #portOf(region: string): number {

@@ -203,8 +203,6 @@ test('connections to the global endpoint leave a region that is taken offline', 
   try {
     expect(await listed()).toEqual(others);
     expect((await asking.read(DOCS, 'one')).status).toBe(200);
-    // Told once to go elsewhere, it gets there by the same address.
-    expect((await reading.read(DOCS, 'one')).status).toBe(403);
     expect((await reading.read(DOCS, 'one')).status).toBe(200);
   } finally {
     for (const each of [asking, reading]) each.close();

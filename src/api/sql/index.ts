@@ -1,5 +1,5 @@
 /** The SQL (NoSQL) API: translates HTTP requests into engine calls, and results into HTTP responses. */
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
-export { createRefusal } from './http/refusal.ts';
+export { createHttpRefusal, createRefusal } from './http/refusal.ts';
 export { createSqlApi, type SqlApi, type SqlApiOptions } from './sql-api.ts';

@@ -16,6 +16,7 @@ import {
   type Network,
   onParentGone,
   readFirstInputLine,
+  unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { endpointsFor } from '../listeners/endpoints.ts';
@@ -159,7 +160,7 @@ class RegionProcess {
     this.#listener = await listenHttp({
       host,
       port,
-      handler: handle,
+      handler: (request) => handle(unproxied(request)),
       refuse,
       tls,
       bodyBytesMax: BODY_BYTES_MAX,

@@ -351,9 +351,8 @@ export class LocalRegion {
   }
 
   /**
-   * The global endpoint may have passed this connection on while the region was the foremost. So the account
-   * document, by which clients find the others, is still given; and the connection ends, so that the next one
-   * is passed elsewhere.
+   * A region that has left still serves the account document, by which clients find the other regions. It
+   * refuses everything else, and closes the connection.
    */
   async #seeOff(request: HttpRequest, open: Open | undefined): Promise<HttpResponse> {
     const isForAccount = request.method === 'GET' && request.target === '/';

@@ -1,0 +1,58 @@
+/** The outgoing half of a reverse proxy between processes of one machine. */
+import { Agent, type IncomingMessage, request as sendRequest } from 'node:http';
+import type { HttpRequest, HttpResponse } from './http.ts';
+import { KEEP_ALIVE_MS } from './http-response-writer.ts';
+
+/** Marks a request that reached the proxy over TLS. It grants nothing: it picks the scheme of URLs. */
+const TLS_HEADER = 'x-orrery-tls';
+const RESPONSE_HEADER_BYTES_MAX = 16 << 20;
+/** Headers that describe one connection or its framing: each hop writes its own. */
+const PER_HOP = new Set([
+  'connection',
+  'keep-alive',
+  'content-length',
+  'transfer-encoding',
+  'expect',
+  'upgrade',
+]);
+
+/** Passes whole requests on over pooled connections. */
+export class HttpProxy {
+  // Idle connections are closed here first, so that no request meets one that the server is closing.
+  readonly #agent = new Agent({ keepAlive: true, timeout: KEEP_ALIVE_MS / 2 });
+
+  /** Sends the request once; rejects with the platform's error when no complete response comes. */
+  forward(request: HttpRequest, to: { readonly host: string; readonly port: number }): Promise<HttpResponse> {
+    const { method, target: path, body } = request;
+    const headers = Object.fromEntries(
+      Object.entries(request.headers).filter(([name]) => !PER_HOP.has(name)),
+    );
+    headers['content-length'] = String(body.length);
+    if (request.secure) headers[TLS_HEADER] = '1';
+    const connection = { ...to, agent: this.#agent, maxHeaderSize: RESPONSE_HEADER_BYTES_MAX };
+    return new Promise((resolve, reject) => {
+      sendRequest({ ...connection, method, path, headers, setHost: false })
+        .on('response', (message) => resolve(readResponse(message)))
+        .on('error', reject)
+        .end(body);
+    });
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+}
+
+/** The request as its client sent it, whether or not it came through an `HttpProxy`. */
+export function unproxied(request: HttpRequest): HttpRequest {
+  return request.headers[TLS_HEADER] === undefined ? request : { ...request, secure: true };
+}
+
+async function readResponse(message: IncomingMessage): Promise<HttpResponse> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of message) chunks.push(chunk);
+  const headers = Object.entries(message.headers)
+    .filter(([name]) => !PER_HOP.has(name) && name !== 'date')
+    .flatMap(([name, value]) => [name, String(value)]);
+  return { status: message.statusCode ?? 502, headers, body: Buffer.concat(chunks) };
+}

@@ -1,0 +1,45 @@
+import { createHttpRefusal, createRefusal } from '../../api/sql/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { HttpProxy, type Runtime } from '../../runtime/index.ts';
+import type { RegionHandlers } from './region-listeners.ts';
+
+export interface GlobalEndpointOptions {
+  readonly runtime: Runtime;
+  /** The address on which the regions listen. */
+  readonly host: string;
+  /** The port of the first serving region by failover priority; undefined when none serves. */
+  readonly regionPort: () => number | undefined;
+}
+
+const LOOPBACK_OF_WILDCARD: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
+
+/**
+ * The global endpoint under `--isolation process`. It picks the region for each request, not for each
+ * connection: clients keep connections alive across failovers, and fall back to this endpoint for writes.
+ */
+export function createGlobalEndpoint(options: GlobalEndpointOptions): RegionHandlers & { close(): void } {
+  const { runtime, regionPort } = options;
+  const host = LOOPBACK_OF_WILDCARD[options.host] ?? options.host;
+  const proxy = new HttpProxy();
+  const unavailable = createRefusal(runtime, new DatabaseError('ServiceUnavailable', 'No region answers.'));
+  const interrupted = createRefusal(
+    runtime,
+    new DatabaseError(
+      'RequestTimeout',
+      'The region stopped answering; whether a write took effect is unknown.',
+    ),
+  );
+  return {
+    handle(request) {
+      const port = regionPort();
+      if (port === undefined) return unavailable(request);
+      return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
+        // Clients repeat a request after 503, so a write that may have been applied must not get one.
+        const hadNoEffect = request.method === 'GET' || error.code === 'ECONNREFUSED';
+        return hadNoEffect ? unavailable(request) : interrupted(request);
+      });
+    },
+    refuse: createHttpRefusal(runtime),
+    close: () => proxy.close(),
+  };
+}
