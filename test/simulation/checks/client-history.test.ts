@@ -26,9 +26,11 @@ interface Telling {
   readonly wipedAtMs: number;
   readonly readAtMs: readonly [from: number, to: number];
   readonly value: string;
+  /** Replaces fields of the read's record. */
+  readonly change?: object;
 }
 
-async function judge({ followedAtMs, wipedAtMs, readAtMs, value }: Telling): Promise<string[]> {
+async function judge({ followedAtMs, wipedAtMs, readAtMs, value, change }: Telling): Promise<string[]> {
   let nowMs = followedAtMs;
   const violations = new Violations(() => nowMs);
   const lifetimes = new Lifetimes(drawSwarm(new SeededRandom(1), SCALES.small));
@@ -47,7 +49,7 @@ async function judge({ followedAtMs, wipedAtMs, readAtMs, value }: Telling): Pro
   // Lost with the disk, and promised by nobody who is still there.
   const lost = { ...recordOf('upsert', 'v2', [2, 3]), region: 'wiped', outcome: undefined };
   const read = { ...recordOf('read', undefined, readAtMs), outcome: { kind: 'ok', etag, value, token: '' } };
-  judgeHistory([written, lost, read] as OperationRecord[], {
+  judgeHistory([written, lost, { ...read, ...change }] as OperationRecord[], {
     mustLast: () => true,
     ledger,
     violations,
@@ -97,4 +99,17 @@ test.each([
   ['nobody ever asked for the value', { value: 'v3' }],
 ])('a strange answer is found when %s', async (_, change) => {
   expect(await judge({ ...LAST_MOMENTS, ...change })).toEqual(['a read shows what the region had']);
+});
+
+test.each([
+  ['before the deadline, of a write that arrives later', 1, 0, 3_000, true],
+  ['at the deadline, of a write that the region has', 1, 1, 4_900, true],
+  ['at the deadline, of a write that arrives later', 1, 0, 4_900, false],
+  ['at once, of a write that is lost', 2, 1, 0, false],
+])('404/1002 %s', async (_, n, tailAfter, ms, isViolation) => {
+  const readAtMs = [0, ms] as const;
+  const request = { ...recordOf('read', undefined, readAtMs).request, sessionToken: `0:1#${n}#1=${n}` };
+  const change = { request, tailAfter, outcome: { kind: 'refused', code: 'ReadSessionNotAvailable' } };
+  const found = await judge({ ...LAST_MOMENTS, readAtMs, change });
+  expect(found).toEqual(isViolation ? ['I11 session token promise'] : []);
 });
