@@ -21,7 +21,7 @@ export class StoreDamagedError extends StoreFailedError {
   override name = 'StoreDamagedError';
 }
 
-/** A newer program wrote the store. Nothing is damaged, so nothing may be destroyed. */
+/** A newer version wrote the store. It is not corrupt and must not be destroyed. */
 export class StoreVersionError extends Error {
   override name = 'StoreVersionError';
 }
