@@ -4,6 +4,9 @@ const project = (name: string, include: string[], extra: Record<string, unknown>
   test: { name, include, environment: 'node', ...extra },
 });
 
+/** Tests allocate many short-lived objects: with more room, the garbage collector runs less often. */
+const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=16', '--max-semi-space-size=64'];
+
 // Each kind of test has its own files and time limit; see CONTRIBUTING.md.
 export default defineConfig({
   test: {
@@ -12,7 +15,8 @@ export default defineConfig({
     projects: [
       // Generous: what hangs is found all the same, and a loaded machine fails nothing.
       project('unit', ['src/**/*.test.ts', 'test/{integration,semantics,checkers}/**/*.test.ts'], {
-        setupFiles: ['test/kit/properties.ts'],
+        setupFiles: ['test/kit/properties.ts', 'test/kit/byte-equality.ts'],
+        execArgv: LARGE_YOUNG_GENERATION,
         // Modules keep nothing but caches, so files may share them: to load them for each doubles the time.
         isolate: false,
         testTimeout: 60_000,
@@ -21,8 +25,7 @@ export default defineConfig({
       project('tidy', ['test/tidy.test.ts']),
       project('sim', ['test/simulation/**/*.test.ts'], {
         isolate: false,
-        // Worlds make much that is soon forgotten: with room for it, it need not be looked through so often.
-        execArgv: ['--min-semi-space-size=16', '--max-semi-space-size=64'],
+        execArgv: LARGE_YOUNG_GENERATION,
         testTimeout: 600_000,
       }),
       project('e2e', ['test/e2e/**/*.test.ts'], {

@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { runs } from '../../test/kit/properties.ts';
 import { ArrayTable, Deployment } from '../../test/kit/replication-deployment.ts';
 import { undemanding } from '../../test/kit/undemanding-levels.ts';
 import { PERFECT_LINK } from '../../test/simulation/environment/simulated-network.ts';
@@ -403,7 +404,7 @@ describe('trouble', () => {
     await replication.close();
   });
 
-  const seeds = Array.from({ length: 12 }, (_, seed) => seed);
+  const seeds = Array.from({ length: runs(12) }, (_, seed) => seed);
   test.each(seeds)('links that cut, delay, repeat and reorder, regions that crash: seed %i', async (seed) => {
     const names = ['A', 'B', 'C', 'D', 'E'].slice(0, 3 + (seed % 3));
     const deployment = await Deployment.start({

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { seeds } from '../../test/kit/properties.ts';
 import { OrderedTree, type TreeRoot, treeGet, treeScan } from './ordered-tree.ts';
 
 /** A small linear congruential generator: the same story for the same seed. */
@@ -14,7 +15,7 @@ const key = (n: number) => Buffer.from(String(n).padStart(5, '0'));
 const EVERYTHING = { from: Buffer.from('0'), to: Buffer.from(':'), reverse: false };
 const story = (root: TreeRoot) => treeScan(root, EVERYTHING, 1e9).map(([k, v]) => `${k}=${v}`);
 
-test.each([1, 2, 3])('every snapshot of a growing and shrinking tree keeps its story (seed %i)', (seed) => {
+test.each(seeds(3))('every snapshot of a growing and shrinking tree keeps its story (seed %i)', (seed) => {
   const next = numbers(seed);
   const tree = new OrderedTree();
   const model = new Map<string, string>();

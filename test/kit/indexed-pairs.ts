@@ -23,10 +23,10 @@ export class IndexedPairs {
     this.begins(source);
   }
 
-  /** At the end of the file. `usual`: how many there are at the least with the seeds of every day. */
-  testCount(usual: number): void {
-    test(`at least ${runs(usual)} comparisons with a scan read an index`, () => {
-      expect(this.#count).toBeGreaterThanOrEqual(runs(usual));
+  /** At the end of the file. `full`: the least count with the full number of seeds. */
+  testCount(full: number): void {
+    test(`at least ${runs(full)} comparisons with a scan read an index`, () => {
+      expect(this.#count).toBeGreaterThanOrEqual(runs(full));
     });
   }
 }

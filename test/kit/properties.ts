@@ -1,19 +1,21 @@
 /*
  * Property tests draw the same examples each time, so that a test run says something about the change and not
- * about luck. To look further than that:
+ * about luck. Each test states its full number of examples. `npm test` draws a quarter of them, and
+ * `npm run test:long` all. To look further than that:
  *
  *   ORRERY_PROPERTY_SEED=random ORRERY_PROPERTY_RUNS=100 npx vitest run --project unit src/merge
  */
 import fc from 'fast-check';
 
 const DEFAULT_SEED = 20_261_123;
+const DEFAULT_FACTOR = 0.25;
 
 const seed = process.env.ORRERY_PROPERTY_SEED;
-const factor = Number(process.env.ORRERY_PROPERTY_RUNS ?? 1);
+const factor = Number(process.env.ORRERY_PROPERTY_RUNS ?? DEFAULT_FACTOR);
 
 fc.configureGlobal({
   ...(seed === 'random' ? {} : { seed: Number(seed ?? DEFAULT_SEED) }),
-  numRuns: 100 * factor,
+  numRuns: runs(100),
 });
 
 /** Tests that draw by themselves count their seeds from here; the name of one that fails says its seed. */
@@ -21,11 +23,11 @@ const firstSeed =
   seed === 'random' ? Math.floor(Math.random() * 1_000_000_000) : seed === undefined ? 1 : Number(seed);
 
 /** Seeds for such tests: the same as every day, unless others are asked for. */
-export function seeds(usual: number): number[] {
-  return Array.from({ length: runs(usual) }, (_, i) => firstSeed + i);
+export function seeds(full: number): number[] {
+  return Array.from({ length: runs(full) }, (_, i) => firstSeed + i);
 }
 
-/** What to draw where `usual` examples do day by day. */
-export function runs(usual: number): number {
-  return usual * factor;
+/** How many of a test's `full` number of examples this run draws: at least one. */
+export function runs(full: number): number {
+  return Math.ceil(full * factor);
 }

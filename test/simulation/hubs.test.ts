@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import { seeds } from '../kit/properties.ts';
 import { type AccountState, type Directory, findRegion, hubOf } from '../../src/account/index.ts';
 import { type Dot, StabilityTracker, type VersionVector } from '../../src/causality/index.ts';
 import type { Log } from '../../src/log/index.ts';
@@ -167,7 +168,9 @@ function violationIn(decisions: readonly Decision[]): string | undefined {
   return undefined;
 }
 
-const SEEDS = Array.from({ length: 12 }, (_, index) => index + 1);
+const SEEDS = seeds(12);
+/** The search for the planted bug ends with the first of these seeds that shows it. */
+const SEARCHED_SEEDS = Array.from({ length: 12 }, (_, index) => 12 - index);
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -188,6 +191,6 @@ test('hubs decide one after the other, each knowing what those before it decided
 test('a hub that does not wait to have heard of all regions is found', async () => {
   vi.spyOn(StabilityTracker.prototype, 'hasHeardAll').mockReturnValue(true);
   let violation: string | undefined;
-  for (const seed of SEEDS) violation ??= violationIn(await live(seed));
+  for (const seed of SEARCHED_SEEDS) violation ??= violationIn(await live(seed));
   expect(violation).toMatch(/knows nothing|follows one/);
 });

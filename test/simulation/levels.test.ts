@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { runs } from '../kit/properties.ts';
 import type { AccountState } from '../../src/account/index.ts';
 import { DatabaseError } from '../../src/errors/index.ts';
 import {
@@ -121,14 +122,15 @@ const seeds = (count: number) => Array.from({ length: count }, (_, index) => ind
 const answered = (history: readonly RegisterOperation[], kind: 'read' | 'write') =>
   history.filter((one) => one.kind === kind && !one.isVoid && Number.isFinite(one.endMs)).length;
 
-const SEEDS = 12;
+/** Four seeds cover every number of regions from two to five. */
+const SEEDS = Math.max(4, runs(12));
 
 describe('Strong', () => {
   const consistency = { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 } as const;
 
   const stories = [
     ...seeds(SEEDS).map((seed) => ({ seed, regionCount: 2 + (seed % 4) })),
-    ...seeds(3).map((seed) => ({ seed, regionCount: 1 })),
+    ...seeds(runs(3)).map((seed) => ({ seed, regionCount: 1 })),
   ];
 
   test.each(stories)('seed $seed with $regionCount of the regions is linearizable', async (story) => {

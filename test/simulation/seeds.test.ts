@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { runs } from '../kit/properties.ts';
 import { makeProductDeployment } from './environment/product-deployment.ts';
 import { type SimulationOptions, simulate } from './environment/simulation.ts';
 import { SCALES, type Swarm } from './workloads/swarm.ts';
@@ -9,7 +10,7 @@ import { SCALES, type Swarm } from './workloads/swarm.ts';
  */
 
 const REGRESSIONS: readonly number[] = [232, 3855, 93122];
-/** The same for worlds of full size. */
+/** The same for worlds of full size. `npm test` plays the last quarter, `npm run test:long` all of them. */
 const FULL_REGRESSIONS: readonly number[] = [
   119, 140, 314, 705, 88042, 10000746, 10005930, 10007946, 10013566, 10015339, 10019905,
 ];
@@ -23,7 +24,9 @@ test.each(REGRESSIONS)('every promise holds under faults: seed %i', async (seed)
   expect((await play({ seed })).violations).toEqual([]);
 });
 
-test.each(FULL_REGRESSIONS)('every promise holds under faults: full seed %i', async (seed) => {
+const fullSeeds = FULL_REGRESSIONS.slice(-runs(FULL_REGRESSIONS.length));
+
+test.each(fullSeeds)('every promise holds under faults: full seed %i', async (seed) => {
   expect((await play({ seed, scale: SCALES.full })).violations).toEqual([]);
 });
 

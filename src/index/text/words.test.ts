@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { runs } from '../../../test/kit/properties.ts';
 import { PIECE, WORD_LENGTH_MAX, wordsByPieces } from './words.ts';
 
 /** What a word's term is made from. */
@@ -114,7 +115,7 @@ describe('a text read in pieces', () => {
         const text = parts.join('');
         expect(beginnings(wordsByPieces(text, length))).toEqual(beginnings(wordsByPieces(text, text.length)));
       }),
-      { numRuns: 2_000 },
+      { numRuns: runs(2_000) },
     );
   });
 

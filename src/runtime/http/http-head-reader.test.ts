@@ -41,7 +41,7 @@ test('whatever is plain means to node:http what it means here, whichever head ca
     expect(await readByNode(whole), text).toEqual(meaning);
     compared++;
   }
-  expect(compared).toBeGreaterThan(300);
+  expect(compared).toBeGreaterThan(runs(300));
 });
 
 test.each([

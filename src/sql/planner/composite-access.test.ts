@@ -58,6 +58,12 @@ test.each(seeds(20))('ranges of every kind, seed %i', async (seed) => {
     }),
   );
   const [byIndex, byScan] = [new ArraySource(objects, policy), new ArraySource(objects, NO_POLICY)];
+  const sortable = new ArraySource(objects, {
+    ...NO_POLICY,
+    ...policy,
+    excludedPaths: [{ path: '/*' }],
+    includedPaths: [],
+  });
   const term = (name: string) =>
     one([
       () => `${name} = ${scalar()}`,
@@ -79,12 +85,6 @@ test.each(seeds(20))('ranges of every kind, seed %i', async (seed) => {
     // Orders that indexes have, one of them from its end.
     for (const order of ['c.b, c.a', 'c.a DESC, c.b']) {
       const ordered = `SELECT VALUE [c.b, c.a, c.id] FROM c WHERE ${where.join(' AND ')} ORDER BY ${order}`;
-      const sortable = new ArraySource(objects, {
-        ...NO_POLICY,
-        ...policy,
-        excludedPaths: [{ path: '/*' }],
-        includedPaths: [],
-      });
       expect(await rows(byIndex, ordered), ordered).toEqual(await rows(sortable, ordered));
       pairs.compared(byIndex);
     }

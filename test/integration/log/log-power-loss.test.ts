@@ -266,7 +266,7 @@ test('file engine: whatever the power takes, nothing acknowledged is lost', asyn
     }),
     { numRuns: runs(75), interruptAfterTimeLimit: TIME_LIMIT_MS },
   );
-  expect(acknowledgements).toBeGreaterThan(1000);
+  expect(acknowledgements).toBeGreaterThan(runs(1000));
 }, 120_000);
 
 test('memory engine: the same', async () => {

@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import { checkLinearizable, type TimedOperation } from '../../checkers/linearizability.ts';
+import { runs } from '../../kit/properties.ts';
 import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
 
 const STRONG = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 } as const;
@@ -157,28 +158,33 @@ async function trouble(): Promise<void> {
   await runtime.sleep(3_000, 'calm');
 }
 
-test.each(Array.from({ length: 12 }, (_, seed) => seed))('a lock is linearizable: seed %i', async (seed) => {
-  await open({ seed, container: { defaultTtl: 1 }, link: { delayMs: 20 + 10 * seed, jitterMs: 20 } });
-  const { random, runtime } = deployment;
-  const history: Use[] = [];
-  const endMs = runtime.elapsedMs + 30_000;
-  const repeat = async (step: () => Promise<unknown>, pauseMsMax: number) => {
-    while (runtime.elapsedMs < endMs) {
-      await step();
-      await runtime.sleep(random.between(1, pauseMsMax), 'pause');
-    }
-  };
-  const watch = async (name: string) => {
-    const invokedAtMs = runtime.elapsedMs;
-    // What is asked of a region that loses its power is never answered.
-    const looking = deployment.isUp(name) ? look(name, random.chance(0.3)).catch(() => undefined) : undefined;
-    const seen = await Promise.race([looking, runtime.sleep(1_000, 'patience')]);
-    if (seen) history.push({ ...seen, invokedAtMs, completedAtMs: runtime.elapsedMs });
-  };
-  let count = 0;
-  const use = async () => history.push(...(await write(random.pick(['take', 'renew']), `v${++count}`)));
-  const watchers = deployment.names.map((name) => repeat(() => watch(name), 60));
-  await deployment.until(Promise.all([...watchers, repeat(use, 1_500), repeat(trouble, 100)]));
-  expect(history.filter(({ kind }) => kind === 'take').length, 'it was free again').toBeGreaterThan(1);
-  expect(checkLinearizable(history, LOCK)).toBe('linearizable');
-});
+test.each(Array.from({ length: runs(12) }, (_, seed) => seed))(
+  'a lock is linearizable: seed %i',
+  async (seed) => {
+    await open({ seed, container: { defaultTtl: 1 }, link: { delayMs: 20 + 10 * seed, jitterMs: 20 } });
+    const { random, runtime } = deployment;
+    const history: Use[] = [];
+    const endMs = runtime.elapsedMs + 30_000;
+    const repeat = async (step: () => Promise<unknown>, pauseMsMax: number) => {
+      while (runtime.elapsedMs < endMs) {
+        await step();
+        await runtime.sleep(random.between(1, pauseMsMax), 'pause');
+      }
+    };
+    const watch = async (name: string) => {
+      const invokedAtMs = runtime.elapsedMs;
+      // What is asked of a region that loses its power is never answered.
+      const looking = deployment.isUp(name)
+        ? look(name, random.chance(0.3)).catch(() => undefined)
+        : undefined;
+      const seen = await Promise.race([looking, runtime.sleep(1_000, 'patience')]);
+      if (seen) history.push({ ...seen, invokedAtMs, completedAtMs: runtime.elapsedMs });
+    };
+    let count = 0;
+    const use = async () => history.push(...(await write(random.pick(['take', 'renew']), `v${++count}`)));
+    const watchers = deployment.names.map((name) => repeat(() => watch(name), 60));
+    await deployment.until(Promise.all([...watchers, repeat(use, 1_500), repeat(trouble, 100)]));
+    expect(history.filter(({ kind }) => kind === 'take').length, 'it was free again').toBeGreaterThan(1);
+    expect(checkLinearizable(history, LOCK)).toBe('linearizable');
+  },
+);

@@ -9,8 +9,9 @@ import { DatabaseError } from '../../../src/errors/index.ts';
 import { beginEnvironment } from '../../../src/sql/eval/environment.ts';
 import { evaluateOverResources } from '../../../src/sql/execution/resource-query.ts';
 import { ArraySource, NO_POLICY, page } from '../../kit/array-source.ts';
+import { runs } from '../../kit/properties.ts';
 
-const RUNS = 100;
+const RUNS = runs(100);
 const ENVIRONMENT = beginEnvironment({ nowMs: () => Date.UTC(2026, 1, 3), random: () => 0.5 });
 
 const count = (length: number) => Array.from({ length }, (_, i) => i);

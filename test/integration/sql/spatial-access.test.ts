@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
 import { beginEnvironment } from '../../../src/sql/eval/environment.ts';
 import { ArraySource, DEFAULT_POLICY, randomSource, values } from '../../kit/array-source.ts';
+import { runs } from '../../kit/properties.ts';
 
 const TYPES = ['Point', 'LineString', 'Polygon', 'MultiPolygon'];
 
@@ -64,7 +65,7 @@ describe.each([
   test('conditions give the same rows with the index and without', async () => {
     let found = 0;
     indexed.loads = 0;
-    const queries = randomShapes(77, 20, place);
+    const queries = randomShapes(77, runs(20), place);
     for (const shape of queries) {
       const reach = isEarth ? '@r' : '@r / 100000';
       for (const condition of [
@@ -84,7 +85,7 @@ describe.each([
         found += expected.length;
       }
     }
-    expect(found).toBeGreaterThan(100);
+    expect(found).toBeGreaterThan(runs(100));
   });
 
   test('few items are read for few rows', async () => {
