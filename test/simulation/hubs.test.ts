@@ -1,9 +1,9 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { seeds } from '../kit/properties.ts';
 import { type AccountState, type Directory, findRegion, hubOf } from '../../src/account/index.ts';
 import { type Dot, StabilityTracker, type VersionVector } from '../../src/causality/index.ts';
 import type { Log } from '../../src/log/index.ts';
 import { decodeEntry } from '../../src/partition/index.ts';
+import { seeds } from '../kit/properties.ts';
 import { PATH, RegionDeployment } from '../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
 import { nameOf } from './checks/model-item.ts';
@@ -169,8 +169,8 @@ function violationIn(decisions: readonly Decision[]): string | undefined {
 }
 
 const SEEDS = seeds(12);
-/** The search for the planted bug ends with the first of these seeds that shows it. */
-const SEARCHED_SEEDS = Array.from({ length: 12 }, (_, index) => 12 - index);
+/** Seed 6 shows the planted bug. The others are tried only if a change of the product alters its history. */
+const SEARCHED_SEEDS = Array.from({ length: 12 }, (_, index) => 6 + index);
 
 afterEach(() => {
   vi.restoreAllMocks();

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { runs } from '../kit/properties.ts';
 import type { AccountState } from '../../src/account/index.ts';
 import { DatabaseError } from '../../src/errors/index.ts';
 import {
@@ -7,6 +6,7 @@ import {
   type RegisterOperation,
   stalenessViolation,
 } from '../checkers/register-history.ts';
+import { runs } from '../kit/properties.ts';
 import { RegionDeployment } from '../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
 import type { SeededRandom } from './environment/seeded-random.ts';

@@ -4,6 +4,7 @@ import type { Log } from '../../src/log/index.ts';
 import type * as Merge from '../../src/merge/index.ts';
 import type { Claim, ItemOperation, ItemState } from '../../src/merge/index.ts';
 import type { Store } from '../../src/store/index.ts';
+import { runs } from '../kit/properties.ts';
 import type { RegionUnderTest } from './environment/region-under-test.ts';
 import {
   expectFound,
@@ -378,7 +379,7 @@ describe('in delivery and membership', () => {
   test('nobody remembers what others had: nothing is found, for views are made anew', async () => {
     plantForgetfulness({ takesIn: false });
     // The one before is noticed in the first of these worlds.
-    expect(await firstViolation({}, 3, aged, SCALES.small)).toBeUndefined();
+    expect(await firstViolation({}, runs(3), aged, SCALES.small)).toBeUndefined();
   });
 
   test('increments are overwritten', async () => {

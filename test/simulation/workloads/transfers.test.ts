@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { BatchOperation } from '../../../src/engine/index.ts';
+import { seeds } from '../../kit/properties.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../../kit/troubles.ts';
 import type { SeededRandom } from '../environment/seeded-random.ts';
@@ -98,7 +99,7 @@ describe.each([
   ['one write region, replaces under If-Match', false, byReplacing],
   ['several write regions, increments', true, byIncrement],
 ])('%s', (_, multipleWriteRegions, book) => {
-  test.each([1, 2, 3, 4])('seed %i keeps the sum', async (seed) => {
+  test.each(seeds(4))('seed %i keeps the sum', async (seed) => {
     const seen = await live(seed, multipleWriteRegions, book);
     expect(new Set(seen.map(String)).size).toBeGreaterThan(50);
     expect(seen.filter(isWrong)).toEqual([]);
