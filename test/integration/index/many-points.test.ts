@@ -141,7 +141,7 @@ function shapeOf(value: Json, surface: Surface): Shape | undefined {
 const met = { invalid: 0, pairs: 0, intersecting: 0, within: 0, near: 0, far: 0 };
 
 describe.each(WORLDS)('trees say what all pairs say, on %s', (_name, world) => {
-  test.each(seeds(30))('seed %i', (seed) => {
+  test.each(seeds(120))('seed %i', (seed) => {
     const random = randomSource(seed);
     const { surface, compass, middles } = world;
     const middle = middles[Math.floor(random() * middles.length)] as Pair;
