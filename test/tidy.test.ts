@@ -35,7 +35,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'causality',
     'runtime',
   ],
-  account: ['resource', 'log', 'store', 'causality', 'runtime'],
+  account: ['merge', 'resource', 'log', 'store', 'causality', 'runtime'],
   replication: ['partition', 'log', 'causality', 'runtime'],
   partition: ['merge', 'scan', 'index', 'resource', 'log', 'store', 'causality', 'runtime'],
   merge: ['resource', 'causality'],

@@ -3,7 +3,8 @@
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
 export type { AccountLookups } from './account-view.ts';
 export { applyCommand } from './commands/apply-command.ts';
-export type { Command, CommandResult } from './commands/command.ts';
+export type { Command, CommandResult, RangePosition } from './commands/command.ts';
+export { mustTakeOver } from './commands/fencing.ts';
 export { dueReport } from './commands/merges.ts';
 export {
   isStronger,

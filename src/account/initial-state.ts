@@ -1,6 +1,7 @@
 import { assert } from '../base/index.ts';
 import { ORIGIN_MAX } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import { NO_FENCING } from './commands/fencing.ts';
 import { CONSISTENCY_LEVELS, checkConsistencyPolicy } from './consistency-policy.ts';
 import type { AccountState, Topology } from './state.ts';
 import { wholeQuorum } from './topology/quorum.ts';
@@ -55,6 +56,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
     regions: records,
     foundingRegions: regions,
     handover: null,
+    fencing: NO_FENCING,
     automaticFailover: plan.automaticFailover ?? false,
     retiredOrigins: [],
     next: { database: 1, partition: FIRST_PARTITION, offer: 1, origin: regions.length + 1, script: 1 },

@@ -1,6 +1,7 @@
 import type { JsonObject } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
+import type { Fence } from '../merge/index.ts';
 import type { ContainerDefinition, EpkRange, ScriptDefinition, Throughput } from '../resource/index.ts';
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
@@ -45,6 +46,18 @@ export type RegionPhase =
 export interface Handover {
   readonly from: string;
   readonly to: string;
+}
+
+/** The writes that failovers at Strong have cancelled; see fencing.ts. */
+export interface Fencing {
+  /** The write region was lost, and its successor has not set its fences yet: nothing is committed. */
+  readonly isDue: boolean;
+  /** How often a successor has set fences. */
+  readonly generation: number;
+  /** The origins whose fences are open. */
+  readonly origins: readonly Origin[];
+  /** By partition; one that came from a split goes by the number of its oldest ancestor. */
+  readonly fences: Readonly<Record<PartitionNumber, readonly Fence[]>>;
 }
 
 export interface DatabaseRecord {
@@ -176,6 +189,7 @@ export interface AccountState {
   readonly foundingRegions: readonly string[];
   /** Set while a single-write account changes its write region. No region accepts writes meanwhile. */
   readonly handover: Handover | null;
+  readonly fencing: Fencing;
   /** Whether a lost write region is replaced without operator action. */
   readonly automaticFailover: boolean;
   /** Origins no longer in use. Their writes remain in the logs of other regions. */

@@ -51,8 +51,10 @@ export interface EngineOptions {
   readonly sessionDeadlineMs: number;
   /** How long a write waits while the store lags too far behind, in milliseconds. */
   readonly backpressureTimeoutMs: number;
-  /** Resolves when the clock may date writes; undefined when it may. */
-  readonly clockCheck?: () => Promise<void> | undefined;
+  /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
+  readonly rolledBack?: () => Promise<void> | undefined;
+  /** Resolves when the region has checked its clock and finished a takeover; undefined when it has. */
+  readonly readyToWrite?: () => Promise<void> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
 }
@@ -151,7 +153,7 @@ function createScriptOperations(
   forwarder: Forwarder | undefined,
 ): ScriptOperations {
   const { host } = options;
-  const backpressure = () => options.clockCheck?.() ?? host.backpressure();
+  const backpressure = () => options.readyToWrite?.() ?? host.backpressure();
   return new ScriptOperations({
     ...options,
     containers,

@@ -3,6 +3,7 @@ export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { collect } from './collection.ts';
 export { applyOperation, conflictsOf, losersOf } from './conflict.ts';
 export { exactSum } from './exact-sum.ts';
+export { applyFenced, type Fence, isFenced } from './fence.ts';
 export {
   decodeItemState,
   decodeLosers,

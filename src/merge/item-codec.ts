@@ -38,6 +38,7 @@ const FLAG_LINEAGES = 32;
 const LOSER_CREATE = 1;
 const LOSER_REFERRED = 2;
 const LOSER_TOMBSTONE = 4;
+const LOSER_FENCED = { put: 8, delete: 16 } as const;
 
 /**
  * `withoutVisibleBody`: leaves out the body of the first sibling, if there is one; `decodeItemState` wants it
@@ -195,15 +196,16 @@ function decodeConflicts(reader: ByteReader): Pick<ItemState, 'conflicts' | 'set
 
 /**
  * Count, then of each: origin, n, time, incarnation, flags (1 = is a create, 2 = was referred, 4 = lost
- * against a delete), body.
+ * against a delete, 8 = fenced put, 16 = fenced delete), body.
  */
 export function encodeLosers(writer: ByteWriter, losers: readonly Loser[]): void {
   writer.uint(losers.length);
-  for (const { dot, time, incarnation, isCreate, isReferred, isTombstone, body } of losers) {
+  for (const { dot, time, incarnation, isCreate, isReferred, isTombstone, fenced, body } of losers) {
     const flags =
       (isCreate ? LOSER_CREATE : 0) |
       (isReferred === true ? LOSER_REFERRED : 0) |
-      (isTombstone === true ? LOSER_TOMBSTONE : 0);
+      (isTombstone === true ? LOSER_TOMBSTONE : 0) |
+      (fenced === undefined ? 0 : LOSER_FENCED[fenced]);
     encodeDot(writer, dot);
     writer.f64(time).uint(incarnation).u8(flags).bytes(body);
   }
@@ -220,7 +222,9 @@ export function decodeLosers(reader: ByteReader): Loser[] {
     const isReferred = (flags & LOSER_REFERRED) === 0 ? {} : { isReferred: true as const };
     const isTombstone = (flags & LOSER_TOMBSTONE) === 0 ? {} : { isTombstone: true as const };
     const isCreate = (flags & LOSER_CREATE) !== 0;
-    losers.push({ dot, time, incarnation, isCreate, ...isReferred, ...isTombstone, body: reader.bytes() });
+    const fenced = (['put', 'delete'] as const).find((kind) => (flags & LOSER_FENCED[kind]) !== 0);
+    const marks = { ...isReferred, ...isTombstone, ...(fenced && { fenced }) };
+    losers.push({ dot, time, incarnation, isCreate, ...marks, body: reader.bytes() });
   }
   return losers;
 }

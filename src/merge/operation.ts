@@ -53,6 +53,8 @@ export interface Loser {
   readonly isReferred?: true | undefined;
   /** Whether it lost against a delete. */
   readonly isTombstone?: true | undefined;
+  /** The kind of the write, if a fence cancelled it. The body of a delete holds only the item's id. */
+  readonly fenced?: 'put' | 'delete' | undefined;
   readonly body: Uint8Array;
 }
 

@@ -1,6 +1,7 @@
 import type { HybridClock, Origin } from '../causality/index.ts';
 import type { Indexer } from '../index/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
+import type { Fence } from '../merge/index.ts';
 import type { UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
@@ -13,6 +14,12 @@ import type { PartitionLog } from './write/partition-log.ts';
 /** What a partition is opened with. */
 /** A changed item was `waiting` for the store already; else it was visible (`changed`) or not (`created`). */
 export type DirtyKind = 'created' | 'changed' | 'waiting';
+
+/** The account's fences, by `Partition.family`. `generation` rises when they cancel more writes. */
+export interface AccountFences {
+  readonly generation: number;
+  readonly fences: Readonly<Record<PartitionNumber, readonly Fence[]>>;
+}
 
 export interface PartitionOptions extends ExpiryOptions {
   readonly number: PartitionNumber;
@@ -38,6 +45,8 @@ export interface PartitionOptions extends ExpiryOptions {
    * would be too many for now. Undefined: nobody counts.
    */
   readonly admitWrite: ((partition: PartitionNumber, head: number) => void) | undefined;
+  /** Undefined: no write is ever fenced. */
+  readonly fencing?: (() => AccountFences) | undefined;
   /** The log refused an append: this partition's memory is worth nothing any more. */
   readonly onBroken: (reason: unknown) => void;
 }

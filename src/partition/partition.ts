@@ -40,6 +40,7 @@ import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
 import type { PartitionLog } from './write/partition-log.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
+import { Rollback } from './write/rollback.ts';
 import {
   type CommitPoint,
   type ItemDraft,
@@ -70,6 +71,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   readonly watches = new KeyWatches();
   readonly horizon: CollectionHorizon;
   readonly expiry: ExpiryRule;
+  readonly rollback: Rollback;
   /** What the store still has of what expired. */
   readonly due: DueItems;
   /** Whether entries say what they replaced. */
@@ -94,11 +96,21 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#items = new PartitionItems({
       ...options,
       applied: this.#applied,
+      fences: () => this.rollback.fences,
       onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
     });
     this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;
+    this.rollback = new Rollback(this, options, (states, generation) => {
+      this.#applied.fenceGeneration = generation;
+      if (states.size === 0) return;
+      // Vector indexes follow changes by LSN, and a rollback has none: they are built again.
+      this.#vectors?.close();
+      this.#vectors = undefined;
+      this.#items.restore(states);
+      this.#watchVectors();
+    });
     options.clock.resumeAfter(this.#flushed.time);
     this.#watchVectors();
   }
@@ -305,10 +317,9 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     let durable: Promise<void> | undefined;
     let basedOn: Lsn = 0;
     for (let from = 0; from < entries.length; from += RECEIVED_AT_ONCE) {
-      if (from > 0) {
-        await this.#options.turn();
-        this.demandOpen();
-      }
+      if (from > 0) await this.#options.turn();
+      while (this.rollback.isDue) await this.rollback.run();
+      this.demandOpen();
       const some = entries.slice(from, from + RECEIVED_AT_ONCE);
       const fresh = deliverable(this.#applied.vector, some);
       // What is here already may still be on its way into the log.
@@ -450,9 +461,10 @@ export class Partition implements ReplicatedPartition, TransactionHost {
    */
   async recover(pause: () => Promise<void>, chunkBytes = 1 << 20): Promise<void> {
     while (!this.isEnded && this.#applied.lsn < this.#log.tail()) {
-      for (const bytes of await this.#log.read(this.#applied.lsn + 1, chunkBytes)) {
-        this.#applyEntry(decodeEntry(bytes).changes);
-      }
+      const entries = await this.#log.read(this.#applied.lsn + 1, chunkBytes);
+      while (this.rollback.isDue) await this.rollback.run();
+      if (this.isEnded) break;
+      for (const bytes of entries) this.#applyEntry(decodeEntry(bytes).changes);
       this.#durable.reach(this.#applied.lsn);
       await pause();
     }

@@ -125,3 +125,22 @@ describe('a wall clock that most regions contradict', () => {
     expect(server.stderr).not.toMatch(/region (One|Three)/);
   });
 });
+
+test('at Strong an uncommitted delete does not undo a write after a forced failover', async () => {
+  const strong = ['--consistency', 'Strong', '--write', 'single', '--operation-timeout', '2000'];
+  const { ready, first, views } = await start('--regions', 'One,Two', ...strong);
+  const valueIn = async (view: SqlClient) => (await view.read(DOCS, 'x')).json.v;
+  const headers = { ...keyHeader('x'), 'if-match': String((await first.create(DOCS, 'x')).json._etag) };
+  await manage(ready, 'POST', '/faults', { kind: 'isolate', region: 'One' });
+  expect((await first.ask('DELETE', `${DOCS}/x`, { headers })).status).toBe(408);
+  expect((await manage(ready, 'POST', '/regions/offline', { region: 'One' })).status).toBe(200);
+  await views[1].ask('PUT', `${DOCS}/x`, { headers, body: { id: 'x', pk: 'x', v: 2 } });
+  await expect.poll(() => valueIn(views[1]), { timeout: 30_000 }).toBe(2);
+  await manage(ready, 'DELETE', '/faults');
+  await manage(ready, 'POST', '/regions/online', { region: 'One' });
+  for (const view of views) {
+    const conflicts = async () => (await view.ask('GET', `${CONTAINER}/conflicts`)).json.Conflicts;
+    await expect.poll(conflicts, { timeout: 30_000 }).toMatchObject([{ operationType: 'delete' }]);
+    await expect.poll(() => valueIn(view), { timeout: 30_000 }).toBe(2);
+  }
+});

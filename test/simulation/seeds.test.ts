@@ -62,3 +62,29 @@ test('one seed is one story', async () => {
   const run = () => play({ seed: 705, scale: SCALES.full });
   expect((await run()).digest).toBe((await run()).digest);
 });
+
+/** Strong, with conditional writes and deletes, while links are cut and write regions are taken offline. */
+const failingOver = (swarm: Swarm): Swarm => ({
+  ...swarm,
+  account: 'strong',
+  conflicts: 'lastWriter',
+  uniqueValues: 0,
+  defaultTtl: undefined,
+  leavesLinksCut: false,
+  withIfMatch: 0.3,
+  faults: new Map([
+    ...[...swarm.faults].filter(([fault]) => fault !== 'oldDisk'),
+    ['halves', 3_000],
+    ['takeOffline', 3_000],
+  ]),
+});
+
+test('Strong stays linearizable through forced failovers', async () => {
+  let fenced = 0;
+  for (let seed = 0; seed < 4; seed++) {
+    const { violations, counts } = await play({ seed, adjust: failingOver });
+    expect(violations, `seed ${seed}`).toEqual([]);
+    fenced += counts.get('writes fenced') ?? 0;
+  }
+  expect(fenced).toBeGreaterThan(0);
+});

@@ -322,7 +322,13 @@ function changeConsistency(state: AccountState, command: Of<'changeConsistency'>
   // Nobody has kept the set while nothing rested on it: the others come in as they keep step.
   const quorum = { epoch: state.quorum.epoch + 1, origins: regions.slice(0, 1).map(({ origin }) => origin) };
   const isTurnedOn = consistency.level === 'Strong' && state.consistency.level !== 'Strong';
-  const fields = isTurnedOn ? { consistency, quorum } : { consistency };
+  // Below Strong a successor may lack acknowledged writes, so it must not fence them.
+  const isCalledOff = state.fencing.isDue && consistency.level !== 'Strong';
+  const fields = {
+    consistency,
+    ...(isTurnedOn ? { quorum } : {}),
+    ...(isCalledOff ? { fencing: { ...state.fencing, isDue: false } } : {}),
+  };
   return { change: { ...step(state), fields }, result: consistency };
 }
 

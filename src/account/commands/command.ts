@@ -1,5 +1,6 @@
 import type { Origin } from '../../causality/index.ts';
-import type { ContainerDefinition, ScriptDefinition, Throughput } from '../../resource/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { ContainerDefinition, EpkRange, ScriptDefinition, Throughput } from '../../resource/index.ts';
 import type {
   AccountState,
   ContainerRecord,
@@ -177,6 +178,14 @@ export type RegionCommand =
     }
   | { readonly kind: 'cancelHandover' }
   | {
+      /** The write region records its position in every partition before its first write; see fencing.ts. */
+      readonly kind: 'takeOver';
+      readonly origin: Origin;
+      /** The membership epoch in which it read the positions. */
+      readonly epoch: number;
+      readonly positions: readonly RangePosition[];
+    }
+  | {
       /**
        * Declares a region lost. If it was the write region, `successor` takes that role at once and accepts
        * writes after `completeHandover`.
@@ -223,9 +232,18 @@ export interface CommandResults {
   readonly passHandover: undefined;
   readonly completeHandover: undefined;
   readonly cancelHandover: undefined;
+  readonly takeOver: undefined;
   readonly takeOffline: RegionRecord;
   readonly bringOnline: RegionRecord;
   readonly changeAutomaticFailover: undefined;
 }
 
 export type CommandResult<C extends Command> = CommandResults[C['kind']];
+
+/** What a region has durably of one partition. */
+export interface RangePosition {
+  /** The number of the partition's oldest ancestor, or its own. */
+  readonly family: PartitionNumber;
+  readonly range: EpkRange;
+  readonly vector: readonly (readonly [Origin, number])[];
+}

@@ -27,6 +27,7 @@ import { displayedRegionName, foldedRegionName, regionNameProblem } from '../top
 import { findRegion, hasAllAnswered, inOrder, servingRegions } from '../topology/region-roles.ts';
 import type { RegionCommand } from './command.ts';
 import { allot, type Decision, step } from './decision.ts';
+import { afterWriterLoss, takeOver } from './fencing.ts';
 
 type Of<K extends RegionCommand['kind']> = Extract<RegionCommand, { kind: K }>;
 
@@ -50,6 +51,8 @@ export function decideRegions(state: AccountState, command: RegionCommand): Deci
       return completeHandover(state);
     case 'cancelHandover':
       return cancelHandover(state);
+    case 'takeOver':
+      return takeOver(state, command);
     case 'takeOffline':
       return takeOffline(state, command);
     case 'bringOnline':
@@ -231,7 +234,8 @@ function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<
   const { result, change } = moved(state, record, 'offline');
   const regions = [successor, ...(change.fields?.regions ?? []).filter((one) => one !== successor)];
   const handover = { from: record.name, to: successor.name };
-  return { result, change: { ...change, fields: { ...change.fields, regions, handover } } };
+  const fields = { ...change.fields, regions, handover, fencing: afterWriterLoss(state) };
+  return { result, change: { ...change, fields } };
 }
 
 function bringOnline(state: AccountState, { region }: Of<'bringOnline'>): Decision<RegionRecord> {
@@ -259,6 +263,7 @@ export function renewOrigin(state: AccountState, name: string): Decision<RegionR
     regions: state.regions.map((each) => (each === region ? result : each)),
     retiredOrigins: [...state.retiredOrigins, region.origin],
     quorum: renewedQuorum(state, region.origin, result.origin),
+    ...(region === state.regions[0] ? { fencing: afterWriterLoss(state) } : {}),
     next: { ...state.next, origin: state.next.origin + 1 },
   };
   return decision(state, fields, result);

@@ -26,6 +26,7 @@ export interface AccountChange {
       | 'consistency'
       | 'topology'
       | 'handover'
+      | 'fencing'
       | 'automaticFailover'
     >
   >;

@@ -1,5 +1,6 @@
 import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Log, LogDamagedError, type Lsn } from '../../log/index.ts';
+import { NO_FENCING } from '../commands/fencing.ts';
 import type { AccountState, RegionRecord } from '../state.ts';
 import { wholeQuorum } from '../topology/quorum.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
@@ -68,7 +69,7 @@ export async function recoverState(log: Log): Promise<RecoveredState | undefined
 
 /** A snapshot of an earlier version lacks what that version did not know of. */
 function withDefaults(snapshot: AccountState): AccountState {
-  const { quorum, topology, foundingRegions, handover, automaticFailover } =
+  const { quorum, topology, foundingRegions, handover, fencing, automaticFailover } =
     snapshot as Partial<AccountState>;
   return {
     ...snapshot,
@@ -76,6 +77,7 @@ function withDefaults(snapshot: AccountState): AccountState {
     topology: topology ?? { kind: 'auto' },
     foundingRegions: foundingRegions ?? snapshot.regions.map(({ name }) => name),
     handover: handover ?? null,
+    fencing: fencing ?? NO_FENCING,
     automaticFailover: automaticFailover ?? false,
   };
 }

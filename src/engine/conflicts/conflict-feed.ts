@@ -147,8 +147,15 @@ function ridOf(handle: ContainerHandle, { partition, loser: { dot } }: Entry): s
   return childRid('conflict', handle.record.rid, number, partition.number % PARTITIONS);
 }
 
+/** A put does not record whether it was a create: a fenced one counts as such unless its item exists. */
+function operationTypeOf({ partition, key, loser }: Entry): 'create' | 'replace' | 'delete' {
+  if (loser.fenced === undefined) return loser.isCreate ? 'create' : 'replace';
+  if (loser.fenced === 'delete') return 'delete';
+  return partition.lookup(key)?.visible?.incarnation === loser.incarnation ? 'replace' : 'create';
+}
+
 function resourceOf(handle: ContainerHandle, entry: Entry): JsonObject {
-  const { dot, time, incarnation, isCreate, body } = entry.loser;
+  const { dot, time, incarnation, body } = entry.loser;
   const rid = ridOf(handle, entry);
   return {
     id: idOf(entry),
@@ -156,7 +163,7 @@ function resourceOf(handle: ContainerHandle, entry: Entry): JsonObject {
     _self: childSelfLink('conflict', handle.selfLink, rid),
     _etag: formatEtag({ origin: dot.origin, n: dot.n, time }),
     _ts: Math.floor(unixMs(time) / 1000),
-    operationType: isCreate ? 'create' : 'replace',
+    operationType: operationTypeOf(entry),
     resourceType: 'document',
     resourceId: documentRid(handle.record.rid, incarnation, entry.partition.family),
     // Made when it is looked at: a page of the feed shows few of the entries that it is chosen from.

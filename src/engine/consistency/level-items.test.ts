@@ -57,7 +57,7 @@ class Regions {
   #directory(): Directory {
     const regions = this.#names.map((name) => ({ name, phase: name === 'D' ? 'offline' : undefined }));
     return {
-      state: { consistency: { level: this.#level }, containers: {}, regions },
+      state: { consistency: { level: this.#level }, containers: {}, regions, fencing: { generation: 0 } },
       onChange: () => () => undefined,
     } as unknown as Directory;
   }

@@ -40,6 +40,8 @@ export interface LevelItemsOptions {
   readonly directory: Directory;
   readonly region: string;
   readonly gate: LevelGate;
+  /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
+  readonly rolledBack?: () => Promise<void> | undefined;
   /** Undefined for items that answer forwarded requests: those go no further. */
   readonly forwarder: Forwarder | undefined;
   readonly runtime: Runtime;
@@ -93,7 +95,7 @@ export class LevelItems implements Items {
     call: ForwardedCall,
     ask: () => Promise<A>,
   ): Promise<A> {
-    const { gate } = this.#options;
+    const { gate, directory } = this.#options;
     const level = this.#levelOf(context);
     if (!isStronger(level, 'Session')) return ask();
     // A lease is worth what was here when it was held, so it is looked at first. BoundedStaleness on a
@@ -101,13 +103,19 @@ export class LevelItems implements Items {
     const needsLease = gate.kind === 'bounded' || level === 'Strong';
     // Whoever forwarded the request charges for the answer, and may have done so for its session token only.
     const factor = this.#options.forwarder === undefined ? 1 : QUORUM_READ_FACTOR;
+    const rollback = this.#options.rolledBack?.();
+    if (rollback !== undefined) await rollback;
+    const { generation } = directory.state.fencing;
     try {
       let answering: Promise<A>;
       if (needsLease && !gate.holdsLease()) answering = this.#askOthers<A>(call);
-      else answering = level === 'Strong' ? this.afterCommit(ask(), context) : ask();
+      else if (level === 'Strong')
+        answering = this.#unlessFenced(this.#onceCommitted(ask(), context), generation);
+      else answering = ask();
       const answer = await answering;
       return { ...answer, charge: answer.charge * factor };
     } catch (error) {
+      if (directory.state.fencing.generation > generation) return this.#read(context, call, ask);
       throw ResultError.withCharge(error, factor);
     }
   }
@@ -194,20 +202,24 @@ export class LevelItems implements Items {
    */
   afterCommit<A extends ResultHead>(answering: Promise<A>, context: RequestContext): Promise<A> {
     if (this.#options.gate.kind !== 'strong') return answering;
-    return this.#unlessGivenUp(this.#onceCommitted(answering, context));
+    const { generation, isDue } = this.#options.directory.state.fencing;
+    // A write waits for a fence that is due before it looks at any item.
+    return this.#unlessFenced(this.#onceCommitted(answering, context), generation + (isDue ? 1 : 0));
   }
 
   /**
-   * The successor of a region that is given up goes on without what was under way there. That is committed
-   * too when the region is back, but as a concurrent write: two clients would be told that they came first.
+   * Fails an operation that a forced failover overtakes. Its result may rest on a write that is fenced, and
+   * the commit position passes fenced writes too once all regions have them.
    */
-  #unlessGivenUp<A>(answering: Promise<A>): Promise<A> {
+  #unlessFenced<A>(answering: Promise<A>, generation: number): Promise<A> {
     const { directory, region } = this.#options;
     return new Promise((resolve, reject) => {
-      const stopListening = directory.onChange(() => {
-        if (findRegion(directory.state, region)?.phase !== 'offline') return;
-        const message = `The region '${region}' was taken offline; the outcome of the operation is unknown.`;
-        reject(new DatabaseError('RequestTimeout', message));
+      const fail = (reason: string) =>
+        reject(new DatabaseError('RequestTimeout', `${reason}; the outcome of the operation is unknown.`));
+      const stopListening = directory.onChange(({ fencing, regions }) => {
+        if (findRegion({ regions }, region)?.phase === 'offline')
+          fail(`The region '${region}' was taken offline`);
+        else if (fencing.generation > generation) fail('The write region was replaced');
       });
       void answering.then(resolve, reject).then(stopListening);
     });

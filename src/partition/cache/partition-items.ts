@@ -1,12 +1,13 @@
 import { assert } from '../../base/index.ts';
 import type { Dot, VersionVector } from '../../causality/index.ts';
 import {
-  applyOperation,
   collect,
   EMPTY_ITEM,
   etagOf,
+  type Fence,
   type Incarnation,
   type ItemOperation,
+  type ItemState,
   type StoredPut,
   visiblePut,
 } from '../../merge/index.ts';
@@ -16,6 +17,7 @@ import { documentKey } from '../codec/store-key.ts';
 import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { loadItem } from '../read/item-loader.ts';
+import { applyChange } from '../write/rollback.ts';
 import { UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import { candidateOf, type HeldItem, isSuppressed } from './item-cache.ts';
@@ -31,6 +33,7 @@ export interface PartitionItemsOptions
   extends Pick<PartitionOptions, 'number' | 'store' | 'cache' | 'uniqueKeys'> {
   /** Where memory is; what items count is kept in it. */
   readonly applied: Counts;
+  readonly fences: () => readonly Fence[];
   /** Called for each change of an item; `isNew`: it was not waiting for the store already. */
   readonly onReplaced: (old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean) => void;
 }
@@ -84,16 +87,30 @@ export class PartitionItems {
 
   /** One change of the entry at the applied LSN; the write itself when it is among the siblings then. */
   apply(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
-    const state = applyOperation(before?.state ?? EMPTY_ITEM, operation);
+    const state = applyChange(
+      before?.state ?? EMPTY_ITEM,
+      { itemKey: key, operation },
+      this.#options.fences(),
+    );
     const { dot } = operation;
     let put: StoredPut | undefined;
     if (operation.kind === 'put')
       put = state.siblings.find((sibling) => sibling.dot.origin === dot.origin && sibling.dot.n === dot.n);
+    this.#setState(key, before, state);
+    return put;
+  }
+
+  /** Replaces the states of items without a log entry; see rollback.ts. */
+  restore(states: ReadonlyMap<ItemKey, ItemState>): void {
+    for (const [key, state] of states) this.#setState(key, this.lookup(key), state);
+    this.judge();
+  }
+
+  #setState(key: ItemKey, before: HeldItem | undefined, state: ItemState): void {
     const visible = visiblePut(state);
     if (this.unique !== undefined) this.unique.note(key, candidateOf(before), visible);
     const { lsn } = this.#options.applied;
     this.#replace(before, { key, state, visible, lsn });
-    return put;
   }
 
   /**

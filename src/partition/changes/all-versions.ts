@@ -7,7 +7,7 @@
  */
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
+import { type Incarnation, type ItemOperation, isFenced, type StoredPut } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import { decodeEntry, type EntryHead, peekDot } from '../codec/entry.ts';
@@ -106,6 +106,7 @@ class AllVersions implements ChangeScan {
     const { changes, replaced } = decodeEntry(bytes);
     for (const [place, { itemKey, operation }] of changes.entries()) {
       if (operation.kind === 'refer' || !holds(this.#request.range, itemKey)) continue;
+      if (isFenced(this.#partition.rollback.fences, itemKey, dot)) continue;
       const item = glance(this.#partition, this.#store, itemKey);
       this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
       const shown = candidateOf(item);
@@ -166,7 +167,8 @@ async function findEnded(
       if (!told.covers(peekDot(bytes))) continue;
       left -= 1;
       for (const { itemKey, operation } of decodeEntry(bytes).changes) {
-        if (operation.kind !== 'delete') continue;
+        if (operation.kind !== 'delete' || isFenced(partition.rollback.fences, itemKey, operation.dot))
+          continue;
         for (const doubt of byKey.get(itemKey) ?? []) if (ends(operation, doubt)) ended.add(doubt);
       }
     }

@@ -30,6 +30,8 @@ export interface Position {
   readonly itemBytes: number;
   /** Items that collection must look at (keys of kind `u`). */
   readonly unsettled: number;
+  /** The items show no write that the fences of this generation cancel; see rollback.ts. */
+  readonly fenceGeneration: number;
 }
 
 export const START: Position = {
@@ -40,6 +42,7 @@ export const START: Position = {
   itemCount: 0,
   itemBytes: 0,
   unsettled: 0,
+  fenceGeneration: 0,
 };
 
 const FORMAT = 1;
@@ -48,7 +51,9 @@ export function encodePosition(position: Position): Buffer {
   const writer = new ByteWriter(64).u8(FORMAT).uint(position.lsn);
   position.vector.encode(writer);
   writer.f64(position.time).uint(position.sequence);
-  return writer.uint(position.itemCount).uint(position.itemBytes).uint(position.unsettled).finish();
+  writer.uint(position.itemCount).uint(position.itemBytes).uint(position.unsettled);
+  if (position.fenceGeneration > 0) writer.uint(position.fenceGeneration);
+  return writer.finish();
 }
 
 export function decodePosition(bytes: Uint8Array): Position {
@@ -62,6 +67,7 @@ export function decodePosition(bytes: Uint8Array): Position {
     itemCount: reader.uint(),
     itemBytes: reader.uint(),
     unsettled: reader.uint(),
+    fenceGeneration: reader.remaining === 0 ? 0 : reader.uint(),
   };
 }
 

@@ -5,6 +5,7 @@ import type { UniqueKeys } from '../../resource/index.ts';
 import type { Runtime, SpareTime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
+import type { AccountFences } from '../partition-options.ts';
 import type { ExpiryOptions } from '../ttl/expiry.ts';
 import type { SplitLineage } from './split-lineage.ts';
 
@@ -33,6 +34,8 @@ export interface PartitionHostOptions
    * MiB.
    */
   readonly vectorBytesMax?: number;
+  /** See PartitionOptions. */
+  readonly fencing?: () => AccountFences;
   /** The store failed: this node must be opened anew. */
   readonly onFailed: (reason: unknown) => void;
 }

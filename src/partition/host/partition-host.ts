@@ -22,6 +22,7 @@ import { openSource, type SourceDependencies, type SourceView } from '../read/pa
 import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
 import { buildExpiryIndex, hasExpiryIndex } from '../ttl/expiry-index.ts';
 import { PartitionLog } from '../write/partition-log.ts';
+import { rollBackAll } from '../write/rollback.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import { clearViews, storedPartitions } from './stored-partitions.ts';
 
@@ -122,6 +123,7 @@ export class PartitionHost implements PartitionTable {
     this.#growing.delete(number);
     log.settle();
     await catchUp(growing, async () => this.#flusher.backpressure());
+    while (partition.rollback.isDue) await partition.rollback.run();
     this.#enter(partition);
     await this.setDefaultTtl(partition, rules.defaultTtl);
     return partition;
@@ -151,6 +153,7 @@ export class PartitionHost implements PartitionTable {
       backpressure: () => this.#flusher.backpressure(),
       turn: this.#dependencies.turn,
       admitWrite: this.#options.admitWrite,
+      fencing: this.#options.fencing,
       expiryMs: this.#options.expiryMs ?? (() => runtime.nowMs()),
       endsByEntry: this.#options.endsByEntry,
       onBroken: this.#options.onFailed,
@@ -242,6 +245,7 @@ export class PartitionHost implements PartitionTable {
       await catchUp(growing, async () => undefined);
       ready.push(growing.partition);
     }
+    while (ready.some(({ rollback }) => rollback.isDue)) await rollBackAll(() => ready);
     if (this.#isStopped || this.#partitions.get(parent) !== before) return;
     for (const partition of ready) {
       this.#growing.delete(partition.number);
@@ -402,6 +406,11 @@ export class PartitionHost implements PartitionTable {
   /** See newest-versions.ts. */
   readNewest(partition: Partition, request: ChangesRequest): Promise<ChangedItems> {
     return readNewest(partition, this.#options.store, request);
+  }
+
+  /** Resolves when no open partition shows a fenced write. */
+  rollBack(): Promise<void> {
+    return rollBackAll(() => [...this.#partitions.values()]);
   }
 
   /** See Collector. */

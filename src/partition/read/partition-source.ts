@@ -113,6 +113,8 @@ class PartitionSource implements QuerySource {
   /** How many batches had been begun when the snapshot was taken. */
   readonly #batches: number;
   readonly lsn: Lsn;
+  /** A rollback changes items without changing the LSN. */
+  readonly #fenceGeneration: number;
   readonly #blocks: BlockCache;
   /** Manifests that the snapshot may have; one, unless a batch was being written when it was taken. */
   readonly #manifests: readonly [Manifest, ...Manifest[]];
@@ -147,6 +149,7 @@ class PartitionSource implements QuerySource {
     this.#cache = partition.cache;
     this.#batches = partition.cache.documents.batches;
     this.lsn = partition.applied.lsn;
+    this.#fenceGeneration = partition.applied.fenceGeneration;
     const hidesExpired = partition.expiry.hides && view.withExpired !== true;
     this.#hidden = new HiddenNumbers(hidesExpired ? partition.due.copy() : undefined);
     this.#passing = { hidden: this.#hidden, turn };
@@ -212,7 +215,7 @@ class PartitionSource implements QuerySource {
   }
 
   get state(): string {
-    return `${this.#number} ${this.lsn}${this.#withUnindexed ? ' all' : ''}`;
+    return `${this.#number} ${this.#fenceGeneration} ${this.lsn}${this.#withUnindexed ? ' all' : ''}`;
   }
 
   scanIndex(scan: IndexScope & { reverse?: boolean; after?: Posting }): PostingCursor {

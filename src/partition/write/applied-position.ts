@@ -19,6 +19,7 @@ export class AppliedPosition implements Position {
   itemCount: number;
   itemBytes: number;
   unsettled: number;
+  fenceGeneration: number;
   readonly #origin: Origin;
   /** New items take every so many-th number of the sequence, and which of those. */
   readonly #stride: number;
@@ -38,6 +39,7 @@ export class AppliedPosition implements Position {
     this.itemCount = start.itemCount;
     this.itemBytes = start.itemBytes;
     this.unsettled = start.unsettled;
+    this.fenceGeneration = start.fenceGeneration;
     this.#origin = origin;
     this.#stride = 2 ** (descent?.ancestors.length ?? 0);
     this.#share = descent?.share ?? 0;

@@ -46,6 +46,8 @@ export interface LevelDemand {
   /** Origins of the regions that take writes; of several, also those that did until their removal began. */
   readonly writers: readonly Origin[];
   readonly quorum: { readonly epoch: number; readonly origins: readonly Origin[] };
+  /** The write region has yet to fence its predecessor: a write committed now might be fenced then. */
+  readonly isFenceDue?: boolean;
 }
 
 export interface LevelsOptions extends Pick<ReplicationLagOptions, 'heardBefore'> {
@@ -60,6 +62,8 @@ export interface LevelsOptions extends Pick<ReplicationLagOptions, 'heardBefore'
    * what is committed, until `begin`.
    */
   readonly awaitsBeginning?: boolean;
+  /** Whether items may still show writes that were fenced. */
+  readonly isRollingBack?: () => boolean;
   /** Asks the directory for another quorum set; rejects when it is refused or nobody knows. */
   readonly changeQuorum: (expectedEpoch: number, origins: readonly Origin[]) => Promise<unknown>;
 }
@@ -285,7 +289,7 @@ export class Levels {
 
   /** In the write region: what all that are waited for have is committed. */
   #recompute(partition: PartitionNumber): void {
-    if (!this.#isWriter || !this.#quorum.isMajority) return;
+    if (!this.#isWriter || !this.#quorum.isMajority || this.#demand.isFenceDue === true) return;
     const own = this.#options.table.get(partition)?.vector;
     if (own === undefined) return;
     const rows = this.reports.rows(partition);
@@ -390,6 +394,7 @@ export class Levels {
 
   /** Reads of the account's level may be answered from this region's own data. */
   holdsLease(): boolean {
+    if (this.#options.isRollingBack?.() === true) return false;
     return this.#hasBegun && this.#isMember && this.#nowMs() < this.#holder.untilMs;
   }
 

@@ -30,6 +30,7 @@ export function levelDemand(state: AccountState): LevelDemand {
     retired: state.retiredOrigins,
     writers: state.multipleWriteRegions ? [...members, ...interrupted] : members.slice(0, 1),
     quorum: state.quorum,
+    isFenceDue: state.fencing.isDue,
   };
 }
 

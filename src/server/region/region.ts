@@ -32,6 +32,7 @@ import { ExpiryRounds } from '../jobs/expiry-rounds.ts';
 import { Merges } from '../jobs/merges.ts';
 import { RANGE_BYTES_MAX, Splits } from '../jobs/splits.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { isWriting, owesDecisions } from './pending-work.ts';
 import { RegionClock } from './region-clock.ts';
 import type {
   NodeMetrics,
@@ -42,6 +43,7 @@ import type {
   RegionOptions,
 } from './region-interface.ts';
 import { StabilityTable } from './stability-table.ts';
+import { Takeover } from './takeover.ts';
 
 const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
 const COLLECT_EVERY_MS = 1000;
@@ -73,6 +75,7 @@ class RegionNode implements Region {
   readonly #expiryRounds: ExpiryRounds;
   readonly #book: StabilityTable;
   readonly #levels: Levels;
+  readonly #takeover: Takeover;
   readonly #clock: RegionClock;
   readonly #hybridClock: HybridClock;
   readonly runtime: Runtime;
@@ -107,21 +110,13 @@ class RegionNode implements Region {
       endsByEntry: () => directory.state.consistency.level === 'Strong',
       mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
       ...memory,
+      fencing: () => directory.state.fencing,
       admitWrite: (partition, head) => this.#admitWrite(partition, head),
       onFailed,
     });
-    this.#levels = new Levels({
-      runtime,
-      self: this.origin,
-      table: this.#host,
-      demand: () => levelDemand(directory.state),
-      revision: () => directory.state.revision,
-      awaitsBeginning: options.awaitsAdmission ?? false,
-      heardBefore: (partition, origin, writer) =>
-        this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,
-      changeQuorum: (expectedEpoch, origins) =>
-        directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
-    });
+    const isAdmitted = () => this.#isAdmitted && this.#replication !== undefined;
+    this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
+    this.#levels = this.#createLevels();
     void log.failed.then((reason) => {
       if (!this.#isStopped) onFailed(reason);
     });
@@ -148,13 +143,14 @@ class RegionNode implements Region {
       },
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       sessionDeadlineMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * SESSION_DEADLINE_SHARE,
-      clockCheck: () => this.#clock.checking,
+      rolledBack: () => (this.#takeover.isRollingBack ? this.#takeover.advance() : undefined),
+      readyToWrite: () => this.#takeover.advance()?.then(() => this.#clock.checking) ?? this.#clock.checking,
       backpressureTimeoutMs: BACKPRESSURE_TIMEOUT_MS,
     });
     this.#expiryRounds = new ExpiryRounds({
       ...options,
       host: this.#host,
-      isAdmitted: () => this.#isAdmitted && this.#replication !== undefined,
+      isAdmitted: () => isAdmitted() && this.#takeover.allowsWrites,
       isClockConfirmed: () => this.#clock.peers.isConfirmed,
     });
     this.#splits = this.#createSplits();
@@ -162,6 +158,23 @@ class RegionNode implements Region {
     this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
     this.#book = new StabilityTable(this.origin, directory.state);
     this.#neighbours = neighboursOf(directory.state, region);
+  }
+
+  #createLevels(): Levels {
+    const { directory, awaitsAdmission = false } = this.#options;
+    return new Levels({
+      runtime: this.runtime,
+      self: this.origin,
+      table: this.#host,
+      demand: () => levelDemand(directory.state),
+      revision: () => directory.state.revision,
+      awaitsBeginning: awaitsAdmission,
+      isRollingBack: () => this.#takeover.isRollingBack,
+      heardBefore: (partition, origin, writer) =>
+        this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,
+      changeQuorum: (expectedEpoch, origins) =>
+        directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
+    });
   }
 
   #createSplits(): Splits {
@@ -216,6 +229,7 @@ class RegionNode implements Region {
     }
     this.#scheduleCollection();
     this.#expiryRounds.look();
+    void this.#takeover.advance();
   }
 
   /** Containers may have been deleted while this region was down. */
@@ -280,6 +294,7 @@ class RegionNode implements Region {
       this.#book.membershipChanged(state);
       this.#replication?.membersChanged();
     }
+    void this.#takeover.advance();
     for (const record of change.containers?.put ?? []) void this.#attempt(this.#openContainer(record));
     for (const rid of change.containers?.removed ?? []) {
       const record = previous.containers[rid];
@@ -306,6 +321,8 @@ class RegionNode implements Region {
    */
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
+    if (!this.#takeover.allowsWrites)
+      throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
     if (this.#levels.kind !== 'bounded') return;
     const backlog = this.#levels.backlog(partition, head);
     if (backlog === undefined) return;
@@ -329,7 +346,7 @@ class RegionNode implements Region {
     const { state } = this.#options.directory;
     if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
       return false;
-    if (originOf(state, this.name) !== this.origin) return false;
+    if (originOf(state, this.name) !== this.origin || !this.#takeover.allowsWrites) return false;
     // Since the account was made there has been no other hub, and no other life of this one.
     if (state.epoch === 1) return true;
     return this.#book.hasHeardAll(partition.number, partition.vector);
@@ -343,25 +360,6 @@ class RegionNode implements Region {
       if (origin !== this.origin) peers.set(origin, { reported: reports?.get(origin), isConnected });
     }
     return peers;
-  }
-
-  /**
-   * Whether conflicts wait for this region's merge procedures. Right after it has become the hub it may not
-   * decide them yet; it will before long, unless that takes a region that is offline.
-   */
-  #owesDecisions(): boolean {
-    const { state } = this.#options.directory;
-    if (hubOf(state).region !== this.name || state.regions.some(({ phase }) => phase === 'offline'))
-      return false;
-    const merged = Object.values(state.containers).filter(
-      ({ definition }) => definition.conflictResolutionPolicy.conflictResolutionProcedure !== '',
-    );
-    return merged.some(({ partitions }) =>
-      partitions.some((range) => {
-        const partition = servingPartition(this.#host, range);
-        return partition !== undefined && partition.unsettled.counts.undecided > 0;
-      }),
-    );
   }
 
   #scheduleCollection(): void {
@@ -385,7 +383,8 @@ class RegionNode implements Region {
   }
 
   collect(): Promise<void> {
-    const isOurs = (origin: Origin) => endsItemsOf(this.#options.directory.state, this.name, origin);
+    const isOurs = (origin: Origin) =>
+      this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
     const stableIn = (partition: Partition) => this.#book.stable(partition.number, partition.vector);
     // The directory may already name a newcomer, who has reported nothing yet.
     return this.#host.collect(stableIn, isOurs, () => this.#book.members);
@@ -400,24 +399,16 @@ class RegionNode implements Region {
         if (partition !== undefined) partitions.push(this.#partitionStatus(record.rid, range.id, partition));
       }
     }
+    const isOwing = owesDecisions(directory.state, this.name, this.#host) || !this.#takeover.allowsWrites;
     return {
       region: this.name,
       origin: this.origin,
       role: takesWrites(directory.state, this.name) ? 'readWrite' : 'read',
       revision: directory.state.revision,
-      isSettled: !this.#isWriting(),
-      isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !this.#owesDecisions(),
+      isSettled: !isWriting(this.#host, this.origin),
+      isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
       partitions,
     };
-  }
-
-  /** Whether something that this region decided is on its way into the log yet. */
-  #isWriting(): boolean {
-    const { origin } = this;
-    return [...this.#host.numbers()].some((number) => {
-      const partition = this.#host.get(number);
-      return partition !== undefined && partition.applied.vector.get(origin) > partition.vector.get(origin);
-    });
   }
 
   metrics(): NodeMetrics {
@@ -456,6 +447,7 @@ class RegionNode implements Region {
   admit(): void {
     this.#isAdmitted = true;
     this.#levels.begin();
+    void this.#takeover.advance();
   }
 
   pause(): void {
@@ -489,6 +481,7 @@ class RegionNode implements Region {
     this.#clock.endCheck();
     this.#splits.stop();
     this.#merges.stop();
+    this.#takeover.stop();
     this.#expiryRounds.stop();
     this.#parts.stop();
     this.#forwarder.close();

@@ -66,7 +66,10 @@ describe('a region with an empty disk', () => {
   test('writes nothing at Strong that an unanswered delete of its last life would end', async () => {
     await begin({ consistency: STRONG });
     deployment.isolate('B');
-    void deployment.items('A').delete({ path: PATH, id: 'x', partitionKey: ['p'] });
+    deployment
+      .items('A')
+      .delete({ path: PATH, id: 'x', partitionKey: ['p'] })
+      .catch(() => undefined);
     await deployment.run(100);
     deployment.crash('C');
     deployment.crash('A');

@@ -200,6 +200,8 @@ function judgeAcknowledgedPut(
     );
     return;
   }
+  if (ledger.isFenced(found.entry))
+    violations.report('I16 what the level promises', `${describe(record)} was acknowledged and is fenced`);
   const { dot, time } = operation;
   if (outcome.etag !== formatEtag({ origin: dot.origin, n: dot.n, time })) {
     violations.report(
@@ -329,8 +331,13 @@ function wasShown(
       log.shown(record.key, Math.max(from, covering), to).some(matches)
     );
   };
-  if (isShown(ledger.log(record.region, record.partition), record.tailBefore, record.tailAfter)) return true;
-  const isAnywhere = (log: RegionLog) => isShown(log, 0, Number.POSITIVE_INFINITY);
+  // Only a read that asks for less than Strong may show a write that is fenced later.
+  const earlier = record.request.level === undefined ? [] : ledger.earlierFences;
+  const wasEverShown = (log: RegionLog, from: Lsn, to: Lsn) =>
+    isShown(log, from, to) || earlier.some((fences) => isShown(log.under(fences), from, to));
+  if (wasEverShown(ledger.log(record.region, record.partition), record.tailBefore, record.tailAfter))
+    return true;
+  const isAnywhere = (log: RegionLog) => wasEverShown(log, 0, Number.POSITIVE_INFINITY);
   return isForwarded && ledger.everyLog(record.partition).some(isAnywhere);
 }
 

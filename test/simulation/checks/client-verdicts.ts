@@ -54,10 +54,15 @@ export function judgeClients(world: World, cast: Cast): void {
   );
   counts.set('counters judged', judgeCounters({ ...judgement, records, driver }));
   judgeOneOrder(world, { driver, ledger }, records);
+  const changes = ledger.partitions().flatMap((number) => [...ledger.changes(number)]);
+  counts.set('writes fenced', changes.filter((change) => ledger.isFenced(change)).length);
   judgeTokens(records, violations);
   judgeQueries(workload.queries, { ...judgement, asked: valuesAsked(records) });
   judgeLevel({ ...judgement, records, swarm, driver });
-  if (swarm.account !== 'multi' && !driver.hasLostWriter) judgeOneWriter(world, ledger);
+  const isFenced =
+    swarm.account === 'strong' &&
+    [...swarm.regions, ...records.map(({ region }) => region)].every((region) => driver.wipes(region) === 0);
+  if (isFenced || (swarm.account !== 'multi' && !driver.hasLostWriter)) judgeOneWriter(world, ledger);
   for (const [name, count] of countTraps({ ledger, records, regions })) counts.set(name, count);
 }
 
@@ -89,11 +94,10 @@ function judgeOneOrder(
   if (hasMoved && (swarm.account !== 'strong' || driver.hasLostQuorum)) return;
   const isOrdered = ({ region, request }: OperationRecord) =>
     request.level === undefined && (swarm.account === 'strong' || region === writer);
-  const isHere = ({ region, isVoid }: OperationRecord) => region === writer && !isVoid;
-  if (!hasMoved) counts.set('transactions on lists judged', judgeLists(records.filter(isHere), violations));
-  const mayBeLate = ({ region, invokedAtMs }: OperationRecord) =>
-    driver.successions.some(({ from, isForced, atMs }) => isForced && from === region && invokedAtMs <= atMs);
-  const judgement = { mayBeLate, mayHaveHappened: happeningsIn(ledger, records), violations };
+  const isHere = (record: OperationRecord) =>
+    !record.isVoid && (hasMoved ? isOrdered(record) : record.region === writer);
+  counts.set('transactions on lists judged', judgeLists(records.filter(isHere), violations));
+  const judgement = { mayHaveHappened: happeningsIn(ledger, records), violations };
   const { judged, givenUp } = judgeConditional(records.flatMap(promised).filter(isOrdered), judgement);
   counts.set('compare-and-set histories judged', judged);
   counts.set('compare-and-set histories given up', givenUp);
@@ -120,19 +124,20 @@ function judgeOneWriter({ violations, counts }: World, ledger: Ledger): void {
   counts.set('histories of one writer at a time judged', 1);
   for (const number of ledger.partitions()) {
     const entries = ledger.universe(number);
-    const origins = new Set([...entries.values()].map((entry) => entry.dot.origin));
-    for (const { dot, context } of entries.values()) {
-      for (const other of origins) {
-        // The first that this one has not seen must have seen it.
-        const unseen = entries.get(nameOf({ origin: other, n: context.get(other) + 1 }));
-        if (other === dot.origin || unseen === undefined || unseen.context.covers(dot)) continue;
-        const pair = `${nameOf(dot)} and ${nameOf(unseen.dot)}`;
-        violations.report(
-          'I15 one region writes at a time',
-          `partition ${number}: ${pair} saw nothing of each other`,
-        );
-        return;
-      }
+    const effective = [...entries.values()].filter(({ changes }) =>
+      changes.some((one) => !ledger.isFenced(one)),
+    );
+    // A write that saw another has the larger context.
+    effective.sort((a, b) => a.context.total() - b.context.total());
+    for (const [index, { dot, context }] of effective.entries()) {
+      const before = effective[index - 1]?.dot;
+      if (before === undefined || context.covers(before)) continue;
+      const pair = `${nameOf(dot)} and ${nameOf(before)}`;
+      violations.report(
+        'I15 one region writes at a time',
+        `partition ${number}: ${pair} saw nothing of each other`,
+      );
+      return;
     }
   }
 }

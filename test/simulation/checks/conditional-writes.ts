@@ -30,11 +30,6 @@ export interface ConditionalVerdict {
 }
 
 export interface ConditionalJudgement {
-  /**
-   * Asked of a write region that was given up later. What that never acknowledged may come back as a
-   * concurrent write, its condition unchecked.
-   */
-  readonly mayBeLate: (record: OperationRecord) => boolean;
   /** Of a write without an answer: false when no log has it. Each that is left doubles the search. */
   readonly mayHaveHappened: (record: OperationRecord) => boolean;
   readonly violations: Violations;
@@ -46,7 +41,7 @@ export interface ConditionalJudgement {
  */
 export function judgeConditional(
   records: readonly OperationRecord[],
-  { mayBeLate, mayHaveHappened, violations }: ConditionalJudgement,
+  { mayHaveHappened, violations }: ConditionalJudgement,
 ): ConditionalVerdict {
   judgeSuccessors(records, violations);
   // The items of one transaction have one etag.
@@ -66,7 +61,7 @@ export function judgeConditional(
   let [judged, givenUp] = [0, 0];
   for (const [name, all] of ofItem) {
     if (!all.some(({ request }) => request.ifMatch !== undefined || request.kind === 'delete')) continue;
-    const history = all.flatMap((record) => registerOf(record, valueByEtag, mayBeLate(record)));
+    const history = all.flatMap((record) => registerOf(record, valueByEtag));
     const verdict = checkLinearizable(history, SPECIFICATION, STATES_MAX);
     if (verdict === 'unknown') givenUp += 1;
     else judged += 1;
@@ -95,7 +90,6 @@ function judgeSuccessors(records: readonly OperationRecord[], violations: Violat
 function registerOf(
   { request, outcome, invokedAtMs, completedAtMs, partition, key }: OperationRecord,
   valueByEtag: ReadonlyMap<string, string>,
-  mayBeLate: boolean,
 ): ConditionalWrite[] {
   const { kind, value = '', ifMatch } = request;
   const isUpsert = kind === 'upsert';
@@ -117,6 +111,5 @@ function registerOf(
   }
   if (kind === 'read') return [];
   const open = { invokedAtMs, completedAtMs: Number.POSITIVE_INFINITY, isUpsert };
-  if (mayBeLate) return [{ ...open, kind: 'write', value }];
   return [{ ...open, kind: 'write', value, expected: kind === 'create' ? '' : expected }];
 }

@@ -5,6 +5,7 @@ import type { PartitionNumber } from '../../../src/log/index.ts';
 import {
   conflictsOf,
   EMPTY_ITEM,
+  type Fence,
   type ItemOperation,
   type ItemState,
   type StoredPut,
@@ -16,7 +17,7 @@ import type { InspectedPartition } from '../environment/region-under-test.ts';
 import { type Lifetimes, simulatedMs } from './lifetimes.ts';
 import { type ModelItem, nameOf } from './model-item.ts';
 import type { ModelPut } from './reference.ts';
-import { type LoggedChange, type LoggedEntry, RegionLog } from './region-log.ts';
+import { isCancelled, type LoggedChange, type LoggedEntry, RegionLog } from './region-log.ts';
 import type { Violations } from './violations.ts';
 
 const READ_BYTES_MAX = 1 << 20;
@@ -63,6 +64,9 @@ export class Ledger {
   readonly #universe = new Map<PartitionNumber, Map<string, LoggedEntry>>();
   /** By hash of their bytes: the same entry comes from every region, and is decoded once. */
   readonly #decoded = new Map<number, DecodedEntry>();
+  #fences: readonly Fence[] = [];
+  /** The sets of fences that stood before the present one. */
+  readonly earlierFences: (readonly Fence[])[] = [];
 
   constructor(options: LedgerOptions) {
     this.#options = options;
@@ -84,7 +88,7 @@ export class Ledger {
     }
     let log = logs.get(partition);
     if (log === undefined) {
-      log = new RegionLog(this.isUnique);
+      log = new RegionLog(this.isUnique, this.#fences);
       logs.set(partition, log);
     }
     return log;
@@ -111,6 +115,19 @@ export class Ledger {
     return this.#former.some(
       (one) => one.partition === partition && one.log.followedAtMs <= toMs && one.lostAtMs >= fromMs,
     );
+  }
+
+  /** The account has these fences now. */
+  fence(fences: readonly Fence[]): void {
+    if (isDeepStrictEqual(fences, this.#fences)) return;
+    this.earlierFences.push(this.#fences);
+    this.#fences = fences;
+    for (const { log } of this.#former) log.fence(fences);
+    for (const logs of this.#logs.values()) for (const log of logs.values()) log.fence(fences);
+  }
+
+  isFenced(change: LoggedChange): boolean {
+    return isCancelled(this.#fences, change);
   }
 
   /** All logs of a partition set that there are and ever were. */
@@ -251,7 +268,7 @@ export class Ledger {
       );
     }
     const deleted = new Set<string>();
-    for (const { key, operation } of changes) {
+    for (const { key, operation } of changes.filter((change) => !this.isFenced(change))) {
       const item = log.items.get(key);
       const before = operation.kind === 'expire' ? item?.candidate : item?.visible;
       const visible = deleted.has(key) ? undefined : before;

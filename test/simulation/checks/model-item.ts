@@ -67,6 +67,13 @@ export class ModelItem {
     if (!isSame(best, this.candidate)) this.candidate = best;
   }
 
+  /** A write that a failover at Strong has cancelled is a conflict for people, and nothing else. */
+  applyFenced({ kind, dot }: ItemOperation): void {
+    if (kind !== 'put' && kind !== 'delete') return;
+    this.#carried.add(nameOf(dot));
+    this.referred.add(nameOf(dot));
+  }
+
   /** What it shows from here on; `givesWay`: others have its unique values. */
   show(lsn: Lsn, givesWay: boolean): void {
     const put = givesWay ? undefined : this.candidate;

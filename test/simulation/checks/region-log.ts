@@ -1,7 +1,7 @@
 import type { Dot } from '../../../src/causality/index.ts';
 import { VersionVector } from '../../../src/causality/index.ts';
 import type { Lsn } from '../../../src/log/index.ts';
-import type { Incarnation, ItemOperation } from '../../../src/merge/index.ts';
+import type { Fence, Incarnation, ItemOperation } from '../../../src/merge/index.ts';
 import { epkOf } from '../../../src/partition/index.ts';
 import { ModelItem, type Version } from './model-item.ts';
 import type { ModelPut } from './reference.ts';
@@ -25,6 +25,13 @@ export interface LoggedEntry {
   readonly hash: number;
 }
 
+/** Whether a failover at Strong has cancelled the change; worked out without the product's code. */
+export function isCancelled(fences: readonly Fence[], { key, operation: { dot } }: LoggedChange): boolean {
+  return fences
+    .filter(({ origin, range }) => origin === dot.origin && range.min <= key && key < range.max)
+    .some(({ after, until = Number.POSITIVE_INFINITY }) => after < dot.n && dot.n <= until);
+}
+
 /** The log of one partition in one region as far as it was seen, with what it means. */
 export class RegionLog {
   /** Entry of LSN i + 1 at i. */
@@ -43,8 +50,31 @@ export class RegionLog {
   /** By origin: at n - 1 the LSN from which on its n-th write was here. */
   readonly #since = new Map<number, Lsn[]>();
 
-  constructor(isUnique: boolean) {
+  #fences: readonly Fence[];
+  readonly #views = new Map<readonly Fence[], RegionLog>();
+
+  constructor(isUnique: boolean, fences: readonly Fence[] = []) {
     this.#isUnique = isUnique;
+    this.#fences = fences;
+  }
+
+  /** What the same entries mean under other fences. */
+  under(fences: readonly Fence[]): RegionLog {
+    const view = this.#views.get(fences) ?? new RegionLog(this.#isUnique, fences);
+    this.#views.set(fences, view);
+    for (const entry of this.entries.slice(view.entries.length)) view.append(entry);
+    return view;
+  }
+
+  /** From here on the items are what they would be had these fences always stood. */
+  fence(fences: readonly Fence[]): void {
+    const isNews = (change: LoggedChange) =>
+      isCancelled(fences, change) !== isCancelled(this.#fences, change);
+    if (this.entries.some(({ changes }) => changes.some(isNews))) {
+      for (const [key, item] of this.under(fences).items) this.items.set(key, item);
+      this.#views.delete(fences);
+    }
+    this.#fences = fences;
   }
 
   append(entry: LoggedEntry): void {
@@ -52,14 +82,16 @@ export class RegionLog {
     this.#noteSince(entry);
     this.vector.advance(entry.dot.origin, entry.dot.n);
     this.timeMax = Math.max(this.timeMax, entry.time);
-    for (const { key, operation } of entry.changes) {
+    for (const change of entry.changes) {
+      const { key, operation } = change;
       if (operation.kind === 'put') this.incarnations.add(operation.incarnation);
       let item = this.items.get(key);
       if (item === undefined) {
         item = new ModelItem();
         this.items.set(key, item);
       }
-      item.apply(operation);
+      if (isCancelled(this.#fences, change)) item.applyFenced(operation);
+      else item.apply(operation);
     }
     // Nobody can see what items are between two changes of one transaction.
     if (this.#isUnique) this.#showRivals(entry);

@@ -155,10 +155,13 @@ export async function makeProductDeployment(
   };
 }
 
-function phasesIn(directory: Directory): Pick<DeploymentUnderTest, 'isOffline' | 'serves' | 'onChange'> {
+function phasesIn(
+  directory: Directory,
+): Pick<DeploymentUnderTest, 'isOffline' | 'serves' | 'fences' | 'onChange'> {
   return {
     isOffline: (name) => findRegion(directory.state, name)?.phase === 'offline',
     serves: (name) => findRegion(directory.state, name)?.phase === undefined,
+    fences: () => Object.values(directory.state.fencing.fences).flat(),
     onChange: (listener) => void directory.onChange(listener),
   };
 }
@@ -346,9 +349,12 @@ class ProductRegion implements RegionUnderTest {
 
   async conflicts(): Promise<Conflict[]> {
     const entries = await this.#region.engine.conflicts.list(PATH);
-    return entries.map(({ id, _etag: etag, content }) => {
+    return entries.map(({ id, _etag: etag, content, operationType }) => {
       const { _etag: own } = JSON.parse(String(content)) as { readonly _etag?: unknown };
-      assert(own === etag, 'an entry of the feed has the etag of the losing write');
+      assert(
+        operationType === 'delete' || own === etag,
+        'an entry of the feed has the etag of the losing write',
+      );
       return { id: String(id), name: nameOf(dotOfEtag(String(etag))) };
     });
   }
@@ -407,7 +413,7 @@ class ProductRegion implements RegionUnderTest {
         return entries.map((bytes) => withoutOthers(bytes, (key) => cell.holds(key)));
       },
       lookup: (key) => partition.lookup(key),
-      isQuiet: () => partition.applied.lsn === partition.durableLsn,
+      isQuiet: () => partition.applied.lsn === partition.durableLsn && !partition.rollback.isDue,
     };
   }
 

@@ -1,7 +1,7 @@
 import type { ConsistencyLevel, Topology } from '../../../src/account/index.ts';
 import type { Origin, VersionVector } from '../../../src/causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../../src/log/index.ts';
-import type { ItemState, StoredPut } from '../../../src/merge/index.ts';
+import type { Fence, ItemState, StoredPut } from '../../../src/merge/index.ts';
 import type { RegionChanges } from '../../../src/server/index.ts';
 import type { UniqueValues } from '../checks/unique-model.ts';
 import type { PatchShape } from '../workloads/patch-shapes.ts';
@@ -127,6 +127,8 @@ export interface DeploymentUnderTest {
   serves?(region: string): boolean;
   /** Whether the region was given up, though it may come back; none is unless given. */
   isOffline?(region: string): boolean;
+  /** The fences that failovers at Strong have set; none unless given. */
+  fences?(): readonly Fence[];
   /** Calls `listener` each time that the account has changed; it never does unless given. */
   onChange?(listener: () => void): void;
   /** Whether no other region has to have a Strong write before it is answered; false unless given. */

@@ -122,6 +122,7 @@ async function live(world: World, makeDeployment: MakeDeployment): Promise<void>
     isTimeCausal: isTimeCausal(swarm),
     isUnique: swarm.uniqueValues > 0,
   });
+  deployment.onChange?.(() => ledger.fence(deployment.fences?.() ?? []));
   const onWiped = (region: string) => ledger.forget(region);
   // What it promised is judged by what it wrote.
   const onRemoved = (life: RegionLife) => observer.follow(life);

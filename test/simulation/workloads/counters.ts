@@ -30,7 +30,8 @@ export function judgeCounters({ records, driver, mustLast, ledger, violations }:
   const decided = new Set<string>();
   for (const partition of ledger.partitions()) {
     for (const { key, operation } of ledger.changes(partition)) {
-      if (operation.kind === 'settle') decided.add(key);
+      // Where failovers fence, no acknowledged increment is ever a conflict.
+      if (operation.kind === 'settle' && ledger.earlierFences.length === 0) decided.add(key);
     }
   }
   const ofCounter = new Map<string, OperationRecord[]>();

@@ -221,6 +221,12 @@ export class Tailers {
       const isHere = ({ key }: ShownChange) => items.has(key);
       const final = this.#finalTexts(region, name, number);
       const isLost = this.#lostBeyond(number, vector, tailer.answers);
+      const fenced = [...ledger.changes(number)].filter((change) => ledger.isFenced(change));
+      const shown = new Set(changesIn(tailer.answers).map(({ version }) => version));
+      const isShown = fenced.some(
+        ({ operation }) => operation.kind === 'put' && shown.has(itemValue(operation.body)),
+      );
+      if (isShown && !driver.hasLostQuorum) return ['it was shown a write that is fenced'];
       if (tailer.mode === 'all') {
         const writes = this.#writesSince(number, vector, tailer.began.get(number) ?? new VersionVector());
         return checkVersions(changesIn(tailer.answers).filter(isHere), { isLost, writes, final });
@@ -253,7 +259,10 @@ export class Tailers {
   /** Values that were written after `began`, and are not lost. */
   #writesSince(number: number, last: VersionVector, began: VersionVector): Set<string> {
     const values = new Set<string>();
-    for (const { operation } of this.#options.ledger.changes(number)) {
+    const { ledger } = this.#options;
+    for (const change of ledger.changes(number)) {
+      const { operation } = change;
+      if (ledger.isFenced(change)) continue;
       if (operation.kind !== 'put' || !last.covers(operation.dot) || began.covers(operation.dot)) continue;
       values.add(itemValue(operation.body));
     }

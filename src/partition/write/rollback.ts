@@ -1,0 +1,129 @@
+/**
+ * Undoes writes that a partition had applied before they were fenced (decision 073). The log stays as it is:
+ * the items that those writes changed are computed again from it.
+ */
+import type { Lsn } from '../../log/index.ts';
+import {
+  applyFenced,
+  applyOperation,
+  EMPTY_ITEM,
+  type Fence,
+  type ItemState,
+  isFenced,
+} from '../../merge/index.ts';
+import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
+import { type ItemKey, idIn } from '../codec/item-key.ts';
+import { holds } from '../host/split-lineage.ts';
+import type { Partition } from '../partition.ts';
+import type { PartitionOptions } from '../partition-options.ts';
+
+const READ_BYTES = 256 << 10;
+const NO_FENCES: readonly Fence[] = [];
+
+/** The state of an item after one more change, fenced or not. */
+export function applyChange(state: ItemState, change: Change, fences: readonly Fence[]): ItemState {
+  const { itemKey, operation } = change;
+  if (isFenced(fences, itemKey, operation.dot)) return applyFenced(state, operation, idIn(itemKey));
+  return applyOperation(state, operation);
+}
+
+/** Puts the states in the place of the items' present ones, which then respect the fences of `generation`. */
+type Restore = (states: ReadonlyMap<ItemKey, ItemState>, generation: number) => void;
+
+export class Rollback {
+  readonly #partition: Partition;
+  readonly #options: Pick<PartitionOptions, 'fencing' | 'descent' | 'turn'>;
+  readonly #restore: Restore;
+  #running: Promise<void> | undefined;
+
+  constructor(partition: Partition, options: PartitionOptions, restore: Restore) {
+    this.#partition = partition;
+    this.#options = options;
+    this.#restore = restore;
+  }
+
+  /** The account's present fences for this partition. */
+  get fences(): readonly Fence[] {
+    return this.#options.fencing?.().fences[this.#partition.family] ?? NO_FENCES;
+  }
+
+  get #generation(): number {
+    return this.#options.fencing?.().generation ?? 0;
+  }
+
+  /** Whether the items may still show fenced writes. The partition must apply no entry meanwhile. */
+  get isDue(): boolean {
+    return this.#partition.applied.fenceGeneration < this.#generation && !this.#partition.isEnded;
+  }
+
+  /** Rolls back to the present fences. Check `isDue` again afterwards: another failover may have come. */
+  run(): Promise<void> {
+    this.#running ??= this.#rollBack()
+      .catch((error: unknown) => {
+        // The log of a dropped partition cannot be read.
+        if (!this.#partition.isEnded) throw error;
+      })
+      .finally(() => {
+        this.#running = undefined;
+      });
+    return this.#running;
+  }
+
+  async #rollBack(): Promise<void> {
+    const [fences, generation] = [this.fences, this.#generation];
+    const { applied } = this.#partition;
+    const crossed = fences.filter(
+      (fence) => fence.generation > applied.fenceGeneration && applied.vector.get(fence.origin) > fence.after,
+    );
+    const keys = crossed.length === 0 ? [] : await this.#fencedKeys(crossed);
+    const states = new Map(keys.map((key) => [key, EMPTY_ITEM]));
+    if (states.size > 0) await this.#replay(states, fences);
+    if (!this.#partition.isEnded) this.#restore(states, generation);
+  }
+
+  /** The items of this partition that a write behind one of the fences has changed. */
+  async #fencedKeys(fences: readonly Fence[]): Promise<ItemKey[]> {
+    const { applied, positions } = this.#partition;
+    await this.#partition.settled(applied.lsn);
+    const starts = fences.map(({ origin, after }) => positions.stretchOf({ origin, n: after + 1 }, applied));
+    const keys = new Set<ItemKey>();
+    await this.#scan(Math.min(...starts.map(({ first }) => first)), (entry) => {
+      const dot = peekDot(entry);
+      for (const key of itemKeysIn(entry)) if (isFenced(fences, key, dot)) keys.add(key);
+    });
+    const { descent } = this.#options;
+    return [...keys].filter((key) => descent === undefined || holds(descent.range, key));
+  }
+
+  /** Applies the whole log to the items in `states`. */
+  #replay(states: Map<ItemKey, ItemState>, fences: readonly Fence[]): Promise<void> {
+    return this.#scan(1, (entry) => {
+      if (![...itemKeysIn(entry)].some((key) => states.has(key))) return;
+      // Copied, or each body would keep a whole chunk of the log in memory.
+      for (const change of decodeEntry(Buffer.from(entry)).changes) {
+        const state = states.get(change.itemKey);
+        if (state !== undefined) states.set(change.itemKey, applyChange(state, change, fences));
+      }
+    });
+  }
+
+  /** Visits the applied entries from `first` on. */
+  async #scan(first: Lsn, visit: (entry: Uint8Array) => void): Promise<void> {
+    const last = this.#partition.applied.lsn;
+    for (let lsn = first; lsn <= last && !this.#partition.isEnded; ) {
+      const entries = await this.#partition.read(lsn, READ_BYTES);
+      for (const entry of entries.slice(0, last - lsn + 1)) visit(entry);
+      lsn += entries.length;
+      await this.#options.turn();
+    }
+  }
+}
+
+/** Resolves when none of the partitions shows a fenced write. */
+export async function rollBackAll(partitions: () => readonly Partition[]): Promise<void> {
+  for (;;) {
+    const due = partitions().filter(({ rollback }) => rollback.isDue);
+    if (due.length === 0) return;
+    for (const { rollback } of due) await rollback.run();
+  }
+}
