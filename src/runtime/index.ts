@@ -4,7 +4,7 @@ export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
 export type { Disk, DiskFile, Readers } from './disk/disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
-export { createNodeDisk } from './disk/node-disk.ts';
+export { createHardLink, createNodeDisk } from './disk/node-disk.ts';
 export type {
   HttpHandler,
   HttpListener,
@@ -19,7 +19,7 @@ export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';
-export { createNodeRuntime } from './node-runtime.ts';
+export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export {
   listenToStarter,

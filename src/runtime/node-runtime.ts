@@ -1,8 +1,14 @@
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cancel, Runtime } from './runtime.ts';
 
 /** setTimeout takes a longer delay for 1 ms. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+
+/** Waits in real time without keeping the process running. Rejects when `signal` aborts. */
+export function sleepInBackground(ms: number, signal: AbortSignal): Promise<void> {
+  return sleep(ms, undefined, { signal, ref: false });
+}
 
 /**
  * The real clock, timers and randomness of this machine. Whatever waits keeps the process running, since a

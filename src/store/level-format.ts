@@ -101,10 +101,14 @@ function* manifestRecords(manifest: Buffer): Generator<Buffer> {
   }
 }
 
+/** Whether the bytes are a table's footer, which LevelDB writes last. */
+export function isFooter(bytes: Buffer): boolean {
+  return bytes.length === FOOTER_BYTES && bytes.readBigUInt64LE(FOOTER_BYTES - 8) === TABLE_MAGIC;
+}
+
 /** A table's two index blocks: one lists the filter block, the other the data blocks. */
 export function indexHandles(footer: Buffer): BlockHandle[] {
-  if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== TABLE_MAGIC)
-    throw new StoreDamagedError('the footer is wrong');
+  if (!isFooter(footer)) throw new StoreDamagedError('the footer is wrong');
   const fields = new Decoder(footer);
   return [fields.handle(), fields.handle()];
 }

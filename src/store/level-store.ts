@@ -25,7 +25,8 @@ import {
 } from './store.ts';
 import { StoreLife } from './store-life.ts';
 import { fromStored, toStored } from './stored-value.ts';
-import { verifyTables } from './table-verification.ts';
+import { removeLinks, watchTables } from './table-links.ts';
+import { type TableFiles, verifyTables } from './table-verification.ts';
 import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
 import { WriteTurns } from './write-turns.ts';
 
@@ -84,8 +85,9 @@ export interface LevelStoreOptions {
  * damaged: then `destroyLevelStore` and build it anew.
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
+  const files = { disk: createNodeDisk(), directory: options.directory };
   // Before the engine opens: a compaction would copy damaged bytes into blocks with valid checksums.
-  await verifyTables({ disk: createNodeDisk(), directory: options.directory }).catch((error: unknown) => {
+  await verifyTables(files).catch((error: unknown) => {
     throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
   });
   const level: Level = new ClassicLevel(options.directory, {
@@ -108,6 +110,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
       throw new StoreFailedError(`a write in the middle is missing from ${options.directory}`);
     const store = new LevelStore(level, last);
     await settleFormat(store, reserved, options);
+    await store.verifyCompactions(files);
     store.deleteGradually();
     return store;
   } catch (error) {
@@ -121,6 +124,8 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
 export async function destroyLevelStore(directory: string): Promise<void> {
   try {
     await ClassicLevel.destroy(directory);
+    // Links go last: after a crash they may be the only evidence of damage.
+    await removeLinks({ disk: createNodeDisk(), directory }, 'all');
   } catch (error) {
     throw openingError(error, directory);
   }
@@ -177,6 +182,7 @@ class LevelStore implements Store {
   /** Number of the last batch; see write-marks.ts. */
   #lastBatch: number;
   #deletion: GradualDeletion | undefined;
+  #stopWatching: (() => Promise<void>) | undefined;
 
   constructor(level: Level, lastBatch: number) {
     this.#level = level;
@@ -247,8 +253,16 @@ class LevelStore implements Store {
     } catch (error) {
       throw this.#life.fail(error);
     } finally {
+      await this.#stopWatching?.();
       await this.#deletion?.close();
     }
+  }
+
+  /** Fails the store when a compaction has read a damaged table. */
+  async verifyCompactions(files: TableFiles): Promise<void> {
+    // Old links were verified on opening, and LevelDB may reuse the number of an unfinished table.
+    await removeLinks(files, 'all');
+    this.#stopWatching = await watchTables(files, (damage) => this.#life.fail(damage));
   }
 
   /**
@@ -297,9 +311,9 @@ class LevelStore implements Store {
   }
 }
 
-/** The write-ahead logs, then the tables from the youngest on. Their numbers never come again. */
+/** The write-ahead logs, then tables and their links, youngest first. Their numbers never come again. */
 function soonestToGo(names: readonly string[]): string[] {
-  const tables = names.filter((name) => /^\d+\.ldb$/.test(name));
+  const tables = names.filter((name) => /^\d+\.ldb(\.link)?$/.test(name));
   tables.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
   return [...names.filter((name) => /^\d+\.log$/.test(name)), ...tables];
 }

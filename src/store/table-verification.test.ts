@@ -1,10 +1,17 @@
-import { mkdtemp, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { flipBit, flipInTables, tablesIn } from '../../test/kit/bit-flips.ts';
 import { createNodeDisk, createNodeRuntime } from '../runtime/index.ts';
-import { openLevelStore, StoreDamagedError, type StoreSnapshot, scrubTables } from './index.ts';
+import {
+  destroyLevelStore,
+  openLevelStore,
+  type Store,
+  StoreDamagedError,
+  type StoreSnapshot,
+  scrubTables,
+} from './index.ts';
 import { verifyTables } from './table-verification.ts';
 
 const KEY = Buffer.from('balance');
@@ -49,6 +56,7 @@ test.each([
 test('a table that a crash left unfinished is no damage, but a truncated one in use is', async () => {
   const table = await writeTable('value');
   await writeFile(join(directory, '000999.ldb'), 'half a block');
+  await writeFile(join(directory, '000998.ldb.link'), 'half a block');
   await (await open()).close();
   await truncate(table, 60);
   await expect(open()).rejects.toThrow(StoreDamagedError);
@@ -102,5 +110,39 @@ test('a later pass of the scrub finds a key that is damaged while the store is o
   };
   const damage = await new Promise((resolve) => scrubTables({ disk, directory }, { after }, resolve));
   expect([passes, damage]).toEqual([3, expect.any(StoreDamagedError)]);
+  await store.close();
+});
+
+const PATIENCE = { timeout: 20_000 };
+
+/** Writes keys on both sides of KEY until a compaction has replaced the table. */
+async function compact(store: Store, table: string) {
+  const writes = ['a', 'z'].map((name) => ({ key: Buffer.from(name), value: Buffer.alloc(40_000) }));
+  while (tablesIn(directory).includes(table)) await store.write(writes);
+}
+
+test.each(['while the store is open', 'at the next opening'])(
+  'a damaged key that a compaction has copied is found %s',
+  async (when) => {
+    const table = await writeTable('value');
+    const store = await open();
+    flipInTables(directory, 'balance');
+    await compact(store, table).catch((error) => expect(error).toBeInstanceOf(StoreDamagedError));
+    if (when === 'while the store is open')
+      await vi.waitFor(() => expect(() => store.get(KEY)).toThrow(StoreDamagedError), PATIENCE);
+    await store.close();
+    await expect(open()).rejects.toThrow(StoreDamagedError);
+    await destroyLevelStore(directory);
+    await (await open()).close();
+  },
+);
+
+test('an intact table is freed after its compaction, and a closed store links no table in use', async () => {
+  const table = await writeTable('value');
+  expect((await readdir(directory)).join()).not.toContain('.link');
+  const store = await open();
+  await compact(store, table);
+  await vi.waitFor(() => expect(stat(`${table}.link`)).rejects.toThrow('ENOENT'), PATIENCE);
+  expect(store.get(KEY)?.toString()).toBe('value');
   await store.close();
 });

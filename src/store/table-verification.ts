@@ -4,12 +4,13 @@
  * A record checksum (stored-value.ts) covers only records that a read finds. Damage to a key, a tombstone,
  * a filter or an index hides a record or uncovers an older version, and only the block checksum shows that.
  */
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Cancel, Disk, DiskFile, Runtime } from '../runtime/index.ts';
 import {
   type BlockHandle,
   FOOTER_BYTES,
   indexHandles,
+  isFooter,
   isIntact,
   listedHandles,
   liveTables,
@@ -22,13 +23,16 @@ const SCRUB_PAUSE_MS = 64;
 /** Before each pass of a scrub. */
 const SCRUB_INTERVAL_MS = 60_000;
 
+/** Added to a table's name for its hard link (table-links.ts). LevelDB ignores such files. */
+export const LINK_SUFFIX = '.link';
+
 export interface TableFiles {
   readonly disk: Disk;
   readonly directory: string;
 }
 
 /**
- * Reads every table in use, of an open or a closed store. `pause` is awaited before each read.
+ * Reads every live or linked table of an open or a closed store. `pause` is awaited before each read.
  * @throws StoreDamagedError, or the disk's error.
  */
 export async function verifyTables(files: TableFiles, pause?: () => Promise<void>): Promise<void> {
@@ -41,6 +45,35 @@ export async function verifyTables(files: TableFiles, pause?: () => Promise<void
       if ((await readLiveTables(files)).has(name))
         throw new StoreDamagedError(`table ${name} is damaged: ${error.message}`);
     }
+  }
+  for (const name of replacedTables(await files.disk.list(files.directory)))
+    await verifyReplacedTable(files, name, pause);
+}
+
+/** Of the names in a store's directory, the links to tables that LevelDB has deleted. */
+export function replacedTables(names: readonly string[]): string[] {
+  const present = new Set(names);
+  return names.filter((name) => name.endsWith(LINK_SUFFIX) && !present.has(basename(name, LINK_SUFFIX)));
+}
+
+/** Reads one of the `replacedTables`. @throws StoreDamagedError, or the disk's error. */
+export async function verifyReplacedTable(
+  files: TableFiles,
+  name: string,
+  pause?: () => Promise<void>,
+): Promise<void> {
+  try {
+    await withFile(files, name, async (file) => {
+      const size = await file.size();
+      const end = await file.read(Math.max(0, size - FOOTER_BYTES), FOOTER_BYTES);
+      // An interrupted compaction leaves a table without a footer, which was never in use.
+      if (isFooter(end)) await verifyTable(file, size, pause);
+    });
+  } catch (error) {
+    if (!(error instanceof StoreDamagedError)) throw error;
+    // A link that is gone has been verified meanwhile, and its file may have been truncated since.
+    if ((await files.disk.list(files.directory)).includes(name))
+      throw new StoreDamagedError(`table ${name} is damaged: ${error.message}`);
   }
 }
 

@@ -8,7 +8,7 @@
  */
 import { promises as fs } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { sleepInBackground } from '../node-runtime.ts';
 
 /** Between two looks at the folder. A file that lives for less is deleted as ever. */
 const LOOK_MS = 500;
@@ -97,7 +97,7 @@ export class GradualDeletion {
   }
 
   #rest(ms: number): Promise<void> {
-    return sleep(ms, undefined, { signal: this.#end.signal, ref: false }).catch(ignore);
+    return sleepInBackground(ms, this.#end.signal).catch(ignore);
   }
 }
 

@@ -8,6 +8,11 @@ const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
 const FOLDER_PERMISSIONS = { all: 0o777, owner: 0o700 } as const;
 
+/** Gives a file of this machine a second name. */
+export function createHardLink(existing: string, path: string): Promise<void> {
+  return fs.promises.link(existing, path);
+}
+
 /** The disks of this machine. Files opened to write or create can be read as well. */
 export function createNodeDisk(): Disk {
   return {
