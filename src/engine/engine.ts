@@ -175,6 +175,8 @@ export interface ChangeRequest extends FeedScope {
   /** `latest`: the newest version of each item. `all`: every version and every deletion. */
   readonly mode: 'latest' | 'all';
   readonly start: ChangeStart;
+  /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
+  readonly waitMs?: number;
 }
 
 export interface ChangeResult extends FeedResult {

@@ -40,4 +40,19 @@ export type {
   TriggerNames,
 } from './engine.ts';
 export { ResponseBudget } from './items/response-budget.ts';
+export type {
+  Change,
+  IdRange,
+  Item,
+  ItemTransaction,
+  ModelOperations,
+  ModifyTarget,
+  PartitionScope,
+  PathOrder,
+  PutChange,
+  ReadManyRequest,
+  ReadManyResult,
+  ScanRequest,
+  ScanResult,
+} from './model-operations.ts';
 export type { OperationCounts } from './requests/meter.ts';

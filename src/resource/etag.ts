@@ -33,3 +33,8 @@ function writeHex(value: number, digits: number, start: number): number {
   for (let at = end - 1, rest = value; at >= start; at--, rest >>>= 4) etag[at] = DIGITS[rest & 15] as number;
   return end;
 }
+
+/** The hybrid time of the write that has this etag; of the newest one, where patches were merged. */
+export function timeOfEtag(quoted: string): number {
+  return Number.parseInt(quoted.slice(20, 24) + quoted.slice(25, 37), 16);
+}

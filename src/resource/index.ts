@@ -15,7 +15,16 @@ export {
   pointRange,
   rangesNeeded,
 } from './effective-key.ts';
-export { formatEtag } from './etag.ts';
+export { formatEtag, timeOfEtag } from './etag.ts';
+export {
+  ANY_ELEMENT,
+  type Bound,
+  type Filter,
+  type FilterPath,
+  type FilterValue,
+  type SearchFilter,
+  type ValueFilter,
+} from './filter.ts';
 export type { FullTextLanguage } from './full-text-language.ts';
 export { applyPatch, type Patch, parsePatch } from './item-patch.ts';
 export {
@@ -31,6 +40,7 @@ export {
   withVersionOf,
 } from './item-text.ts';
 export { checkJson, NESTING_MAX } from './json-check.ts';
+export type { ContainerModel, Model, ModelUniqueKey } from './model.ts';
 export {
   completeKey,
   extractPartitionKey,

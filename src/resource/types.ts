@@ -1,4 +1,5 @@
 import type { JsonObject } from '../base/index.ts';
+import type { ContainerModel } from './model.ts';
 
 /** A partition key component; undefined stands for a missing, object or array value (`{}` on the wire). */
 export type KeyComponent = string | number | boolean | null | undefined;
@@ -59,6 +60,8 @@ export interface ContainerDefinition {
    * so on.
    */
   readonly others: JsonObject;
+  /** Undefined for a container of the SQL API. */
+  readonly model?: ContainerModel;
 }
 
 /** Request units per second, provisioned by hand or scaled between a tenth and all of `maxThroughput`. */

@@ -1,0 +1,122 @@
+/** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
+import type { Bound, Filter, FilterPath, PartitionKey, PathEdit } from '../resource/index.ts';
+import type {
+  ContainerPath,
+  FeedResult,
+  FeedScope,
+  ItemResult,
+  RequestContext,
+  ResultHead,
+} from './engine.ts';
+
+/** One version of an item. */
+export interface Item {
+  /** JSON text, system properties included. */
+  readonly body: Buffer;
+  readonly etag: string;
+  /** The hybrid time of the write. For a row or a result, use `timeOfEtag`. */
+  readonly time: number;
+}
+
+export interface PutChange {
+  readonly kind: 'put';
+  /** The whole new item as JSON text, with its id and partition key. System properties are ignored. */
+  readonly body: Buffer;
+  /** The edits that turn the current item into `body`; concurrent edits merge by field. */
+  readonly edits?: readonly PathEdit[] | undefined;
+  /** Seconds, or -1 for never; overrides the `ttl` property. The container needs a `defaultTtl`. */
+  readonly ttl?: number | undefined;
+  /** Hides the item from SQL queries and from all scans except those in key order. */
+  readonly isUnindexed?: boolean | undefined;
+}
+
+/** What to do with an item. Deleting a missing item does nothing. */
+export type Change = { readonly kind: 'keep' } | { readonly kind: 'delete' } | PutChange;
+
+/** A logical partition. In a container without a partition key, the key is `[undefined]`. */
+export interface PartitionScope extends RequestContext {
+  readonly path: ContainerPath;
+  readonly partitionKey: PartitionKey;
+}
+
+export interface ModifyTarget extends PartitionScope {
+  readonly id: string;
+}
+
+/** Valid only during the `transact` callback. */
+export interface ItemTransaction {
+  /** Sees the transaction's own writes. */
+  get(id: string): Item | undefined;
+  /**
+   * Returns the item as it will be stored. A write that throws, for example a `UniqueViolation`, has no
+   * effect: the callback may catch the error and commit its other writes.
+   */
+  write(id: string, change: Change): Item | undefined;
+}
+
+export interface ReadManyRequest extends RequestContext {
+  readonly path: ContainerPath;
+  readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[];
+}
+
+export interface ReadManyResult extends FeedResult {
+  /** The items that exist, in the order of the keys. */
+  readonly rows: readonly Buffer[];
+  /** For each row, the index of its key. */
+  readonly keyIndexes: readonly number[];
+}
+
+export interface PathOrder {
+  readonly path: readonly string[];
+  readonly isDescending?: boolean | undefined;
+}
+
+/** Key order: by effective partition key, then by id in code point order. It needs no index. */
+export interface IdRange {
+  /** The lower bound of ids, in either direction. */
+  readonly from?: Bound<string> | undefined;
+  readonly to?: Bound<string> | undefined;
+  readonly isDescending?: boolean | undefined;
+}
+
+export interface ScanRequest extends FeedScope {
+  readonly filter?: Filter | undefined;
+  /**
+   * One path needs its range index and several need a composite index; see `ScanResult.isOrdered`. Values
+   * order as in SQL. Without an order, each partition returns its items in insertion order.
+   */
+  readonly order?: readonly PathOrder[] | IdRange | undefined;
+  /** Returns no rows. Add up the `count` of all pages. */
+  readonly countOnly?: boolean | undefined;
+}
+
+/** A page may be short or empty; the scan ends when `continuation` is undefined. */
+export interface ScanResult extends FeedResult {
+  readonly rows: readonly Buffer[];
+  /** The number of items in this page. */
+  readonly count: number;
+  /** Whether the page holds only matching items. Otherwise it is a superset, which the caller filters. */
+  readonly isExact: boolean;
+  /** False, on a first page without rows or continuation, if no complete index has the requested order. */
+  readonly isOrdered: boolean;
+  /** The paths whose indexes the plan uses; empty for a full scan or a scan in key order. */
+  readonly indexPaths: readonly FilterPath[];
+  /** The number of items loaded for this page. */
+  readonly examinedCount: number;
+}
+
+/**
+ * Callbacks are synchronous and may run again after a split, so they must be repeatable. An error that a
+ * callback throws aborts the operation and reaches the caller.
+ */
+export interface ModelOperations {
+  /**
+   * Atomic read-modify-write. The status is 201 (created), 200 (replaced), 204 (deleted) or 304 (nothing
+   * written); `body` and `etag` describe the item afterwards, if it exists.
+   */
+  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult>;
+  /** Commits all writes of `body` as one log entry. */
+  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<ResultHead>;
+  readMany(request: ReadManyRequest): Promise<ReadManyResult>;
+  scan(request: ScanRequest): Promise<ScanResult>;
+}
