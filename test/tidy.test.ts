@@ -209,7 +209,7 @@ describe('module dependencies', () => {
     const wrong = product.flatMap((file) =>
       file.imports.flatMap(({ target }) => {
         const [from, to] = [boundaryOf(file.path), boundaryOf(target ?? '')];
-        return from.startsWith('api/') && to.startsWith('api/') && from !== to
+        return from.startsWith('api/') && to.startsWith('api/') && from !== to && to !== 'api/protocol'
           ? [`${file.path} -> ${target}`]
           : [];
       }),

@@ -16,6 +16,7 @@ export type {
 export { HttpProxy, unproxied } from './http/http-proxy.ts';
 export { listenHttp } from './http/node-http.ts';
 export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
+export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';

@@ -1,0 +1,84 @@
+/** What the MongoDB, Cassandra, Gremlin and Table APIs implement, and what their region gives them. */
+import type { Json } from '../../base/index.ts';
+import type { Engine } from '../../engine/index.ts';
+import type { AcceptConnection, HttpHandler, Runtime } from '../../runtime/index.ts';
+
+export type ApiName = 'mongo' | 'cassandra' | 'gremlin' | 'table';
+
+/** An account key. The user name that goes with it is `engine.account.id`. */
+export interface ApiKey {
+  /** Base64, as clients have it. */
+  readonly key: string;
+  readonly isReadOnly: boolean;
+}
+
+/** Where a client reaches an API in one region. */
+export interface RegionAddress {
+  readonly name: string;
+  readonly host: string;
+  readonly port: number;
+}
+
+/** The dependencies of one API instance, which serves one region until that region stops. */
+export interface ApiContext {
+  readonly engine: Engine;
+  readonly runtime: Runtime;
+  /** The keys that are valid now. The array is the same object until a key changes. */
+  readonly keys: () => readonly ApiKey[];
+  /** Whether to refuse what the hosted service refuses. */
+  readonly strict: boolean;
+  /** This API in each serving region, by failover priority, as the given connection's client reaches it. */
+  readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
+  /** Reports an unexpected error: one that is neither a DatabaseError nor caused by the client. */
+  readonly onFault: (error: unknown) => void;
+}
+
+/** A statement in an API's own language, sent to `POST /_statements/{api}`. */
+export interface Statement {
+  /** Empty if the request names none; the same holds for `container`. */
+  readonly database: string;
+  readonly container: string;
+  readonly text: string;
+  readonly continuation?: string | undefined;
+  /** The request was signed with a read-only key: a statement that writes must be refused. */
+  readonly isReadOnly?: boolean;
+}
+
+export interface StatementResult {
+  readonly rows: readonly Json[];
+  /** Request units. */
+  readonly charge: number;
+  readonly continuation?: string | undefined;
+}
+
+/** A statement that the API refuses. `position` is a zero-based offset into the statement's text. */
+export class StatementError extends Error {
+  override readonly name = 'StatementError';
+  readonly position: number | undefined;
+
+  constructor(message: string, position?: number) {
+    super(message);
+    this.position = position;
+  }
+}
+
+interface ApiBase {
+  /** Rejects with StatementError or DatabaseError. */
+  runStatement(statement: Statement): Promise<StatementResult>;
+  /** Cancels the API's timers. The region has already closed the connections. */
+  close(): void;
+}
+
+/** An API over byte streams or WebSockets. A handler that throws loses its connection. */
+export interface ConnectionApi extends ApiBase {
+  readonly accept: AcceptConnection;
+}
+
+export interface HttpApi extends ApiBase {
+  readonly handle: HttpHandler;
+}
+
+export type Api = ConnectionApi | HttpApi;
+
+/** The one export of an API's `index.ts` that the server uses. */
+export type ApiFactory = (context: ApiContext) => Api;

@@ -1,0 +1,36 @@
+/** Client connections of the stateful protocols, independent of sockets: the simulator has its own. */
+
+/** The server's end of a client connection: a byte stream, or a WebSocket with one message per `write`. */
+export interface Connection {
+  /** Whether the connection uses TLS. */
+  readonly secure: boolean;
+  /** The server's name or address as the client reached it, as in a URL and without the port. */
+  readonly host: string;
+  /** The port that accepted the connection. */
+  readonly port: number;
+  /** The client's `address:port`. */
+  readonly peer: string;
+  /**
+   * Sends data; a WebSocket sends a string as a text message. Does nothing on a closed connection.
+   * Returns false if the client reads too slowly: input then pauses by itself, and a producer of many
+   * responses should await `drained`.
+   */
+  write(data: Uint8Array | string): boolean;
+  /** Resolves when the output buffer has room, or the connection has closed. */
+  drained(): Promise<void>;
+  /** Backpressure: stops reading until `resume`. Data that was already read may still be delivered. */
+  pause(): void;
+  resume(): void;
+  /** Sends the buffered output, then closes. No more input is delivered. */
+  close(): void;
+}
+
+/** The protocol's state for one connection. */
+export interface ConnectionHandler {
+  /** Any chunk of a byte stream, or one whole WebSocket message. The handler may keep `data`. */
+  onData(data: Buffer, isText: boolean): void;
+  /** Called once, whichever side closed the connection. */
+  onClose(): void;
+}
+
+export type AcceptConnection = (connection: Connection) => ConnectionHandler;

@@ -1,0 +1,9 @@
+/** The table of protocols: every API besides SQL. An API's code is loaded at its first use. */
+import type { ApiFactory, ApiName } from '../../api/protocol/index.ts';
+
+export const API_LOADERS: Partial<Record<ApiName, () => Promise<ApiFactory>>> = {
+  // Wire protocol over TCP.
+  // CQL native protocol over TCP.
+  // Gremlin over WebSocket.
+  // OData over HTTP.
+};
