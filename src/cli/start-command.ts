@@ -18,9 +18,9 @@ export async function start(argv: readonly string[], terminal: Terminal): Promis
   const stopped = firstStopSignal();
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
-    const { startServer } = await import('../server/index.ts');
+    const { createLogger, startServer } = await import('../server/index.ts');
     const entry = fileURLToPath(new URL('main.js', import.meta.url));
-    const server = await startServer(options, { log: (line: string) => terminal.err(line), entry });
+    const server = await startServer(options, { logger: createLogger(options, terminal.err), entry });
     announce(server, options, terminal);
     await stopped;
     await server.close();

@@ -115,6 +115,24 @@ export const OPTIONS = {
     default: undefined,
     help: 'Open the fault interface; on with the embedded directory, off otherwise.',
   },
+  strict: {
+    type: 'switch',
+    default: false,
+    help: 'Refuse what Orrery can do and the hosted service refuses.',
+  },
+  cors: {
+    type: 'text',
+    placeholder: '"ORIGIN,…"',
+    default: undefined,
+    help: 'Origins of the web pages that may be clients, or *.',
+  },
+  logLevel: {
+    type: 'choice',
+    placeholder: 'LEVEL',
+    choices: ['debug', 'info', 'warn', 'error', 'silent'],
+    default: 'info',
+    help: 'Lowest level that is logged to standard error.',
+  },
   json: { type: 'switch', default: false, help: 'Machine-readable output, one JSON object per line.' },
 } as const satisfies OptionTable;
 

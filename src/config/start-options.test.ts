@@ -22,6 +22,8 @@ describe('what is given', () => {
       isStalenessGiven: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
+      settings: { strict: false, cors: [] },
+      logLevel: 'info',
       topology: { kind: 'auto' },
       automaticFailover: false,
       port: 8081,

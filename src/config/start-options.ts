@@ -7,6 +7,7 @@ import {
   STALENESS_MIN,
   type Topology,
 } from '../account/index.ts';
+import type { LogLevel, Settings } from '../base/index.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { OPTIONS } from './options.ts';
 
@@ -40,6 +41,8 @@ export interface StartOptions {
   readonly log: 'file';
   readonly directory: 'embedded';
   readonly allowFaults: boolean;
+  readonly settings: Settings;
+  readonly logLevel: LogLevel | 'silent';
   readonly json: boolean;
 }
 
@@ -72,6 +75,10 @@ export function readOptions(argv: readonly string[], env: Environment): StartOpt
   const data = readData(reading, problems);
   const latency = readLatency(values.latency, regions, problems);
   const topology = readTopology(values.topology, regions, problems);
+  const settings: Settings = {
+    strict: values.strict,
+    cors: Object.freeze(readOrigins(values.cors, problems)),
+  };
   checkConsistency(reading, problems);
   checkPorts(values.port, regions.length, problems);
   checkEngines(values.log, values.directory, problems);
@@ -98,9 +105,28 @@ export function readOptions(argv: readonly string[], env: Environment): StartOpt
     log: 'file',
     directory: 'embedded',
     allowFaults: values.allowFaults ?? true,
+    settings: Object.freeze(settings),
+    logLevel: values.logLevel,
     json: values.json,
   };
   return { kind: 'options', options: Object.freeze(options) };
+}
+
+function readList(text = ''): string[] {
+  return text
+    .split(',')
+    .map((entry) => entry.trim())
+    .filter((entry) => entry !== '');
+}
+
+/** Origins as browsers send them: lower case, without a default port or a trailing slash. */
+function readOrigins(text: string | undefined, problems: string[]): string[] {
+  return readList(text).map((origin) => {
+    if (/^https?:\/\/[^/*]+\/?$/i.test(origin) && URL.canParse(origin)) return new URL(origin).origin;
+    if (origin !== '*')
+      problems.push(`--cors takes * or origins like http://localhost:3000, not '${origin}'`);
+    return origin;
+  });
 }
 
 function readRegions(text: string, problems: string[]): string[] {

@@ -1,4 +1,5 @@
 import type { ContainerRecord, Directory } from '../account/index.ts';
+import type { Settings } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Partition, PartitionHost } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
@@ -29,6 +30,8 @@ import { ScriptOperations } from './scripts/script-operations.ts';
 import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
 
 export interface EngineOptions {
+  /** Absent: every setting is off. */
+  readonly settings?: Settings | undefined;
   readonly runtime: Runtime;
   readonly region: string;
   /** Under which this region writes. */

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { assert } from '../base/index.ts';
+import { assert, loggerOf } from '../base/index.ts';
 import { readOptions } from '../config/index.ts';
 import { createNodeDisk, type DiskFile } from '../runtime/index.ts';
 import { startServer } from './start-server.ts';
@@ -17,7 +17,7 @@ async function start(flags: readonly string[] = ['--ephemeral']) {
   assert(read.kind === 'options', 'the flags are right');
   const lines: string[] = [];
   const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never);
-  const server = await startServer(read.options, { log: (line) => lines.push(line), entry: '' });
+  const server = await startServer(read.options, { logger: loggerOf((line) => lines.push(line)), entry: '' });
   return { server, lines, exit };
 }
 

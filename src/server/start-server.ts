@@ -9,7 +9,7 @@ import {
   servingRegions,
 } from '../account/index.ts';
 import { createManagementApi, type Deployment } from '../api/management/index.ts';
-import { assert } from '../base/index.ts';
+import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import {
   createNodeDisk,
@@ -31,8 +31,7 @@ import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
 
 export interface ServerConsole {
-  /** For the person at the terminal: what happened and is worth knowing. */
-  readonly log: (line: string) => void;
+  readonly logger: Logger;
   /** The script that, given the argument `region-process`, calls `runRegionProcess`. */
   readonly entry: string;
 }
@@ -133,8 +132,9 @@ class Server {
       latencyMs: latencyOf(latency),
       keys: { primary: key },
       operationTimeoutMs,
+      settings: this.#options.settings,
       endpoints: (origin) => endpointsFor(listeners.ports(), origin, host),
-      log: terminal.log,
+      logger: terminal.logger,
       onFatal: (reason) => this.#fail(reason),
     });
     this.#closers.push(
@@ -174,8 +174,10 @@ class Server {
         keys: { primary: key },
         operationTimeoutMs,
         latency,
+        settings: this.#options.settings,
+        logging: { logLevel: this.#options.logLevel, json: this.#options.json, key },
       }),
-      log: terminal.log,
+      logger: terminal.logger,
     });
     const endpoint = createGlobalEndpoint({ runtime, host, regionPort: () => deployment.foremostPort() });
     let global: HttpListener | undefined;
@@ -269,7 +271,7 @@ class Server {
 
   #fail(reason: unknown): void {
     const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
-    this.#around.terminal.log(`stopping: ${text}`);
+    this.#around.terminal.logger.error(`stopping: ${text}`);
     process.exit(1);
   }
 

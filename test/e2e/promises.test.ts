@@ -118,10 +118,10 @@ describe('a wall clock that most regions contradict', () => {
     const { json } = await manage(ready, 'POST', '/faults', { kind: 'skew', region: 'Two', ms: 3_600_000 });
     while ((await correction()) < 3_500_000) await pause(50);
     expect(await correction()).toBeLessThan(3_650_000);
-    while (!/^region Two: its wall clock is \d+ ms too far ahead/m.test(server.stderr)) await pause(50);
+    while (!/"msg":"region Two: its wall clock is \d+ ms too far ahead/m.test(server.stderr)) await pause(50);
     await manage(ready, 'DELETE', `/faults/${json.id}`);
     while ((await correction()) !== 0) await pause(50);
-    while (!/^region Two: its wall clock is believed again/m.test(server.stderr)) await pause(50);
+    while (!/"msg":"region Two: its wall clock is believed again/m.test(server.stderr)) await pause(50);
     expect(server.stderr).not.toMatch(/region (One|Three)/);
   });
 });

@@ -136,7 +136,7 @@ describe('a log that is damaged in the middle', () => {
     const { server, ready, client } = await start(...flags);
     const found = new RegExp(`log segment ${segment} is damaged at offset \\d+`);
     expect(ready.down).toEqual([{ name: 'One', reason: expect.stringMatching(found) }]);
-    expect(server.stderr).toMatch(new RegExp(`^region One stays down: ${found.source}`));
+    expect(server.stderr).toMatch(new RegExp(`"msg":"region One stays down: ${found.source}`));
     const readiness = await manage(ready, 'GET', '/readyz');
     expect(readiness.status).toBe(503);
     expect(readiness.json.reason).toMatch(new RegExp(`^not running: One \\(${found.source}`));

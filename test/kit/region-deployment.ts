@@ -7,6 +7,7 @@ import {
 } from '../../src/account/index.ts';
 import type { RegionStatus } from '../../src/api/management/index.ts';
 import type { JsonObject } from '../../src/base/index.ts';
+import { loggerOf } from '../../src/base/index.ts';
 import type { Origin } from '../../src/causality/index.ts';
 import type { Items } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
@@ -156,7 +157,7 @@ export class RegionDeployment {
       runtime: this.runtime.forRegion('server'),
       directory: this.directory,
       hosts: this.#hosts(),
-      log: (line) => this.failures.push(line),
+      logger: loggerOf((line) => this.failures.push(line)),
     });
   }
 

@@ -1,4 +1,5 @@
 import type { RegionEndpoint } from '../../account/index.ts';
+import type { Settings } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
@@ -22,6 +23,8 @@ import { type Route, routeOf } from './http/route.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
 
 export interface SqlApiOptions {
+  /** Absent: every setting is off. */
+  readonly settings?: Settings | undefined;
   readonly engine: Engine;
   readonly runtime: Runtime;
   /** Asked on each request: give another object when a key changes, the same one otherwise. */

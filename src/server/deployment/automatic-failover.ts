@@ -2,8 +2,10 @@
  * Replaces the write region of a single-write account when it is lost, where the account wants that. It never
  * moves anything back by itself.
  */
+
 import { type Directory, servingRegions } from '../../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { Logger } from '../../base/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
 /** What is known of a region at one moment. */
@@ -43,7 +45,7 @@ export interface AutomaticFailoverOptions {
    */
   readonly replace: (region: string, isLost: () => Promise<boolean>) => Promise<void>;
   /** For the person who runs the server. */
-  readonly log: (line: string) => void;
+  readonly logger: Logger;
 }
 
 export class AutomaticFailover {
@@ -70,7 +72,7 @@ export class AutomaticFailover {
   }
 
   async #look(): Promise<void> {
-    const { runtime, directory, replace, log } = this.#options;
+    const { runtime, directory, replace, logger } = this.#options;
     const writer = await this.#lostWriter();
     if (writer === undefined) {
       this.#lost = undefined;
@@ -82,7 +84,7 @@ export class AutomaticFailover {
     try {
       await replace(writer, async () => (await this.#lostWriter()) === writer);
       const [successor] = directory.state.regions;
-      log(`region ${writer} is lost and was taken offline: ${successor?.name} takes the writes`);
+      logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} takes the writes`);
     } catch {
       // If nobody can take its place yet, the next look finds it lost still.
     }

@@ -1,7 +1,10 @@
 /** What the parent asks of a region's process, and what that process is told at birth. */
+
 import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
+import type { LoggingOptions } from '../logging.ts';
 import type { LocalRegionOptions } from '../region/local-region.ts';
 import type { RegionAddresses } from '../region/region-interface.ts';
 import type { ClockError } from './fault-registry.ts';
@@ -21,6 +24,8 @@ export interface RegionProcessConfig {
   readonly tls: { readonly key: string; readonly cert: string };
   readonly keys: LocalRegionOptions['keys'];
   readonly operationTimeoutMs: number;
+  readonly settings: Settings;
+  readonly logging: LoggingOptions;
   /** Between regions. */
   readonly latency: StartOptions['latency'];
 }

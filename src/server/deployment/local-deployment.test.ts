@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { createManagementApi } from '../../api/management/index.ts';
 import type { JsonObject } from '../../base/index.ts';
+import { loggerOf } from '../../base/index.ts';
 import { createMemoryLog, type Log, openFileLog } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime, type HttpResponse } from '../../runtime/index.ts';
 import { LocalDeployment } from './local-deployment.ts';
@@ -44,7 +45,7 @@ beforeEach(async () => {
     keys: { primary: KEY },
     operationTimeoutMs: 5_000,
     endpoints: () => [],
-    log: (line) => lines.push(line),
+    logger: loggerOf((line) => lines.push(line)),
     onFatal: (reason) => fatal.push(reason),
   });
   await deployment.open();

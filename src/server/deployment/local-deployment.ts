@@ -53,13 +53,11 @@ export class LocalDeployment implements Deployment {
   readonly #clocks = new Map<string, AdjustableClocks>();
   readonly #runner: ScriptRunner;
   readonly #spareTime: SpareTime;
-  readonly #log: (line: string) => void;
 
   constructor(options: LocalDeploymentOptions) {
     const { runtime, latencyMs, disk, directory } = options;
     this.#options = options;
     this.directory = directory;
-    this.#log = options.log;
     this.#runner = createScriptPool({ runtime });
     this.#spareTime = new SpareTime(runtime);
     const latest = (region: string) => this.#members.get(region)?.status();
@@ -154,7 +152,7 @@ export class LocalDeployment implements Deployment {
   /** @throws RegionDamagedError when no region can be used; one of several stays down without the others. */
   async open(): Promise<void> {
     const damages = await openUndamaged(this.regions, (region) => this.#member(region).open());
-    for (const [region, { finding }] of damages) this.#log(damageReport(region, finding));
+    for (const [region, { finding }] of damages) this.#options.logger.error(damageReport(region, finding));
     const up = this.directory.state.regions.filter(({ name }) => !damages.has(name));
     const admissions = up.map(({ name, phase }) => {
       const admission = this.#admitAmong(damages, name);

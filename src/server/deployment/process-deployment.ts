@@ -5,7 +5,7 @@
 import { type Directory, isGone, regionGone, serveDirectory, servingRegions } from '../../account/index.ts';
 import type { Deployment, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
-import { assert } from '../../base/index.ts';
+import { assert, type Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   Caller,
@@ -48,7 +48,7 @@ export interface ProcessDeploymentOptions {
   readonly portOf: (region: string) => number;
   /** Listens in the place of a region that is gone. */
   readonly listenAt: (port: number, handle: HttpHandler) => Promise<HttpListener>;
-  readonly log: (line: string) => void;
+  readonly logger: Logger;
 }
 
 interface RunningChild {
@@ -168,7 +168,9 @@ export class ProcessDeployment implements Deployment {
         await sleep(runtime, FENCE_POLL_MS);
         continue;
       }
-      this.#options.log(`region ${region}: it does not answer and writes no more; its process is ended`);
+      this.#options.logger.error(
+        `region ${region}: it does not answer and writes no more; its process is ended`,
+      );
       await this.kill(region).catch(() => undefined);
     }
     // Nobody writes meanwhile: a start that takes long, or a port that is taken, must not hold that up.
@@ -209,7 +211,7 @@ export class ProcessDeployment implements Deployment {
     const damages = await openUndamaged(regions, (region) =>
       this.#inTurn(region, () => this.#launch(region)),
     );
-    for (const [region, { finding }] of damages) this.#options.log(damageReport(region, finding));
+    for (const [region, { finding }] of damages) this.#options.logger.error(damageReport(region, finding));
     const up = this.directory.state.regions.filter(({ name }) => !damages.has(name));
     await this.#tellPlaces(up.map(({ name }) => name));
     const admissions = up.map(({ name, phase }) => {
@@ -336,7 +338,9 @@ export class ProcessDeployment implements Deployment {
     if (this.#running.get(region)?.child !== child) return;
     this.#forget(region);
     if (this.#isClosing) return;
-    this.#options.log(`region ${region}: its process ended (${how}); POST /faults/start starts it again`);
+    this.#options.logger.error(
+      `region ${region}: its process ended (${how}); POST /faults/start starts it again`,
+    );
     void this.#inTurn(region, () => this.#turnAway(region)).catch(() => undefined);
   }
 

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../../test/kit/region-deployment.ts';
+import { loggerOf } from '../../base/index.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
 
 let deployment: RegionDeployment;
@@ -263,7 +264,7 @@ describe('the write region', () => {
       status: async (name) => sight(name) && { ...deployment.region(name).status(), isServing: true },
       metrics: async () => undefined,
       replace: (region, isLost) => deployment.changes.takeOffline(region, isLost),
-      log: (line) => deployment.failures.push(line),
+      logger: loggerOf((line) => deployment.failures.push(line)),
     });
     failover.start();
     deployment.crash('A');

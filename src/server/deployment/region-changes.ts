@@ -4,6 +4,7 @@
  * region that was given up does nothing any more. After a restart `resume` goes on wherever the account was
  * left.
  */
+
 import {
   type Directory,
   displayedRegionName,
@@ -15,6 +16,7 @@ import {
   servingRegions,
 } from '../../account/index.ts';
 import type { RegionStatus } from '../../api/management/index.ts';
+import type { Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/catching-up.ts';
@@ -44,7 +46,7 @@ export interface RegionChangesOptions {
   /** How many regions there is room for; no limit without it. */
   readonly placesMax?: number | undefined;
   /** For the person who runs the server. */
-  readonly log: (line: string) => void;
+  readonly logger: Logger;
 }
 
 const POLL_MS = 20;
@@ -263,7 +265,7 @@ export class RegionChanges {
 
   /** Goes on with what was under way when the account's server ended. Call it once the regions are open. */
   async resume(): Promise<void> {
-    const { directory, log } = this.#options;
+    const { directory, logger } = this.#options;
     await this.#turns.take(async () => {
       const { handover, regions } = directory.state;
       if (handover === null) return;
@@ -275,7 +277,7 @@ export class RegionChanges {
       const removal = this.remove(name, { isForced: false });
       removal.catch((error: unknown) => {
         if (!this.#isStopped)
-          log(`region ${name}: ${error instanceof Error ? error.message : String(error)}`);
+          logger.warn(`region ${name}: ${error instanceof Error ? error.message : String(error)}`);
       });
     }
   }

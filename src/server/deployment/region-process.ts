@@ -2,6 +2,7 @@
  * The life of one region's process under `--isolation process`: it takes its orders over the control channel
  * and the account over the directory channel, and ends when its parent is gone.
  */
+
 import { connectDirectory } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { LinkConditions } from '../../replication/index.ts';
@@ -21,6 +22,7 @@ import {
 import { createScriptPool } from '../../script/index.ts';
 import { endpointsFor } from '../listeners/endpoints.ts';
 import { BODY_BYTES_MAX } from '../listeners/limits.ts';
+import { createLogger } from '../logging.ts';
 import { LocalRegion } from '../region/local-region.ts';
 import { regionDamage } from '../region/region-damage.ts';
 import type {
@@ -123,6 +125,7 @@ class RegionProcess {
     });
     // Without the directory this process cannot hear of new containers: it must not go on as if nothing were.
     void directory.closed.then(() => process.exit(1));
+    const logger = createLogger(this.#processConfig.logging, (line) => process.stderr.write(`${line}\n`));
     const local = new LocalRegion({
       runtime: this.#runtime,
       disk: createNodeDisk(),
@@ -142,9 +145,10 @@ class RegionProcess {
         ),
       operationTimeoutMs,
       regionsInProcess: () => 1,
-      log: (line) => process.stderr.write(`${line}\n`),
+      settings: this.#processConfig.settings,
+      logger,
       onFatal: (reason) => {
-        process.stderr.write(`region ${region} stops: ${describe(reason)}\n`);
+        logger.error(`region ${region} stops: ${describe(reason)}`, { region });
         process.exit(1);
       },
     });

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
+import { loggerOf } from '../../base/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
 import { PartitionHost, ViewsForgetfulError } from '../../partition/index.ts';
 import { createLocalNetwork, createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
@@ -45,7 +46,7 @@ async function openAlone(onListen = (): void => undefined): Promise<{ local: Loc
     endpoints: () => [],
     operationTimeoutMs: 10_000,
     regionsInProcess: () => 1,
-    log: () => undefined,
+    logger: loggerOf(() => undefined),
     onFatal: (reason) => fatal.push(reason),
   });
   onTestFinished(async () => {

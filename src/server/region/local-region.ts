@@ -17,7 +17,7 @@ import {
   createSqlApi,
   type SqlApi,
 } from '../../api/sql/index.ts';
-import { AssertionError, Slots } from '../../base/index.ts';
+import { AssertionError, type Logger, type Settings, Slots } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type FileLog, type LogDamagedError, openFileLog } from '../../log/index.ts';
@@ -49,6 +49,8 @@ import { wipeRegion } from './region-files.ts';
 import type { Region, RegionAddresses } from './region-interface.ts';
 
 export interface LocalRegionOptions {
+  /** Absent: every setting is off. */
+  readonly settings?: Settings | undefined;
   readonly runtime: Runtime;
   /** Of regions that share a process. */
   readonly spareTime?: SpareTime;
@@ -67,7 +69,7 @@ export interface LocalRegionOptions {
   readonly operationTimeoutMs: number;
   /** How many regions share this process, and so its memory. */
   readonly regionsInProcess: () => number;
-  readonly log: (line: string) => void;
+  readonly logger: Logger;
   /**
    * After a failed fsync or a broken invariant nothing this process says of its data can be trusted: it
    * must end. So it must where a region that is alone in it finds its disk damaged.
@@ -180,7 +182,7 @@ export class LocalRegion {
         return await this.#beginOver(log, await this.#openStore());
       } catch (error) {
         if (!(error instanceof StoreFailedError)) throw error;
-        this.#options.log(
+        this.#options.logger.warn(
           `region ${this.name}: the store is damaged (${error.message}); building it anew from the log`,
         );
         await destroyLevelStore(paths.store);
@@ -215,7 +217,7 @@ export class LocalRegion {
         },
         // One that was admitted before and opens anew by itself has forgotten nothing.
         awaitsAdmission: !this.#isAdmitted,
-        warn: this.#options.log,
+        warn: (line) => this.#options.logger.warn(line, { region: this.name }),
         onFailed: fail,
       });
       if (failure !== undefined) {
@@ -236,7 +238,7 @@ export class LocalRegion {
 
   /** What nobody has asked for yet is no reason to refuse what is asked for. */
   #warnOfRot({ message }: LogDamagedError): void {
-    this.#options.log(
+    this.#options.logger.warn(
       `region ${this.name}: ${message}. It serves, but can bring no other region up to date from there: ` +
         'wipe and start it while the others have what it held',
     );
@@ -250,10 +252,11 @@ export class LocalRegion {
       keys: () => keys,
       isKeyPublic: keys.primary === WELL_KNOWN_KEY,
       endpoints,
+      settings: this.#options.settings,
       onFault: (error) => {
         if (isOver()) return;
         if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);
-        else this.#options.log(`region ${this.name}: ${describe(error)}`);
+        else this.#options.logger.error(`region ${this.name}: ${describe(error)}`);
       },
     });
   }
@@ -269,7 +272,7 @@ export class LocalRegion {
       return await open();
     } catch (error) {
       if (!(error instanceof StoreFailedError)) throw error;
-      this.#options.log(
+      this.#options.logger.warn(
         `region ${this.name}: the store cannot be opened (${error.message}); building it anew from the log`,
       );
       await destroyLevelStore(paths.store);
@@ -285,7 +288,7 @@ export class LocalRegion {
       return;
     }
     const needsRebuild = reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError;
-    this.#options.log(
+    this.#options.logger.error(
       needsRebuild
         ? `region ${this.name}: ${reason.message}; building the store anew from the log`
         : `region ${this.name} failed: ${describe(reason)}`,
@@ -333,7 +336,7 @@ export class LocalRegion {
     this.#isAdmitted = false;
     this.#life += 1;
     this.#damage = finding;
-    this.#options.log(damageReport(this.name, finding));
+    this.#options.logger.error(damageReport(this.name, finding));
   }
 
   readonly handle: HttpHandler = (request) => {

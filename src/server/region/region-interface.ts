@@ -1,6 +1,8 @@
 /** The options and the interface of a region's node. */
+
 import type { Directory } from '../../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { Settings } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import type { Log } from '../../log/index.ts';
@@ -10,6 +12,8 @@ import type { ScriptRunner } from '../../script/index.ts';
 import type { Store } from '../../store/index.ts';
 
 export interface RegionOptions {
+  /** Absent: every setting is off. */
+  readonly settings?: Settings | undefined;
   readonly runtime: Runtime;
   /** The transport to the other regions. */
   readonly network: Network;

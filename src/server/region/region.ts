@@ -134,6 +134,7 @@ class RegionNode implements Region {
       host: this.#host,
       forwarder: this.#forwarder,
       gate: this.#levels,
+      settings: options.settings,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       runner: options.runner,
       decidesConflicts: (partition) => this.#decidesConflicts(partition),

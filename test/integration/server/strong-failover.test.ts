@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
+import { loggerOf } from '../../../src/base/index.ts';
 import { AutomaticFailover } from '../../../src/server/deployment/automatic-failover.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
@@ -36,7 +37,7 @@ async function failOverAutomatically() {
       deployment.isUp(name) ? { ...deployment.region(name).status(), isServing: true } : undefined,
     metrics: async () => undefined,
     replace: (region, isLost) => changes.takeOffline(region, isLost),
-    log: () => undefined,
+    logger: loggerOf(() => undefined),
   });
   await allow(true);
   failover.start();

@@ -1,5 +1,6 @@
 import { type Directory, findRegion } from '../../../src/account/index.ts';
 import type { RegionStatus } from '../../../src/api/management/index.ts';
+import { loggerOf } from '../../../src/base/index.ts';
 import type { Origin } from '../../../src/causality/index.ts';
 import { sleep } from '../../../src/runtime/index.ts';
 import {
@@ -133,7 +134,7 @@ export class RegionRoster {
     return new RegionChanges({
       runtime: machine,
       directory: mortal,
-      log: () => undefined,
+      logger: loggerOf(() => undefined),
       hosts: {
         status: async (name) => this.#statusOf(name),
         clear: async (name) => lose(name),

@@ -1,0 +1,7 @@
+/** Start flags that change how the engine and the APIs behave. Plain JSON: it is sent to region processes. */
+export interface Settings {
+  /** Refuse what Orrery can do and the hosted service refuses. */
+  readonly strict: boolean;
+  /** Origins of the web pages that may be clients; `*` allows every origin. */
+  readonly cors: readonly string[];
+}
