@@ -1,0 +1,162 @@
+import { isUtf8 } from 'node:buffer';
+import { asBuffer } from '../../../base/index.ts';
+import { Decimal128 } from './decimal128.ts';
+import { fail } from './mongo-error.ts';
+import {
+  Binary,
+  BsonSymbol,
+  Code,
+  DateTime,
+  DbPointer,
+  type Doc,
+  double,
+  MAX_KEY,
+  MIN_KEY,
+  ObjectId,
+  Regex,
+  ScopedCode,
+  Timestamp,
+  UNDEFINED,
+  type Value,
+} from './values.ts';
+
+/** Levels of a message. A stored document may have half as many. */
+export const DEPTH_MAX = 200;
+/** Up to this length, a loop builds ASCII text faster than a native call. */
+const SHORT_TEXT = 12;
+
+const invalid = (why: string): never => fail('InvalidBSON', `Invalid BSON: ${why}`);
+
+/** Decodes the document at `offset`. Of two fields with one name, the last value is kept. */
+export function decodeDocument(bytes: Uint8Array, offset = 0): Doc {
+  return new Decoder(asBuffer(bytes), offset).fields<Doc>(new Map(), 0);
+}
+
+class Decoder {
+  readonly #bytes: Buffer;
+  #at: number;
+
+  constructor(bytes: Buffer, at: number) {
+    this.#bytes = bytes;
+    this.#at = at;
+  }
+
+  fields<T extends Doc | Value[]>(into: T, depth: number): T {
+    if (depth > DEPTH_MAX) fail('Overflow', `BSON is nested deeper than ${DEPTH_MAX} levels`);
+    const last = this.#at + this.#int32() - 1;
+    if (this.#bytes[last] !== 0) invalid('a document has no terminator');
+    while (this.#at < last) {
+      const type = this.#bytes[this.#at++] as number;
+      const name = this.#cstring();
+      const value = this.#value(type, depth + 1);
+      if (Array.isArray(into)) into.push(value);
+      else into.set(name, value);
+    }
+    if (this.#at++ !== last) invalid('a document has the wrong length');
+    return into;
+  }
+
+  #value(type: number, depth: number): Value {
+    const bytes = this.#bytes;
+    switch (type) {
+      case 1:
+        return double(bytes.readDoubleLE(this.#take(8)));
+      case 2:
+        return this.#string();
+      case 3:
+        return this.fields<Doc>(new Map(), depth);
+      case 4:
+        return this.fields<Value[]>([], depth);
+      case 5: {
+        const length = this.#int32();
+        const subtype = bytes[this.#take(1)];
+        return new Binary(Buffer.from(bytes.subarray(this.#take(length), this.#at)), subtype);
+      }
+      case 6:
+        return UNDEFINED;
+      case 7:
+        return this.#objectId();
+      case 8: {
+        const byte = bytes[this.#take(1)] as number;
+        return byte > 1 ? invalid('a boolean is neither 0 nor 1') : byte === 1;
+      }
+      case 9:
+        return new DateTime(bytes.readBigInt64LE(this.#take(8)));
+      case 10:
+        return null;
+      case 11:
+        return new Regex(this.#cstring(), this.#cstring());
+      case 12:
+        return new DbPointer(this.#string(), this.#objectId());
+      case 13:
+        return new Code(this.#string());
+      case 14:
+        return new BsonSymbol(this.#string());
+      case 15: {
+        const end = this.#at + this.#int32();
+        const code = new ScopedCode(this.#string(), this.fields<Doc>(new Map(), depth));
+        return this.#at === end ? code : invalid('code with scope has the wrong length');
+      }
+      case 16:
+        return this.#int32();
+      case 17: {
+        const ordinal = this.#int32() >>> 0;
+        return new Timestamp(this.#int32() >>> 0, ordinal);
+      }
+      case 18:
+        return bytes.readBigInt64LE(this.#take(8));
+      case 19: {
+        const at = this.#take(16);
+        return Decimal128.fromBits(bytes.readBigUInt64LE(at) | (bytes.readBigUInt64LE(at + 8) << 64n));
+      }
+      case 127:
+        return MAX_KEY;
+      case 255:
+        return MIN_KEY;
+      default:
+        return invalid(`unknown type ${type}`);
+    }
+  }
+
+  /** Consumes bytes and returns where they start. */
+  #take(length: number): number {
+    const start = this.#at;
+    if (length < 0 || start + length > this.#bytes.length) invalid('a value runs past the end');
+    this.#at += length;
+    return start;
+  }
+
+  #int32(): number {
+    return this.#bytes.readInt32LE(this.#take(4));
+  }
+
+  #objectId(): ObjectId {
+    return new ObjectId(this.#bytes.toString('hex', this.#take(12), this.#at));
+  }
+
+  #cstring(): string {
+    let end = this.#at;
+    while (this.#bytes[end]) end++;
+    return this.#text(this.#take(end + 1 - this.#at), end);
+  }
+
+  #string(): string {
+    const length = this.#int32();
+    const start = this.#take(length);
+    if (length < 1 || this.#bytes[this.#at - 1] !== 0) invalid('a string has no terminator');
+    return this.#text(start, this.#at - 1);
+  }
+
+  #text(start: number, end: number): string {
+    const bytes = this.#bytes;
+    if (end - start <= SHORT_TEXT) {
+      let ascii = '';
+      let at = start;
+      while (at < end && (bytes[at] as number) < 128) ascii += String.fromCharCode(bytes[at++] as number);
+      if (at === end) return ascii;
+    }
+    const text = bytes.toString(undefined, start, end);
+    if (text.includes('\ufffd') && !isUtf8(bytes.subarray(start, end))) invalid('a string is not UTF-8');
+    return text;
+  }
+}

@@ -1,0 +1,182 @@
+import type { Json } from '../../../base/index.ts';
+import { Decimal128 } from './decimal128.ts';
+import { DEPTH_MAX, decodeDocument } from './decode.ts';
+import { fail } from './mongo-error.ts';
+import {
+  Binary,
+  BsonSymbol,
+  Code,
+  DateTime,
+  DbPointer,
+  type Doc,
+  double,
+  firstName,
+  fitsInt64,
+  isDoc,
+  isInt32,
+  MAX_KEY,
+  type MaybeValue,
+  MIN_KEY,
+  ObjectId,
+  Regex,
+  ScopedCode,
+  Timestamp,
+  toNumber,
+  UNDEFINED,
+  type Value,
+  valueAtPath,
+  wholeNumber,
+} from './values.ts';
+
+/** The last millisecond of the year 9999. */
+export const ISO_MS_MAX = 253_402_300_799_999;
+const SHOWN_MAX = 200;
+
+/** Extended JSON v2. The relaxed form writes numbers and dates naturally where no digit is lost. */
+export function toExtendedJson(value: Value, isRelaxed = true): Json {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
+  if (Array.isArray(value)) return value.map((element) => toExtendedJson(element, isRelaxed));
+  if (isDoc(value))
+    return Object.fromEntries([...value].map(([name, field]) => [name, toExtendedJson(field, isRelaxed)]));
+  if (typeof value === 'bigint')
+    return isRelaxed && Number.isSafeInteger(Number(value)) ? Number(value) : { $numberLong: `${value}` };
+  if (typeof value === 'number' || value.type === 'double') {
+    const number = toNumber(value);
+    if (isRelaxed && Number.isFinite(number)) return number;
+    return isInt32(value)
+      ? { $numberInt: `${number}` }
+      : { $numberDouble: Object.is(number, -0) ? '-0.0' : `${number}` };
+  }
+  switch (value.type) {
+    case 'decimal':
+      return { $numberDecimal: value.toString() };
+    case 'objectId':
+      return { $oid: value.hex };
+    case 'date':
+      return isRelaxed && value.ms >= 0 && value.ms <= ISO_MS_MAX
+        ? { $date: new Date(value.ms).toISOString() }
+        : { $date: { $numberLong: `${value.exact}` } };
+    case 'timestamp':
+      return { $timestamp: { t: value.t, i: value.i } };
+    case 'binData':
+      return {
+        $binary: {
+          base64: value.bytes.toString('base64'),
+          subType: value.subtype.toString(16).padStart(2, '0'),
+        },
+      };
+    case 'regex':
+      return { $regularExpression: { pattern: value.pattern, options: value.flags } };
+    case 'symbol':
+      return { $symbol: value.text };
+    case 'javascript':
+      return { $code: value.text };
+    case 'javascriptWithScope':
+      return { $code: value.text, $scope: toExtendedJson(value.scope, isRelaxed) };
+    case 'dbPointer':
+      return { $dbPointer: { $ref: value.namespace, $id: { $oid: value.id.hex } } };
+    case 'raw':
+      return toExtendedJson(decodeDocument(value.bytes), isRelaxed);
+    case 'undefined':
+      return { $undefined: true };
+    default:
+      return { [`$${value.type}`]: 1 };
+  }
+}
+
+/** A value as error messages show it, cut if long. */
+export function show(value: MaybeValue): string {
+  let text: string;
+  if (value === undefined) text = 'missing';
+  else if (value instanceof ObjectId) text = `ObjectId('${value.hex}')`;
+  else if (isDoc(value))
+    text = `{ ${[...value].map(([name, field]) => `${name}: ${show(field)}`).join(', ')} }`;
+  else if (Array.isArray(value)) text = `[ ${value.slice(0, SHOWN_MAX).map(show).join(', ')} ]`;
+  else text = JSON.stringify(toExtendedJson(value));
+  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
+}
+
+const malformed = (value: MaybeValue): never =>
+  fail('FailedToParse', `Invalid value in Extended JSON: ${show(value)}`);
+const textOf = (value: MaybeValue, form = /^/): string =>
+  typeof value === 'string' && form.test(value) ? value : malformed(value);
+const member = (value: Value, name: string): MaybeValue => valueAtPath(value, [name]);
+const uint32Of = (value: MaybeValue): number =>
+  toNumber(value) >>> 0 === toNumber(value) ? toNumber(value) : malformed(value);
+
+function integerOf(value: Value, bits: number): bigint {
+  const integer = BigInt(textOf(value, /^[+-]?\d{1,20}$/));
+  return BigInt.asIntN(bits, integer) === integer ? integer : malformed(value);
+}
+
+const WRAPPERS = new Map(
+  Object.entries<(value: Value, whole: Doc) => Value>({
+    $oid: (value) => new ObjectId(textOf(value, /^[\da-f]{24}$/i).toLowerCase()),
+    $numberInt: (value) => Number(integerOf(value, 32)),
+    $numberLong: (value) => integerOf(value, 64),
+    $numberDouble: (value) => double(toNumber(Decimal128.parse(textOf(value)) ?? malformed(value))),
+    $numberDecimal: (value) => Decimal128.parse(textOf(value)) ?? malformed(value),
+    $date: (value) => {
+      if (typeof value === 'bigint') return new DateTime(value);
+      return new DateTime(
+        wholeNumber(typeof value === 'string' ? Date.parse(value) : value) ?? malformed(value),
+      );
+    },
+    $timestamp: (value) => new Timestamp(uint32Of(member(value, 't')), uint32Of(member(value, 'i'))),
+    $binary: (value, whole) =>
+      new Binary(
+        Buffer.from(textOf(member(value, 'base64') ?? value), 'base64'),
+        Number.parseInt(textOf(member(value, 'subType') ?? whole.get('$type'), /^[\da-f]{1,2}$/i), 16),
+      ),
+    $uuid: (value) =>
+      new Binary(Buffer.from(textOf(textOf(value).replaceAll('-', ''), /^[\da-f]{32}$/i), 'hex'), 4),
+    $regularExpression: (value) =>
+      new Regex(textOf(member(value, 'pattern')), textOf(member(value, 'options'))),
+    $symbol: (value) => new BsonSymbol(textOf(value)),
+    $code: (value, whole) => {
+      const scope = whole.get('$scope');
+      return isDoc(scope) ? new ScopedCode(textOf(value), scope) : new Code(textOf(value));
+    },
+    $dbPointer: (value) => {
+      const id = member(value, '$id');
+      return id instanceof ObjectId ? new DbPointer(textOf(member(value, '$ref')), id) : malformed(value);
+    },
+    $minKey: () => MIN_KEY,
+    $maxKey: () => MAX_KEY,
+    $undefined: () => UNDEFINED,
+  }),
+);
+
+/** Parses Extended JSON, keeping field order and telling `5` from `5.0`. */
+export function parseExtendedJson(text: string): Value {
+  try {
+    JSON.parse(text);
+  } catch (error) {
+    fail('FailedToParse', (error as Error).message);
+  }
+  // The text is valid, so commas and colons can be skipped.
+  const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|[\w.+-]+/g;
+  const next = (): string => tokens.exec(text)?.[0] ?? '';
+  const read = (first: string, depth: number): Value => {
+    if (depth > DEPTH_MAX) fail('Overflow', `JSON is nested deeper than ${DEPTH_MAX} levels`);
+    if (first === '[') {
+      const elements: Value[] = [];
+      for (let token = next(); token !== ']'; token = next()) elements.push(read(token, depth + 1));
+      return elements;
+    }
+    if (first !== '{') return scalarOf(first);
+    const fields: Doc = new Map();
+    for (let token = next(); token !== '}'; token = next())
+      fields.set(JSON.parse(token), read(next(), depth + 1));
+    const name = firstName(fields);
+    return WRAPPERS.get(name)?.(fields.get(name) as Value, fields) ?? fields;
+  };
+  return read(next(), 0);
+}
+
+function scalarOf(token: string): Value {
+  const value = JSON.parse(token) as Value;
+  if (typeof value !== 'number') return value;
+  if (!/^-?\d{1,19}$/.test(token) || !fitsInt64(BigInt(token))) return double(value);
+  return isInt32(value + 0) ? value + 0 : BigInt(token);
+}

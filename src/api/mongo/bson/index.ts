@@ -1,0 +1,61 @@
+/** BSON values: their order, their encodings and their form as items. */
+export { Collation, parseCollation } from './collation.ts';
+export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
+export { compareNumbers, Decimal128, type Rounding } from './decimal128.ts';
+export { DEPTH_MAX, decodeDocument } from './decode.ts';
+export { bsonSize, encodeDocument, heapSize } from './encode.ts';
+export { ISO_MS_MAX, parseExtendedJson, show, toExtendedJson } from './extended-json.ts';
+export {
+  ANNOTATION,
+  annotationOf,
+  checkStorable,
+  fromItem,
+  fromItemText,
+  itemIdOf,
+  itemPath,
+  jsonOf,
+  STORED_DEPTH_MAX,
+  toItem,
+  toItemText,
+} from './item-mapping.ts';
+export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';
+export {
+  Binary,
+  BsonSymbol,
+  Code,
+  DateTime,
+  DbPointer,
+  type Doc,
+  doc,
+  double,
+  firstName,
+  fitsInt64,
+  isDoc,
+  isIndex,
+  isInt32,
+  isNullish,
+  isNumeric,
+  isTruthy,
+  type Literal,
+  MAX_KEY,
+  Marker,
+  type MaybeValue,
+  MIN_KEY,
+  type Numeric,
+  ObjectId,
+  RawDocument,
+  Regex,
+  ScopedCode,
+  Timestamp,
+  TYPE_CODES,
+  type TypeName,
+  toNumber,
+  typeName,
+  typeNamed,
+  UNDEFINED,
+  type Value,
+  valueAtPath,
+  WholeDouble,
+  wholeNumber,
+  withPath,
+} from './values.ts';

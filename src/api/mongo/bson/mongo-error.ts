@@ -1,0 +1,92 @@
+import type { Doc } from './values.ts';
+
+/** MongoDB's named error codes. Any other code is reported as `Location<code>`. */
+export const CODES = {
+  InternalError: 1,
+  BadValue: 2,
+  FailedToParse: 9,
+  UserNotFound: 11,
+  Unauthorized: 13,
+  TypeMismatch: 14,
+  Overflow: 15,
+  InvalidLength: 16,
+  ProtocolError: 17,
+  AuthenticationFailed: 18,
+  IllegalOperation: 20,
+  InvalidBSON: 22,
+  NamespaceNotFound: 26,
+  IndexNotFound: 27,
+  PathNotViable: 28,
+  ConflictingUpdateOperators: 40,
+  CursorNotFound: 43,
+  NamespaceExists: 48,
+  MaxTimeMSExpired: 50,
+  DollarPrefixedFieldName: 52,
+  InvalidIdField: 53,
+  NotSingleValueField: 54,
+  EmptyFieldName: 56,
+  CommandNotFound: 59,
+  ShardKeyNotFound: 61,
+  ImmutableField: 66,
+  CannotCreateIndex: 67,
+  IndexAlreadyExists: 68,
+  InvalidOptions: 72,
+  InvalidNamespace: 73,
+  IndexOptionsConflict: 85,
+  IndexKeySpecsConflict: 86,
+  ShutdownInProgress: 91,
+  OperationFailed: 96,
+  WriteConflict: 112,
+  CommandNotSupported: 115,
+  ConflictingOperationInProgress: 117,
+  DocumentValidationFailure: 121,
+  ExceededMemoryLimit: 146,
+  InvalidPipelineOperator: 168,
+  InvalidIndexSpecificationOption: 197,
+  QueryFeatureNotAllowed: 224,
+  TransactionTooOld: 225,
+  ConversionFailure: 241,
+  NoSuchTransaction: 251,
+  TransactionCommitted: 256,
+  ExceededTimeLimit: 262,
+  OperationNotSupportedInTransaction: 263,
+  ChangeStreamHistoryLost: 286,
+  NoQueryExecutionPlans: 291,
+  QueryExceededMemoryLimitNoDiskUseAllowed: 292,
+  APIVersionError: 322,
+  MechanismUnavailable: 334,
+  UnsupportedOpQueryCommand: 352,
+  NotWritablePrimary: 10107,
+  BSONObjectTooLarge: 10334,
+  DuplicateKey: 11000,
+  NotPrimaryNoSecondaryOk: 13435,
+  TooManyRequests: 16500,
+} as const;
+
+export type CodeName = keyof typeof CODES;
+
+const NAMES = new Map<number, string>(Object.entries(CODES).map(([name, code]) => [code, name]));
+
+/** An error in MongoDB's form. `details` holds further fields of the reply. */
+export class MongoError extends Error {
+  readonly code: number;
+  readonly codeName: string;
+  readonly details: Doc | undefined;
+
+  constructor(code: number | CodeName, message: string, details?: Doc) {
+    super(message);
+    this.code = typeof code === 'number' ? code : CODES[code];
+    this.codeName = NAMES.get(this.code) ?? `Location${this.code}`;
+    this.details = details;
+  }
+}
+
+/** Throws a `MongoError`; usable inside an expression. */
+export function fail(code: number | CodeName, message: string): never {
+  throw new MongoError(code, message);
+}
+
+/** The error for a feature that MongoDB has and this server lacks. */
+export function unsupported(what: string): MongoError {
+  return new MongoError('CommandNotSupported', `${what} is not supported`);
+}
