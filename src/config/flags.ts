@@ -1,3 +1,4 @@
+import { parseArgs } from 'node:util';
 import { flagOf, type Option, type OptionTable, type Values, variableOf } from './option.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -66,18 +67,10 @@ function readArguments(
 ): void {
   const byFlag = new Map(Object.keys(table).map((name) => [flagOf(name), name]));
   const seen = new Set<string>();
-  for (let at = 0; at < argv.length; at++) {
-    const word = argv[at] ?? '';
-    if (word === '--') {
-      positionals.push(...argv.slice(at + 1));
-      return;
-    }
-    if (!word.startsWith('-') || word === '-') {
-      positionals.push(word);
-      continue;
-    }
-    const equals = word.indexOf('=');
-    const label = equals < 0 ? word : word.slice(0, equals);
+  for (const token of tokenize(table, argv)) {
+    if (token.kind === 'positional') positionals.push(token.value);
+    if (token.kind !== 'option') continue;
+    const { rawName: label, value } = token;
     const isNegated = label.startsWith('--no-') && !byFlag.has(label);
     const name = byFlag.get(isNegated ? `--${label.slice(5)}` : label);
     const option = name === undefined ? undefined : table[name];
@@ -85,18 +78,31 @@ function readArguments(
       problems.push(`unknown flag ${label}`);
       continue;
     }
-    let text: string | undefined;
-    if (option.type === 'switch') {
-      text = equals < 0 ? String(!isNegated) : word.slice(equals + 1);
-      if (isNegated && equals >= 0) problems.push(`${label} takes no value`);
-    } else if (equals >= 0) text = word.slice(equals + 1);
-    // A negative number is a value, another flag is not.
-    else if (/^(?!--)/.test(argv[at + 1] ?? '--')) text = argv[++at];
+    const text = option.type === 'switch' ? (value ?? String(!isNegated)) : value;
+    if (isNegated && value !== undefined) problems.push(`${label} takes no value`);
     if (seen.has(name)) problems.push(`${flagOf(name)} is given twice`);
     seen.add(name);
     if (text === undefined || text === '') problems.push(`${label} needs a value`);
     else given.set(name, { name, text, source: 'flag', label });
   }
+}
+
+type Token = NonNullable<ReturnType<typeof parseArgs>['tokens']>[number];
+
+/** Not in strict mode, which stops at the first problem and refuses `--switch=false`. */
+function tokenize(table: OptionTable, args: readonly string[]): Token[] {
+  const withValue = Object.keys(table).filter((name) => table[name]?.type !== 'switch');
+  const options = Object.fromEntries(
+    withValue.map((name) => [flagOf(name).slice(2), { type: 'string' as const }]),
+  );
+  const { tokens } = parseArgs({ args: [...args], options, strict: false, tokens: true });
+  // A negative number is a value, another flag is not.
+  const greedy = tokens.find(
+    (token) => token.kind === 'option' && !token.inlineValue && token.value?.startsWith('--'),
+  );
+  if (greedy === undefined) return tokens;
+  const next = greedy.index + 1;
+  return [...tokenize(table, args.slice(0, next)), ...tokenize(table, args.slice(next))];
 }
 
 function parseValue(option: Option, given: Given, problems: string[]): string | number | boolean | undefined {

@@ -126,6 +126,29 @@ export const OPTIONS = {
     default: undefined,
     help: 'Origins of the web pages that may be clients, or *.',
   },
+  tlsNames: {
+    type: 'text',
+    placeholder: '"A,B"',
+    default: undefined,
+    help: 'More names and addresses for the development certificate.',
+  },
+  tlsCert: {
+    type: 'text',
+    placeholder: 'FILE',
+    default: undefined,
+    help: 'A PEM certificate of your own; needs --tls-key.',
+  },
+  tlsKey: {
+    type: 'text',
+    placeholder: 'FILE',
+    default: undefined,
+    help: 'The PEM key of --tls-cert.',
+  },
+  singleEndpoint: {
+    type: 'switch',
+    default: false,
+    help: 'Announce every region at the global endpoint, for clients that reach no other port.',
+  },
   logLevel: {
     type: 'choice',
     placeholder: 'LEVEL',

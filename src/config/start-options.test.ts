@@ -19,7 +19,9 @@ describe('what is given', () => {
       write: 'multi',
       consistency: 'Session',
       staleness: { operations: 100_000, seconds: 300 },
-      isStalenessGiven: false,
+      given: [],
+      tls: { names: [] },
+      singleEndpoint: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
       settings: { strict: false, cors: [] },
@@ -100,6 +102,9 @@ describe('what is refused', () => {
 
   test.each([
     [['--no-port'], /unknown flag --no-port/],
+    [['--tls-cert', 'a.pem'], /given together/],
+    [['--tls-names', 'cosmos:8081'], /without a port/],
+    [['--cors', 'localhost'], /--cors takes/],
     [['-p', '1'], /unknown flag -p/],
     [['--port=1', '--port=2'], /--port is given twice/],
     [['--port', '-1'], /not '-1'/],

@@ -18,8 +18,14 @@ export interface StartOptions {
   readonly write: 'multi' | 'single';
   readonly consistency: ConsistencyLevel;
   readonly staleness: { readonly operations: number; readonly seconds: number };
-  /** False: `staleness` is the published minimum, and an account that exists may have any. */
-  readonly isStalenessGiven: boolean;
+  /** The options that a flag or a variable set. A stored account overrides the defaults of the others. */
+  readonly given: readonly (keyof typeof OPTIONS)[];
+  /** More names for the development certificate, or the paths of the user's own. */
+  readonly tls: {
+    readonly names: readonly string[];
+    readonly files?: { readonly cert: string; readonly key: string };
+  };
+  readonly singleEndpoint: boolean;
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -63,23 +69,33 @@ const LATENCY_MS_MAX = 60_000;
 
 /**
  * The options of `start` from its arguments (the command word taken off) and the environment. Every
- * problem is collected, so that its user can mend them all at once.
+ * problem is collected, so that its user can mend them all at once. Where `hasAccount` finds a stored
+ * account, the server compares the flags with that account, not with the defaults.
  */
-export function readOptions(argv: readonly string[], env: Environment): StartOptionsResult {
+export function readOptions(
+  argv: readonly string[],
+  env: Environment,
+  hasAccount: (data: string) => boolean = () => false,
+): StartOptionsResult {
   const reading = readFlags(OPTIONS, argv, env);
   const { values } = reading;
   const problems = [...reading.problems];
   for (const word of reading.positionals) problems.push(`unexpected argument '${word}'`);
   const regions = readRegions(values.regions, problems);
-  const staleness = readStaleness(values.staleness, regions.length, values.unsafeBounds, problems);
   const data = readData(reading, problems);
+  const isStored = (name: keyof typeof OPTIONS) =>
+    data !== undefined && !reading.sources.has(name) && hasAccount(data);
+  const write = values.consistency === 'Strong' && isStored('write') ? 'single' : values.write;
+  const isAnyBoundValid = values.unsafeBounds || isStored('regions');
+  const staleness = readStaleness(values.staleness, regions.length, isAnyBoundValid, problems);
+  const tls = readTls(reading, problems);
   const latency = readLatency(values.latency, regions, problems);
   const topology = readTopology(values.topology, regions, problems);
   const settings: Settings = {
     strict: values.strict,
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
-  checkConsistency(reading, problems);
+  if (write === 'multi') checkConsistency(reading, problems);
   checkPorts(values.port, regions.length, problems);
   checkEngines(values.log, values.directory, problems);
   checkKey(values.key, problems);
@@ -87,10 +103,12 @@ export function readOptions(argv: readonly string[], env: Environment): StartOpt
   if (problems.length > 0) return { kind: 'problems', problems };
   const options: StartOptions = {
     regions: Object.freeze(regions),
-    write: values.write,
+    write,
     consistency: values.consistency,
     staleness: Object.freeze(staleness),
-    isStalenessGiven: values.staleness !== undefined,
+    given: Object.freeze([...reading.sources.keys()]),
+    tls: Object.freeze(tls),
+    singleEndpoint: values.singleEndpoint,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,
     topology: Object.freeze(topology),
@@ -127,6 +145,22 @@ function readOrigins(text: string | undefined, problems: string[]): string[] {
       problems.push(`--cors takes * or origins like http://localhost:3000, not '${origin}'`);
     return origin;
   });
+}
+
+function readTls({ values }: Reading<typeof OPTIONS>, problems: string[]): StartOptions['tls'] {
+  const { tlsCert: cert, tlsKey: key } = values;
+  const names = readList(values.tlsNames?.toLowerCase());
+  for (const name of names) {
+    const isValid = name.includes(':')
+      ? URL.canParse(`http://[${name}]`)
+      : /^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(name) &&
+        URL.canParse(`http://${name}`) &&
+        new URL(`http://${name}`).hostname === name;
+    if (!isValid) problems.push(`--tls-names takes host names and addresses without a port, not '${name}'`);
+  }
+  if (cert !== undefined && key !== undefined) return { names, files: { cert, key } };
+  if (cert !== key) problems.push('--tls-cert and --tls-key must be given together');
+  return { names };
 }
 
 function readRegions(text: string, problems: string[]): string[] {

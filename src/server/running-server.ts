@@ -8,6 +8,9 @@ export interface RunningServer {
   readonly down: readonly { readonly name: string; readonly reason: string }[];
   /** From the start of the process to the moment when the first request could be answered. */
   readonly readySeconds: number;
+  /** Absolute paths of the data directory, and of the certificate that HTTPS clients have to trust. */
+  readonly dataPath: string;
+  readonly certificatePath: string;
   /** Finishes requests in flight, makes everything durable and stops. */
   close(): Promise<void>;
 }

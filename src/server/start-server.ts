@@ -1,39 +1,45 @@
 /** The composition root: the one place that knows every part, and wires them for one machine. */
+
 import { tmpdir } from 'node:os';
+import { resolve } from 'node:path';
 import {
   type AccountState,
   type Directory,
   findRegion,
   initialAccountState,
   openEmbeddedDirectory,
-  servingRegions,
 } from '../account/index.ts';
-import { createManagementApi, type Deployment } from '../api/management/index.ts';
+import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
   type Disk,
+  type HttpHandler,
   type HttpListener,
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
-import { DataDirectory, DataDirectoryError } from './deployment/data-directory.ts';
+import { DataDirectory } from './deployment/data-directory.ts';
 import { latencyOf } from './deployment/latency.ts';
 import { LocalDeployment } from './deployment/local-deployment.ts';
 import { ProcessDeployment } from './deployment/process-deployment.ts';
-import { loadCertificate, type ServerCertificate } from './listeners/certificates.ts';
+import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
+import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { endpointsFor, urlHost } from './listeners/endpoints.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { BODY_BYTES_MAX } from './listeners/limits.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
+import { checkSameAccount, ignoredFlags } from './stored-account.ts';
 
 export interface ServerConsole {
   readonly logger: Logger;
   /** The script that, given the argument `region-process`, calls `runRegionProcess`. */
   readonly entry: string;
+  /** Loads data through the global endpoint. The server reports ready once all regions have it. */
+  readonly seed?: ((endpoint: string) => Promise<void>) | undefined;
 }
 
 const MANAGEMENT_OFFSET = 9;
@@ -75,6 +81,9 @@ class Server {
   #ports: () => readonly { readonly name: string; readonly port: number }[] = () => [];
   readonly #listeners: HttpListener[] = [];
   #directory: Directory | undefined;
+  #trusted = '';
+  #globalPort: number | undefined;
+  #isReady = false;
 
   constructor(options: StartOptions, around: ServerContext, closers: (() => Promise<void>)[]) {
     this.#options = options;
@@ -84,19 +93,29 @@ class Server {
 
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
-    const { host, port, isolation, allowFaults } = this.#options;
+    const { port, isolation, allowFaults } = this.#options;
     const directory = await this.#openDirectory();
     this.#directory = directory;
-    const hosts = urlHost(host) === host ? [host] : [];
-    const tls = await loadCertificate(disk, data.tls, { hosts, nowMs: runtime.nowMs() });
+    const { logger, seed } = this.#around.terminal;
+    const storage = { disk, directory: data.tls, nowMs: runtime.nowMs(), logger };
+    const { certificate: tls, trusted, trustedPath } = await loadTls(this.#options, storage);
+    this.#trusted = trusted;
     const { deployment, globalPort } =
       isolation === 'process' ? await this.#processes(directory, tls) : await this.#inProcess(directory, tls);
+    this.#globalPort = globalPort;
+    if (seed !== undefined) {
+      await seed(this.#url(globalPort));
+      await awaitConvergence({ runtime, deployment });
+    }
     const management = await this.#listen(
       port === 0 ? 0 : port + MANAGEMENT_OFFSET,
       tls,
-      createManagementApi({ runtime, deployment, allowFaults }),
+      createManagementApi({ runtime, deployment, allowFaults, globalPort }),
     );
+    this.#isReady = true;
     return {
+      dataPath: resolve(data.path),
+      certificatePath: resolve(trustedPath),
       endpoint: this.#url(globalPort),
       management: this.#url(management.port),
       regions: this.#ports().map(({ name, port: own }) => ({ name, endpoint: this.#url(own) })),
@@ -144,7 +163,7 @@ class Server {
     await deployment.open();
     for (const region of deployment.regions) await listeners.open(region, deployment.listenerOf(region));
     const { refuse } = deployment.listenerOf(deployment.regions[0] ?? '');
-    const global = await this.#listen(this.#options.port, tls, deployment.handleGlobal, refuse);
+    const global = await this.#listen(this.#options.port, tls, this.#front(deployment.handleGlobal), refuse);
     // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
     this.#closers.push(() => deployment.faults.clear());
     return { deployment, globalPort: global.port };
@@ -191,9 +210,19 @@ class Server {
     );
     this.#ports = () => deployment.places();
     await deployment.open();
-    const { handle: handler, refuse } = endpoint;
+    const { refuse } = endpoint;
+    const handler = this.#front(endpoint.handle);
     global = await listenHttp({ host, port, handler, refuse, tls, bodyBytesMax: BODY_BYTES_MAX });
     return { deployment, globalPort: global.port };
+  }
+
+  #front(handle: HttpHandler): HttpHandler {
+    return withEmulatorFront(handle, {
+      trusted: this.#trusted,
+      singleEndpoint: this.#options.singleEndpoint,
+      port: () => this.#globalPort,
+      isReady: () => this.#isReady,
+    });
   }
 
   #portOf(region: string): number {
@@ -223,6 +252,7 @@ class Server {
       if (!isClosing) this.#fail(reason);
     });
     checkSameAccount(directory.state, this.#options);
+    for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     // Before a region opens its log and numbers writes.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;
@@ -282,41 +312,5 @@ class Server {
   async #close(): Promise<void> {
     // Listeners were opened last, so requests in flight end while everything they need is still there.
     for (const close of this.#closers.splice(0).reverse()) await close();
-  }
-}
-
-/**
- * @throws DataDirectoryError when the directory's account never had these regions, has another write mode,
- * another consistency level, or another staleness bound than one that is given.
- */
-function checkSameAccount(state: AccountState, options: StartOptions): void {
-  const asked = options.regions.join(',');
-  const made = state.foundingRegions.join(',');
-  const present = servingRegions(state)
-    .map((region) => region.name)
-    .join(',');
-  // Regions come and go while the account lives; whoever started it may go on to say what it began with.
-  if (made !== asked && present !== asked) {
-    throw new DataDirectoryError(
-      `the data directory holds an account with the regions "${present}", not "${asked}"; ` +
-        'start it with those, or use another --data',
-    );
-  }
-  if (
-    state.multipleWriteRegions !== (options.write === 'multi') ||
-    state.consistency.level !== options.consistency
-  ) {
-    const mode = state.multipleWriteRegions ? 'multi' : 'single';
-    throw new DataDirectoryError(
-      `the data directory holds an account with --write ${mode} ` +
-        `--consistency ${state.consistency.level}; start it with those, or use another --data`,
-    );
-  }
-  const bound = `${state.consistency.stalenessOperations},${state.consistency.stalenessSeconds}`;
-  if (options.isStalenessGiven && bound !== `${options.staleness.operations},${options.staleness.seconds}`) {
-    throw new DataDirectoryError(
-      `the data directory holds an account with --staleness ${bound}; ` +
-        'start it with that or without the flag, or use another --data',
-    );
   }
 }

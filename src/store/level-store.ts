@@ -4,7 +4,8 @@
  * An LSM tree, because index keys fall all over the key space and a B-tree would rewrite a page for each.
  * Every batch is synced: LevelDB's recovery skips damaged records, so after a power cut an unsynced position
  * key could be there while earlier batches are not. Whatever still gets lost in the middle, the marks tell
- * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, table-verification.ts).
+ * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, table-verification.ts). On macOS the
+ * store depends on both: LevelDB's plain fsync does not flush the drive's cache there.
  */
 import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';

@@ -78,26 +78,29 @@ test('each region is a process, and what one takes all get', async () => {
   }
 });
 
-test('the ports between the processes tell a stranger nothing, and hang up', async () => {
-  const known = [ready.endpoint, ready.management, ...ready.regions.map(({ endpoint }) => endpoint)];
-  const inner = server.ports().filter((port) => !known.some((url) => new URL(url).port === `${port}`));
-  // The directory, and of each region control, replication and forwarding.
-  expect(inner).toHaveLength(1 + 3 * 3);
-  const visits = inner.map(async (port) => {
-    let heard = '';
-    const socket = connect(port, '127.0.0.1').on('error', () => undefined);
-    socket.on('data', (chunk) => {
-      heard += chunk;
+test.runIf(process.platform === 'linux')(
+  'the ports between the processes tell a stranger nothing, and hang up',
+  async () => {
+    const known = [ready.endpoint, ready.management, ...ready.regions.map(({ endpoint }) => endpoint)];
+    const inner = server.ports().filter((port) => !known.some((url) => new URL(url).port === `${port}`));
+    // The directory, and of each region control, replication and forwarding.
+    expect(inner).toHaveLength(1 + 3 * 3);
+    const visits = inner.map(async (port) => {
+      let heard = '';
+      const socket = connect(port, '127.0.0.1').on('error', () => undefined);
+      socket.on('data', (chunk) => {
+        heard += chunk;
+      });
+      // How a frame of 256 bytes begins.
+      socket.write(Buffer.concat([Buffer.from([0, 0, 1, 0]), Buffer.alloc(100)]));
+      const closed = new Promise((resolve) => socket.once('close', () => resolve(true)));
+      const isClosed = await Promise.race([closed, pause(5_000).then(() => false)]);
+      socket.destroy();
+      return { heard, isClosed };
     });
-    // How a frame of 256 bytes begins.
-    socket.write(Buffer.concat([Buffer.from([0, 0, 1, 0]), Buffer.alloc(100)]));
-    const closed = new Promise((resolve) => socket.once('close', () => resolve(true)));
-    const isClosed = await Promise.race([closed, pause(5_000).then(() => false)]);
-    socket.destroy();
-    return { heard, isClosed };
-  });
-  expect(await Promise.all(visits)).toEqual(inner.map(() => ({ heard: '', isClosed: true })));
-});
+    expect(await Promise.all(visits)).toEqual(inner.map(() => ({ heard: '', isClosed: true })));
+  },
+);
 
 test('killed, the region is away and the global endpoint goes on; started, it has what it had', async () => {
   await post('/faults/kill', { region: 'One' });

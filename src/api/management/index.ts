@@ -10,4 +10,4 @@ export type {
   RegionMetrics,
   RegionStatus,
 } from './deployment.ts';
-export { createManagementApi, type ManagementOptions } from './management-api.ts';
+export { awaitConvergence, createManagementApi, type ManagementOptions } from './management-api.ts';

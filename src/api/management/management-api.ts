@@ -21,6 +21,8 @@ export interface ManagementOptions {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly allowFaults: boolean;
+  /** The port of the SQL API's global endpoint on the same host. */
+  readonly globalPort?: number;
 }
 
 interface Route {
@@ -40,6 +42,7 @@ const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/healthz$/, isFault: false, run: async () => json(200, { status: 'ok' }) },
   { method: 'GET', pattern: /^\/readyz$/, isFault: false, run: ready },
   { method: 'GET', pattern: /^\/account$/, isFault: false, run: showAccount },
+  { method: 'GET', pattern: /^\/overview$/, isFault: false, run: overview },
   { method: 'PATCH', pattern: /^\/account$/, isFault: false, run: changeAccount },
   { method: 'POST', pattern: /^\/split$/, isFault: false, run: split },
   { method: 'POST', pattern: /^\/merge$/, isFault: false, run: merge },
@@ -140,6 +143,19 @@ async function replication({ deployment }: ManagementOptions): Promise<HttpRespo
 
 async function showAccount({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, accountBody(deployment.directory.state));
+}
+
+/** What the command line needs to list containers and to find the SQL API. */
+async function overview({ deployment, globalPort }: ManagementOptions): Promise<HttpResponse> {
+  const { state } = deployment.directory;
+  const databases = new Map(Object.values(state.databases).map(({ rid, id }) => [rid, id]));
+  const containers = Object.values(state.containers).map(({ databaseRid, definition, partitions }) => ({
+    database: databases.get(databaseRid) ?? '',
+    container: definition.id,
+    partitionKey: [...definition.partitionKey.paths],
+    ranges: partitions.length,
+  }));
+  return json(200, { globalPort: globalPort ?? null, containers });
 }
 
 async function changeAccount({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
@@ -285,6 +301,19 @@ async function quiesce(
     if (started && found.length === 0) return json(200, { equal: true });
     if (runtime.monotonicMs() >= deadlineMs)
       return json(504, { equal: false, message: 'regions still differ', differences: found });
+    await sleep(runtime, QUIESCE_POLL_MS);
+  }
+}
+
+/** Waits until all regions have the same writes. Gives up after 30 s, or at once when a region is down. */
+export async function awaitConvergence({
+  runtime,
+  deployment,
+}: Pick<ManagementOptions, 'runtime' | 'deployment'>): Promise<void> {
+  const deadlineMs = runtime.monotonicMs() + QUIESCE_MS_DEFAULT;
+  while (runtime.monotonicMs() < deadlineMs) {
+    const found = await statuses(deployment);
+    if (found.length < deployment.regions.length || differences(deployment, found).length === 0) return;
     await sleep(runtime, QUIESCE_POLL_MS);
   }
 }

@@ -29,10 +29,12 @@ export function createNodeDisk(): Disk {
     makeDirectory: async (directory, readers = 'all') => {
       const mode = FOLDER_PERMISSIONS[readers];
       const first = await fs.promises.mkdir(directory, { recursive: true, mode });
+      // Windows syncs no folders, and spells `first` with a prefix that the loop would never meet.
+      if (process.platform === 'win32') return;
       // A folder is a name in its parent, and as easily lost.
       for (let path = resolve(directory); first !== undefined; path = dirname(path)) {
         await syncDirectory(dirname(path));
-        if (path === resolve(first)) break;
+        if (path === resolve(first) || path === dirname(path)) break;
       }
     },
     rename: (from, to) => fs.promises.rename(from, to),

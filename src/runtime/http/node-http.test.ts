@@ -10,7 +10,7 @@ import { createDevelopmentCertificates } from '../tls/node-tls-certificates.ts';
 import type { HttpHandler, HttpListener, HttpRequest, HttpResponse } from './http.ts';
 import { listenHttp } from './node-http.ts';
 
-const { key, cert, authority } = createDevelopmentCertificates({ nowMs: Date.now() });
+const { key, cert, authority } = await createDevelopmentCertificates({ nowMs: Date.now() });
 const TLS = { key, cert };
 const JSON_TYPE = ['content-type', 'application/json'];
 const BODY_MAX = 10_000;

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { DatabaseError } from '../../errors/index.ts';
 
 /** A process that runs one of our own entry points. */
 export interface Child {
@@ -29,6 +30,10 @@ export function startChild(entry: string, args: readonly string[], input: string
   const pid = child.pid ?? 0;
   let waker: ChildProcess | undefined;
   const signal: Child['signal'] = (name) => {
+    if (process.platform === 'win32' && name === 'SIGCONT') return;
+    if (process.platform === 'win32' && name === 'SIGSTOP') {
+      throw new DatabaseError('BadRequest', 'Windows cannot pause a process; use --isolation none.');
+    }
     waker?.kill('SIGKILL');
     waker = name === 'SIGSTOP' ? wakeWhenAlone(pid) : undefined;
     child.kill(name);

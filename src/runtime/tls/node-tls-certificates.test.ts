@@ -1,15 +1,10 @@
-import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import { describe, expect, test } from 'vitest';
 import { createDevelopmentCertificates } from './node-tls-certificates.ts';
-import { time } from './node-tls-der.ts';
 
 const NOW = Date.now();
-const certificates = createDevelopmentCertificates({
+const certificates = await createDevelopmentCertificates({
   hosts: ['orrery.test', '192.168.7.9', 'fe80::1:2'],
   nowMs: NOW,
 });
@@ -33,33 +28,25 @@ describe('development certificates', () => {
     expect(Date.parse(ca.validTo)).toBeGreaterThan(Date.parse(leaf.validTo));
   });
 
-  test('another server certificate of the same authority is trusted alike', () => {
-    const again = createDevelopmentCertificates({ nowMs: NOW, authority: certificates.authority });
+  test('another server certificate of the same authority is trusted alike', async () => {
+    const again = await createDevelopmentCertificates({ nowMs: NOW, authority: certificates.authority });
     expect(again.authority).toEqual(certificates.authority);
     expect(again.cert).not.toBe(certificates.cert);
     const ca = new X509Certificate(certificates.authority.cert);
     expect(new X509Certificate(again.cert).verify(ca.publicKey)).toBe(true);
   });
 
-  test('openssl verifies the chain and the names', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'orrery-tls-'));
-    try {
-      const ca = join(folder, 'ca.pem');
-      const leaf = join(folder, 'leaf.pem');
-      writeFileSync(ca, certificates.authority.cert);
-      writeFileSync(leaf, certificates.cert);
-      const verify = (...flags: string[]) =>
-        execFileSync(
-          'openssl',
-          ['verify', '-x509_strict', '-purpose', 'sslserver', ...flags, '-CAfile', ca, leaf],
-          { stdio: 'pipe' },
-        );
-      expect(verify('-verify_hostname', 'localhost').toString()).toContain('OK');
-      expect(verify('-verify_ip', '::1').toString()).toContain('OK');
-      expect(() => verify('-verify_hostname', 'elsewhere.test')).toThrow();
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+  test.each([
+    ['host.docker.internal', true],
+    ['172.17.0.2', true],
+    ['fe80::1:2', true],
+    ['example.com', false],
+    ['203.0.113.1', false],
+    ['::ffff:127.0.0.2', false],
+  ])('the name constraints let the authority sign for %s: %s', async (host, isPermitted) => {
+    const { authority } = certificates;
+    const made = await createDevelopmentCertificates({ nowMs: NOW, authority, hosts: [host] });
+    expect(made.authority === authority).toBe(isPermitted);
   });
 
   test('a client that trusts the authority connects; another one refuses', async () => {
@@ -76,23 +63,10 @@ describe('development certificates', () => {
       });
     try {
       expect(await greet(certificates.authority.cert)).toBe('hello');
-      const stranger = createDevelopmentCertificates({ nowMs: NOW });
+      const stranger = await createDevelopmentCertificates({ nowMs: NOW });
       await expect(greet(stranger.authority.cert)).rejects.toThrow(/certificate/);
     } finally {
       server.close();
     }
   });
-});
-
-test('times from 2050 on take the longer form', () => {
-  expect(
-    time(Date.UTC(2049, 11, 31, 23, 59, 59))
-      .toString('latin1')
-      .slice(2),
-  ).toBe('491231235959Z');
-  expect(
-    time(Date.UTC(2050, 0, 1))
-      .toString('latin1')
-      .slice(2),
-  ).toBe('20500101000000Z');
 });

@@ -24,6 +24,7 @@ export class DataDirectory {
   /** The account's log is to be opened next. @throws DataDirectoryError when a newer version wrote it. */
   static async open(disk: Disk, path: string): Promise<DataDirectory> {
     await disk.makeDirectory(path);
+    await ignoreInGit(disk, path);
     await checkFormat(disk, path);
     return new DataDirectory(path, disk);
   }
@@ -88,6 +89,15 @@ async function checkFormat(disk: Disk, path: string): Promise<void> {
       `the data directory ${path} has format ${format}, but this version knows formats up to ${FORMAT}`,
     );
   }
+}
+
+/** A folder that also holds the user's files, as with `--data .`, is left visible. */
+async function ignoreInGit(disk: Disk, path: string): Promise<void> {
+  const names = await disk.list(path);
+  if (!names.every((name) => ['format', 'account', 'tls', 'regions'].includes(name))) return;
+  const file = await disk.open(`${path}/.gitignore`, 'create');
+  await file.write(0, [Buffer.from('*\n')]);
+  await file.close();
 }
 
 /** What file systems allow a name. */

@@ -35,10 +35,11 @@ export class FaultRegistry implements Faults {
   async add(fault: Fault): Promise<string> {
     this.#lastId += 1;
     const id = `fault-${this.#lastId}`;
-    this.#faults.set(id, fault);
+    // First, because a platform may refuse it.
     if (fault.kind === 'pause') this.#effects.pause(fault.region);
-    else if (isClockFault(fault)) await this.#effects.setClock(fault.region, this.clockErrorOf(fault.region));
-    else await this.#effects.addLinkFault(fault, id);
+    this.#faults.set(id, fault);
+    if (isClockFault(fault)) await this.#effects.setClock(fault.region, this.clockErrorOf(fault.region));
+    else if (fault.kind !== 'pause') await this.#effects.addLinkFault(fault, id);
     return id;
   }
 

@@ -1,10 +1,51 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import type { Logger } from '../../base/index.ts';
+import type { StartOptions } from '../../config/index.ts';
 import { createDevelopmentCertificates, type Disk, type Readers } from '../../runtime/index.ts';
 
 /** PEM texts for a listener. */
 export interface ServerCertificate {
   readonly key: string;
   readonly cert: string;
+}
+
+/** The listeners' certificate, and what clients have to trust. */
+export interface ServerTls {
+  readonly certificate: ServerCertificate;
+  /** PEM certificates, never a key. */
+  readonly trusted: string;
+  readonly trustedPath: string;
+}
+
+class CertificateError extends Error {
+  override name = 'CertificateError';
+}
+
+/** The certificate of --tls-cert, or else the development certificate in `directory`. */
+export async function loadTls(
+  { host, tls: { names, files } }: Pick<StartOptions, 'host' | 'tls'>,
+  { disk, directory, nowMs, logger }: { disk: Disk; directory: string; nowMs: number; logger: Logger },
+): Promise<ServerTls> {
+  if (files !== undefined) return loadOwnCertificate(disk, files);
+  const trustedPath = `${directory}/ca.pem`;
+  const before = await readText(disk, trustedPath).catch(() => undefined);
+  const hosts = host === '0.0.0.0' || host === '::' ? names : [host.replace(/%.*$/, ''), ...names];
+  const certificate = await loadCertificate(disk, directory, { hosts, nowMs });
+  const trusted = await readText(disk, trustedPath);
+  if (before !== undefined && before !== trusted) {
+    logger.warn(`the certificate authority was replaced; HTTPS clients must trust ${trustedPath} again`);
+  }
+  return { certificate, trusted, trustedPath };
+}
+
+async function loadOwnCertificate(disk: Disk, paths: ServerCertificate): Promise<ServerTls> {
+  const certificate = { cert: await readText(disk, paths.cert), key: await readText(disk, paths.key) };
+  if (!isPair(certificate)) {
+    throw new CertificateError('--tls-cert and --tls-key must be a PEM certificate and its unencrypted key');
+  }
+  // One file may hold both the certificates and the key.
+  const chain = certificate.cert.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  return { certificate, trusted: `${chain.join('\n')}\n`, trustedPath: paths.cert };
 }
 
 /**
@@ -34,9 +75,9 @@ export async function loadCertificate(
     if (isUsable(kept, { authority: authority.cert, hosts, nowMs })) return kept;
   }
   const canSign = authority !== undefined && isInForce(authority, nowMs);
-  const made = createDevelopmentCertificates({ hosts, nowMs, ...(canSign ? { authority } : {}) });
+  const made = await createDevelopmentCertificates({ hosts, nowMs, ...(canSign ? { authority } : {}) });
   await writeText(disk, `${directory}/ca.pem`, made.authority.cert, 'all');
-  // Whoever reads this key can be any host to all who trust the authority.
+  // This key can sign for every name that the authority's constraints permit.
   await writeText(disk, `${directory}/ca-key.pem`, made.authority.key, 'owner');
   await writeText(disk, `${directory}/server.pem`, made.cert, 'all');
   await writeText(disk, `${directory}/server-key.pem`, made.key, 'owner');
@@ -58,10 +99,14 @@ function isUsable(
   return certificate.verify(issuer.publicKey) && hosts.every((host) => names(certificate, host));
 }
 
-function isInForce({ cert, key }: ServerCertificate, nowMs: number): boolean {
+function isInForce(pair: ServerCertificate, nowMs: number): boolean {
+  // A renewal that was cut short leaves a new certificate with the old key.
+  return unexpired(pair.cert, nowMs) !== undefined && isPair(pair);
+}
+
+function isPair({ cert, key }: ServerCertificate): boolean {
   try {
-    // A renewal that was cut short leaves a new certificate with the old key.
-    return unexpired(cert, nowMs)?.checkPrivateKey(createPrivateKey(key)) === true;
+    return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch {
     return false;
   }

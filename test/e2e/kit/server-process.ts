@@ -79,11 +79,18 @@ export class ServerProcess {
 
   /** Ids of the processes that it started. */
   children(): number[] {
-    const listed = execFileSync('ps', ['-o', 'pid=', '--ppid', String(this.pid)]).toString();
-    return listed
+    const script = 'Get-CimInstance Win32_Process | Format-Table ProcessId,ParentProcessId,Name';
+    const listed =
+      process.platform === 'win32'
+        ? execFileSync('powershell', ['-NoProfile', '-Command', script])
+        : execFileSync('ps', ['-A', '-o', 'pid=', '-o', 'ppid=']);
+    const rows = listed
+      .toString()
       .split('\n')
-      .map(Number)
-      .filter((pid) => pid > 0);
+      .map((line) => line.trim().split(/\s+/));
+    return rows
+      .filter(([, parent, name]) => Number(parent) === this.pid && name !== 'conhost.exe')
+      .map(([pid]) => Number(pid));
   }
 
   /** Where it and its children listen, on IPv4. Linux only. */

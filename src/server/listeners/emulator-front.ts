@@ -1,0 +1,52 @@
+/** What the global endpoint adds for containers and test libraries: health probes and mapped ports. */
+import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/index.ts';
+
+export interface EmulatorFrontOptions {
+  /** The PEM text that clients have to trust. */
+  readonly trusted: string;
+  /** Announce every region at the address that the client used, also when the port is not mapped. */
+  readonly singleEndpoint: boolean;
+  /** The port on which the global endpoint listens. */
+  readonly port: () => number | undefined;
+  readonly isReady: () => boolean;
+}
+
+const PROBE = /^\/(_explorer\/emulator\.pem|ready|alive)(?:\?|$)/;
+const ACCOUNT = /^\/+(?:\?|$)/;
+
+/** Wraps the handler of the global endpoint. */
+export function withEmulatorFront(handle: HttpHandler, options: EmulatorFrontOptions): HttpHandler {
+  return (request) => {
+    if (request.method !== 'GET' && request.method !== 'HEAD') return handle(request);
+    const probe = PROBE.exec(request.target)?.[1];
+    if (probe !== undefined) return answerProbe(probe, options);
+    const address = ACCOUNT.test(request.target) ? soleAddress(request, options) : undefined;
+    if (address === undefined) return handle(request);
+    return Promise.resolve(handle(request)).then((response) => announceAt(address, response));
+  };
+}
+
+function answerProbe(probe: string, { isReady, trusted }: EmulatorFrontOptions): HttpResponse {
+  const headers = ['content-type', 'application/json'];
+  if (probe !== 'alive' && !isReady()) return { status: 503, headers, body: '{"status":"starting"}' };
+  if (!probe.endsWith('.pem')) return { status: 200, headers, body: JSON.stringify({ status: probe }) };
+  return { status: 200, headers: ['content-type', 'application/x-pem-file'], body: trusted };
+}
+
+/** The address that the client used, if the regional ports may be out of its reach. */
+function soleAddress({ secure, headers }: HttpRequest, options: EmulatorFrontOptions): URL | undefined {
+  const text = `${secure ? 'https' : 'http'}://${headers.host ?? ''}`;
+  if (!URL.canParse(text)) return undefined;
+  const address = new URL(text);
+  const port = Number(address.port || (secure ? 443 : 80));
+  return options.singleEndpoint || port !== options.port() ? address : undefined;
+}
+
+function announceAt(address: URL, response: HttpResponse): HttpResponse {
+  const text = Buffer.from(response.body ?? '').toString();
+  if (response.status !== 200 || !text.startsWith('{')) return response;
+  const account = JSON.parse(text, (name, value) =>
+    name === 'databaseAccountEndpoint' ? `${address.origin}/` : value,
+  );
+  return { ...response, body: JSON.stringify({ ...account, _rid: address.host }) };
+}

@@ -1,0 +1,53 @@
+/** Compares the flags that were given with the account in the data directory. */
+import { isDeepStrictEqual } from 'node:util';
+import { type AccountState, servingRegions } from '../account/index.ts';
+import { flagOf, type StartOptions } from '../config/index.ts';
+import { DataDirectoryError } from './deployment/data-directory.ts';
+
+/** @throws DataDirectoryError when the given regions, write mode, level or staleness differ. */
+export function checkSameAccount(state: AccountState, options: StartOptions): void {
+  const { given, staleness } = options;
+  const refuse = (stored: string): never => {
+    throw new DataDirectoryError(
+      `the data directory holds an account with ${stored}; ` +
+        'start it with those or without the flags, or use another --data',
+    );
+  };
+  const asked = options.regions.join(',');
+  const present = servingRegions(state)
+    .map((region) => region.name)
+    .join(',');
+  // Regions are added and removed at run time, while a start script keeps naming the first ones.
+  if (given.includes('regions') && asked !== present && asked !== state.foundingRegions.join(',')) {
+    refuse(`the regions "${present}", not "${asked}"`);
+  }
+  const { level, stalenessOperations, stalenessSeconds } = state.consistency;
+  const mode = state.multipleWriteRegions ? 'multi' : 'single';
+  if (
+    (given.includes('write') && mode !== options.write) ||
+    (given.includes('consistency') && level !== options.consistency)
+  ) {
+    refuse(`--write ${mode} --consistency ${level}`);
+  }
+  const bound = `${stalenessOperations},${stalenessSeconds}`;
+  if (given.includes('staleness') && bound !== `${staleness.operations},${staleness.seconds}`) {
+    refuse(`--staleness ${bound}`);
+  }
+}
+
+/** One sentence for each given flag that has no effect. */
+export function ignoredFlags(state: AccountState, options: StartOptions): string[] {
+  const stored = 'the stored account has another setting; change it with PATCH /account';
+  const reasons: Readonly<Record<string, string | false>> = {
+    topology: !isDeepStrictEqual(state.topology, options.topology) && stored,
+    automaticFailover: state.automaticFailover !== options.automaticFailover && stored,
+    staleness: state.consistency.level !== 'BoundedStaleness' && 'the level is not BoundedStaleness',
+    unsafeBounds: !options.given.includes('staleness') && 'it applies to --staleness only',
+    latency: options.latency.kind !== 'none' && state.regions.length === 1 && 'the account has one region',
+    restored: options.data === undefined && 'an ephemeral server starts empty',
+    tlsNames: options.tls.files !== undefined && 'the names are those of --tls-cert',
+  };
+  return options.given.flatMap((name) =>
+    reasons[name] ? [`${flagOf(name)} is ignored: ${reasons[name]}`] : [],
+  );
+}
