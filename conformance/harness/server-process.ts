@@ -11,7 +11,16 @@ const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 const START_MS_MAX = 60_000;
 const STOP_MS_MAX = 20_000;
 
+/** What connects a client to each API besides SQL. */
+export interface Apis {
+  readonly mongo: string;
+  readonly cassandra: { contactPoint: string; localDataCenter: string; username: string; password: string };
+  readonly gremlin: string;
+  readonly table: string;
+}
+
 export interface NamedEndpoint {
+  readonly apis: Apis;
   readonly name: string;
   readonly endpoint: string;
 }
@@ -33,6 +42,7 @@ export class ServerProcess {
   readonly endpoint: string;
   readonly management: string;
   readonly regions: readonly NamedEndpoint[];
+  readonly apis: Apis;
   readonly data: string;
   readonly exited: Promise<Exit>;
   readonly #child: ChildProcess;
@@ -44,6 +54,7 @@ export class ServerProcess {
     this.endpoint = ready.endpoint;
     this.management = ready.management.replace(/\/$/, '');
     this.regions = ready.regions;
+    this.apis = ready.apis;
   }
 
   static async start(request: StartRequest = {}): Promise<ServerProcess> {
@@ -86,6 +97,7 @@ export class ServerProcess {
 
 interface ReadyEvent {
   readonly event: 'ready';
+  readonly apis: Apis;
   readonly endpoint: string;
   readonly management: string;
   readonly regions: readonly NamedEndpoint[];

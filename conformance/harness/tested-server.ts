@@ -2,7 +2,7 @@ import type { Container, CosmosClient } from '@azure/cosmos';
 import { afterAll, beforeAll } from 'vitest';
 import { FaultClient } from './fault-client.ts';
 import { type ClientRequest, connect, type Sdk } from './sdks.ts';
-import { type NamedEndpoint, ServerProcess, type StartRequest } from './server-process.ts';
+import { type Apis, type NamedEndpoint, ServerProcess, type StartRequest } from './server-process.ts';
 
 /** The server of a file or group of tests: it runs from before the first of them until after the last. */
 export class TestedServer {
@@ -34,6 +34,10 @@ export class TestedServer {
 
   get endpoint(): string {
     return this.process.endpoint;
+  }
+
+  get apis(): Apis {
+    return this.process.apis;
   }
 
   get management(): string {

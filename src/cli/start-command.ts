@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { AssertionError } from '../base/index.ts';
 import { environment, readOptions, type StartOptions } from '../config/index.ts';
+import type { RunningServer } from '../server/index.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
 
 /**
@@ -32,24 +33,17 @@ export async function start(argv: readonly string[], terminal: Terminal): Promis
   }
 }
 
-interface Ready {
-  readonly endpoint: string;
-  readonly management: string;
-  readonly regions: readonly { readonly name: string; readonly endpoint: string }[];
-  readonly down: readonly { readonly name: string; readonly reason: string }[];
-  readonly readySeconds: number;
-}
-
-function announce(server: Ready, options: StartOptions, terminal: Terminal): void {
-  const { endpoint, management, down, readySeconds } = server;
+function announce(server: RunningServer, options: StartOptions, terminal: Terminal): void {
+  const { endpoint, management, apis, regions, down, readySeconds } = server;
   if (!options.json) {
     terminal.out(`orrery ready ${endpoint} (${readySeconds.toFixed(2)} s)`);
     return;
   }
-  const regions = server.regions.map(({ name, endpoint: own }) => ({ name, endpoint: own }));
   // A line that says nothing of it means that all regions are up.
   const missing = down.length === 0 ? {} : { down };
-  terminal.out(JSON.stringify({ event: 'ready', endpoint, management, regions, ...missing, readySeconds }));
+  terminal.out(
+    JSON.stringify({ event: 'ready', endpoint, management, apis, regions, ...missing, readySeconds }),
+  );
 }
 
 /** Resolves at the first SIGTERM or SIGINT; the second ends the process at once. */
@@ -69,6 +63,9 @@ function firstStopSignal(): Promise<void> {
 function describeFailure(error: unknown, options: StartOptions): string {
   // A region in a process of its own tells as the cause what the system said there.
   const { code, port } = (Object(error).cause ?? error) as { code?: unknown; port?: unknown };
+  const api = options.apis.find((one) => one.isRequired && one.port === port)?.api;
+  if (code === 'EADDRINUSE' && api !== undefined)
+    return `port ${port} is taken; choose another with --${api}-port`;
   if (code === 'EADDRINUSE') return `port ${port ?? options.port} is taken; choose another with --port`;
   if (code === 'EACCES' && port !== undefined)
     return `port ${port} may not be opened by this user; choose one from 1024 on`;

@@ -1,4 +1,6 @@
 /** Configuration: the option tables, parsed once. The only module that reads environment variables. */
+
+export type { ApiPort } from './api-options.ts';
 export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';
 export { describeOptions } from './help.ts';

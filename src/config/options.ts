@@ -4,6 +4,8 @@ import type { OptionTable } from './option.ts';
 export const WELL_KNOWN_KEY =
   'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
 
+const API_PORT = { type: 'integer', placeholder: 'N', default: undefined, min: 0, max: 65_535 } as const;
+
 /**
  * Every setting of `orrery start`. Flags, variables, types, ranges and help derive from this table;
  * relations between settings are checked in start-options.ts.
@@ -66,6 +68,25 @@ export const OPTIONS = {
     max: 65_535,
     help: 'Global endpoint; region i listens on N+1+i, management on N+9. 0 picks free ports.',
   },
+  apis: {
+    type: 'text',
+    placeholder: 'LIST',
+    default: 'sql,mongo,cassandra,gremlin,table',
+    help: 'Which APIs listen; the SQL API always does.',
+  },
+  mongoPort: {
+    ...API_PORT,
+    help: 'Global MongoDB port: 10255, or a free one with --port or if that is taken.',
+  },
+  cassandraPort: {
+    ...API_PORT,
+    help: 'Global Cassandra port: 10350, or a free one with --port or if that is taken.',
+  },
+  gremlinPort: {
+    ...API_PORT,
+    help: 'Global Gremlin port: 8901, or a free one with --port or if that is taken.',
+  },
+  tablePort: { ...API_PORT, help: 'Global Table port: 8902, or a free one with --port or if that is taken.' },
   host: { type: 'text', placeholder: 'ADDRESS', default: '127.0.0.1', help: 'Listen address.' },
   data: {
     type: 'text',

@@ -29,6 +29,12 @@ describe('what is given', () => {
       topology: { kind: 'auto' },
       automaticFailover: false,
       port: 8081,
+      apis: [
+        { api: 'mongo', port: 10255, isRequired: false },
+        { api: 'cassandra', port: 10350, isRequired: false },
+        { api: 'gremlin', port: 8901, isRequired: false },
+        { api: 'table', port: 8902, isRequired: false },
+      ],
       host: '127.0.0.1',
       data: './.orrery',
       restored: false,

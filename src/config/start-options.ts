@@ -8,6 +8,7 @@ import {
   type Topology,
 } from '../account/index.ts';
 import type { LogLevel, Settings } from '../base/index.ts';
+import { type ApiPort, readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { OPTIONS } from './options.ts';
 
@@ -35,6 +36,7 @@ export interface StartOptions {
   readonly automaticFailover: boolean;
   /** 0: every listener takes a free port. */
   readonly port: number;
+  readonly apis: readonly ApiPort[];
   readonly host: string;
   /** As given, so possibly relative to the working directory; undefined: ephemeral, deleted at exit. */
   readonly data: string | undefined;
@@ -95,6 +97,7 @@ export function readOptions(
     strict: values.strict,
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
+  const apis = readApiPorts(reading, problems);
   if (write === 'multi') checkConsistency(reading, problems);
   checkPorts(values.port, regions.length, problems);
   checkEngines(values.log, values.directory, problems);
@@ -114,6 +117,7 @@ export function readOptions(
     topology: Object.freeze(topology),
     automaticFailover: values.automaticFailover,
     port: values.port,
+    apis,
     host: values.host,
     data,
     restored: values.restored,

@@ -17,9 +17,11 @@ export { HttpProxy, unproxied } from './http/http-proxy.ts';
 export { listenHttp } from './http/node-http.ts';
 export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
+export { listenConnections } from './net/connection-listener.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';
+export { listenTcpProxy, type TcpListener, type TcpProxy } from './net/tcp-listener.ts';
 export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export {

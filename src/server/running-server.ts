@@ -1,9 +1,17 @@
+import type { ApiConnections } from './listeners/connection-strings.ts';
+
 /** A server that answers requests. */
 export interface RunningServer {
   /** Global endpoint, management listener and regional endpoints, as URLs. */
   readonly endpoint: string;
   readonly management: string;
-  readonly regions: readonly { readonly name: string; readonly endpoint: string }[];
+  /** What connects a client to the global port of each other API. */
+  readonly apis: ApiConnections;
+  readonly regions: readonly {
+    readonly name: string;
+    readonly endpoint: string;
+    readonly apis: ApiConnections;
+  }[];
   /** Regions that stay down because of what was found on their disks. */
   readonly down: readonly { readonly name: string; readonly reason: string }[];
   /** From the start of the process to the moment when the first request could be answered. */

@@ -25,6 +25,7 @@ import { DataDirectory } from './deployment/data-directory.ts';
 import { latencyOf } from './deployment/latency.ts';
 import { LocalDeployment } from './deployment/local-deployment.ts';
 import { ProcessDeployment } from './deployment/process-deployment.ts';
+import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { endpointsFor, urlHost } from './listeners/endpoints.ts';
@@ -100,8 +101,22 @@ class Server {
     const storage = { disk, directory: data.tls, nowMs: runtime.nowMs(), logger };
     const { certificate: tls, trusted, trustedPath } = await loadTls(this.#options, storage);
     this.#trusted = trusted;
+    const apis = new ApiEndpoints(this.#options, directory, tls);
+    const regions = () =>
+      this.#ports().map(({ name, port: own }) => ({
+        name,
+        endpoint: this.#url(own),
+        apis: apis.connections(name),
+      }));
     const { deployment, globalPort } =
-      isolation === 'process' ? await this.#processes(directory, tls) : await this.#inProcess(directory, tls);
+      isolation === 'process'
+        ? await this.#processes(directory, tls, apis)
+        : await this.#inProcess(directory, tls, apis);
+    const endpoints = () => ({
+      endpoint: this.#url(globalPort),
+      apis: apis.connections(),
+      regions: regions(),
+    });
     this.#globalPort = globalPort;
     if (seed !== undefined) {
       await seed(this.#url(globalPort));
@@ -110,15 +125,14 @@ class Server {
     const management = await this.#listen(
       port === 0 ? 0 : port + MANAGEMENT_OFFSET,
       tls,
-      createManagementApi({ runtime, deployment, allowFaults, globalPort }),
+      createManagementApi({ runtime, deployment, allowFaults, globalPort, endpoints }),
     );
     this.#isReady = true;
     return {
       dataPath: resolve(data.path),
       certificatePath: resolve(trustedPath),
-      endpoint: this.#url(globalPort),
+      ...endpoints(),
       management: this.#url(management.port),
-      regions: this.#ports().map(({ name, port: own }) => ({ name, endpoint: this.#url(own) })),
       down: deployment.regions.flatMap((name) => {
         const reason = deployment.damage(name);
         return reason === undefined ? [] : [{ name, reason }];
@@ -132,6 +146,7 @@ class Server {
   async #inProcess(
     directory: Directory,
     tls: ServerCertificate,
+    apis: ApiEndpoints,
   ): Promise<{ deployment: Deployment; globalPort: number }> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, key, latency, operationTimeoutMs } = this.#options;
@@ -141,11 +156,13 @@ class Server {
       listen: (port, { handle, refuse }) => this.#listen(port, tls, handle, refuse),
     });
     this.#ports = () => listeners.ports();
+    const listening = apis.alongside(listeners);
     const deployment = new LocalDeployment({
       runtime,
       disk,
       directory,
-      listeners,
+      listeners: listening,
+      apiAddressOf: apis.addressOf,
       placesMax: this.#placesMax,
       pathsOf: (region) => data.region(region),
       latencyMs: latencyOf(latency),
@@ -158,12 +175,14 @@ class Server {
     });
     this.#closers.push(
       () => deployment.close(),
+      () => apis.close(),
       () => this.#closeListeners(),
     );
     await deployment.open();
-    for (const region of deployment.regions) await listeners.open(region, deployment.listenerOf(region));
+    for (const region of deployment.regions) await listening.open(region, deployment.listenerOf(region));
     const { refuse } = deployment.listenerOf(deployment.regions[0] ?? '');
     const global = await this.#listen(this.#options.port, tls, this.#front(deployment.handleGlobal), refuse);
+    await apis.openGlobal(() => deployment.foremost());
     // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
     this.#closers.push(() => deployment.faults.clear());
     return { deployment, globalPort: global.port };
@@ -172,6 +191,7 @@ class Server {
   async #processes(
     directory: Directory,
     tls: ServerCertificate,
+    apis: ApiEndpoints,
   ): Promise<{ deployment: Deployment; globalPort: number }> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, port, key, latency, operationTimeoutMs } = this.#options;
@@ -182,6 +202,7 @@ class Server {
       placesMax: this.#placesMax,
       entry: terminal.entry,
       portOf: (region) => this.#portOf(region),
+      onListening: ({ region, apiPorts }) => apis.setPorts(region, apiPorts),
       listenAt: (own, handle) =>
         listenHttp({ host, port: own, handler: handle, tls, bodyBytesMax: BODY_BYTES_MAX }),
       processConfigOf: (region, own) => ({
@@ -190,6 +211,7 @@ class Server {
         host,
         port: own,
         tls,
+        apis: apis.listenOptionsOf(region),
         keys: { primary: key },
         operationTimeoutMs,
         latency,
@@ -205,11 +227,16 @@ class Server {
         // The regions finish their requests in flight while the global endpoint still carries the answers.
         await Promise.all([global?.close(), deployment.close()]);
         endpoint.close();
+        await apis.close();
       },
       () => this.#closeListeners(),
     );
     this.#ports = () => deployment.places();
     await deployment.open();
+    await apis.proxyGlobal(() => {
+      const first = deployment.foremostPort();
+      return deployment.places().find((place) => place.port === first)?.name;
+    });
     const { refuse } = endpoint;
     const handler = this.#front(endpoint.handle);
     global = await listenHttp({ host, port, handler, refuse, tls, bodyBytesMax: BODY_BYTES_MAX });

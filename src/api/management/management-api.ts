@@ -23,6 +23,8 @@ export interface ManagementOptions {
   readonly allowFaults: boolean;
   /** The port of the SQL API's global endpoint on the same host. */
   readonly globalPort?: number;
+  /** The body of `GET /apis`: `endpoint`, `apis` and `regions` of the ready line, as they are now. */
+  readonly endpoints?: () => JsonObject;
 }
 
 interface Route {
@@ -41,6 +43,7 @@ const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/healthz$/, isFault: false, run: async () => json(200, { status: 'ok' }) },
   { method: 'GET', pattern: /^\/readyz$/, isFault: false, run: ready },
+  { method: 'GET', pattern: /^\/apis$/, isFault: false, run: showApis },
   { method: 'GET', pattern: /^\/account$/, isFault: false, run: showAccount },
   { method: 'GET', pattern: /^\/overview$/, isFault: false, run: overview },
   { method: 'PATCH', pattern: /^\/account$/, isFault: false, run: changeAccount },
@@ -139,6 +142,10 @@ async function replication({ deployment }: ManagementOptions): Promise<HttpRespo
     for (const partition of status.partitions) rows.push(replicationRow(deployment, status, partition));
   }
   return json(200, rows);
+}
+
+async function showApis({ endpoints }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, endpoints?.() ?? {});
 }
 
 async function showAccount({ deployment }: ManagementOptions): Promise<HttpResponse> {

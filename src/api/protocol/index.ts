@@ -1,4 +1,6 @@
 /** The contract between the server and the APIs. Every API may import it. */
+
+export { odataError } from './odata-error.ts';
 export {
   type Api,
   type ApiContext,

@@ -13,6 +13,7 @@ import { handleItem, handleItems, handleKeyDelete } from './handlers/item-handle
 import { handleOffer, handleOffers } from './handlers/offer-handlers.ts';
 import { handleRanges } from './handlers/range-handlers.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
+import { handleStatement } from './handlers/statement-handler.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication } from './http/authentication.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
@@ -27,6 +28,7 @@ export interface SqlApiOptions {
   readonly settings?: Settings | undefined;
   readonly engine: Engine;
   readonly runtime: Runtime;
+  readonly runStatement?: Service['runStatement'];
   /** Asked on each request: give another object when a key changes, the same one otherwise. */
   readonly keys: () => AccountKeys;
   /** Everybody knows a key, so a signature does not tell that the caller is no stranger's web page. */
@@ -47,7 +49,7 @@ export interface SqlApi {
 /** The NoSQL protocol over HTTP; a failure of any kind is an answer with the protocol's status and body. */
 export function createSqlApi(options: SqlApiOptions): SqlApi {
   const { engine, runtime, keys, isKeyPublic = false, endpoints, onFault } = options;
-  const service: Service = { engine, runtime, endpoints };
+  const service: Service = { engine, runtime, runStatement: options.runStatement, endpoints };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
 
@@ -65,7 +67,14 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       if (route === undefined) throw unknownRoute(request);
       const grant = authentication.check(request, route);
       if (grant === 'read' && changesAnything(request, route)) throw readOnly();
-      const answer = dispatch({ service, request, route, activityId, startedMs });
+      const answer = dispatch({
+        service,
+        request,
+        route,
+        activityId,
+        startedMs,
+        isReadOnly: grant === 'read',
+      });
       if (!(answer instanceof Promise)) return answer;
       return answer.catch((error: unknown) => fail(request, activityId, error));
     } catch (error) {
@@ -109,6 +118,8 @@ function dispatch(exchange: Exchange): Reply {
       return handleScripts(exchange);
     case 'script':
       return handleScript(exchange);
+    case 'statement':
+      return handleStatement(exchange);
     case 'absent-feed':
       return handleAbsentFeed(exchange);
     case 'absent-member':
@@ -119,6 +130,8 @@ function dispatch(exchange: Exchange): Reply {
 /** Any request can say that it is a query or asks for a plan: that counts only where a handler heeds it. */
 function changesAnything(request: HttpRequest, { kind }: Route): boolean {
   if (request.method === 'GET' || request.method === 'HEAD') return false;
+  // The statement's API knows whether it writes, and refuses it then.
+  if (kind === 'statement') return false;
   if (kind === 'items') return !isQueryPlan(request) && (isBatch(request) || !isQuery(request));
   return kind === 'script' || kind === 'key-delete' || !isQuery(request);
 }

@@ -3,7 +3,10 @@
 import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import type { Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Caller } from '../../runtime/index.ts';
 import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
+import type { ApiListenOptions, ApiPorts } from '../listeners/api-listeners.ts';
 import type { LoggingOptions } from '../logging.ts';
 import type { LocalRegionOptions } from '../region/local-region.ts';
 import type { RegionAddresses } from '../region/region-interface.ts';
@@ -22,6 +25,7 @@ export interface RegionProcessConfig {
   /** 0: any free one, told in the answer to `open`. */
   readonly port: number;
   readonly tls: { readonly key: string; readonly cert: string };
+  readonly apis: ApiListenOptions;
   readonly keys: LocalRegionOptions['keys'];
   readonly operationTimeoutMs: number;
   readonly settings: Settings;
@@ -50,6 +54,7 @@ export type ControlRequest =
 export interface RegionLocation {
   readonly region: string;
   readonly port: number;
+  readonly apiPorts: ApiPorts;
   readonly addresses: RegionAddresses;
 }
 
@@ -68,4 +73,14 @@ export interface PortFailure {
   /** EADDRINUSE, EACCES … */
   readonly code: string;
   readonly port: number;
+}
+
+/** @throws DatabaseError when the child says that it failed, NoResponseError when it says nothing. */
+export async function ask(control: Caller, question: ControlRequest, timeoutMs: number): Promise<ControlResult> {
+  const answer = (await control.call(question, timeoutMs)) as ControlResult;
+  if (answer.kind === 'failed') {
+    const { message, cause } = answer;
+    throw new DatabaseError('InternalServerError', message, { cause });
+  }
+  return answer;
 }

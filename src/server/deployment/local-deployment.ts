@@ -35,7 +35,7 @@ export interface LocalDeploymentOptions
 }
 
 export interface RegionListening {
-  open(region: string, answering: Pick<LocalRegion, 'handle' | 'refuse'>): Promise<void>;
+  open(region: string, answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis'>): Promise<void>;
   /** From here on its clients are told to turn to others. */
   retire(region: string): void;
 }
@@ -183,14 +183,15 @@ export class LocalDeployment implements Deployment {
   }
 
   /** Answers as one region. */
-  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse'> {
+  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis'> {
     return this.#member(region);
   }
 
   /** Answers as the first region that runs, by failover priority. */
-  readonly handleGlobal: HttpHandler = (request) => this.#foremost().handle(request);
+  readonly handleGlobal: HttpHandler = (request) => this.foremost().handle(request);
 
-  #foremost(): LocalRegion {
+  /** The region behind the global endpoints. */
+  foremost(): LocalRegion {
     const serving = servingRegions(this.directory.state);
     for (const { name } of serving) if (this.#member(name).isServing) return this.#member(name);
     return this.#member(this.regions[0] ?? '');

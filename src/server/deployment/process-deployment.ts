@@ -25,7 +25,7 @@ import { type AdmissionOptions, awaitAdmission, marksOn } from '../region/admiss
 import { damageReport, openUndamaged, RegionDamagedError } from '../region/region-damage.ts';
 import { wipeRegion } from '../region/region-files.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
-import type { ControlRequest, ControlResult, RegionLocation, RegionProcessConfig } from './control.ts';
+import { ask, type ControlRequest, type RegionLocation, type RegionProcessConfig } from './control.ts';
 import { FaultRegistry } from './fault-registry.ts';
 import { latencyOf } from './latency.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
@@ -46,6 +46,7 @@ export interface ProcessDeploymentOptions {
   ) => Omit<RegionProcessConfig, 'directoryAddress' | 'controlAddress' | 'networkSecret'>;
   /** 0: any free one. */
   readonly portOf: (region: string) => number;
+  readonly onListening: (place: RegionLocation) => void;
   /** Listens in the place of a region that is gone. */
   readonly listenAt: (port: number, handle: HttpHandler) => Promise<HttpListener>;
   readonly logger: Logger;
@@ -312,6 +313,7 @@ export class ProcessDeployment implements Deployment {
     const answer = await ask(control, { kind: 'listen' }, ORDER_TIMEOUT_MS);
     assert(answer.kind === 'place', 'an opened region tells its place');
     this.#ports.set(region, answer.place.port);
+    this.#options.onListening(answer.place);
     this.#running.set(region, { child, control, place: answer.place });
     void child.exited.then(({ code, signal }) =>
       this.#exited(region, child, `code ${code}, signal ${signal}`),
@@ -488,14 +490,4 @@ function ended(region: string): DatabaseError {
     'ServiceUnavailable',
     `The process of the region '${region}' ended before it was ready.`,
   );
-}
-
-/** @throws DatabaseError when the child says that it failed, NoResponseError when it says nothing. */
-async function ask(control: Caller, question: ControlRequest, timeoutMs: number): Promise<ControlResult> {
-  const answer = (await control.call(question, timeoutMs)) as ControlResult;
-  if (answer.kind === 'failed') {
-    const { message, cause } = answer;
-    throw new DatabaseError('InternalServerError', message, { cause });
-  }
-  return answer;
 }

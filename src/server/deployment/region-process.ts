@@ -20,6 +20,7 @@ import {
   unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
+import { type ApiListeners, listenApis } from '../listeners/api-listeners.ts';
 import { endpointsFor } from '../listeners/endpoints.ts';
 import { BODY_BYTES_MAX } from '../listeners/limits.ts';
 import { createLogger } from '../logging.ts';
@@ -53,6 +54,7 @@ class RegionProcess {
   #places: readonly RegionLocation[] = [];
   #region: LocalRegion | undefined;
   #listener: HttpListener | undefined;
+  #apiListeners: ApiListeners | undefined;
 
   constructor(processConfig: RegionProcessConfig) {
     this.#processConfig = processConfig;
@@ -111,7 +113,7 @@ class RegionProcess {
         await this.#region?.region?.collect();
         return { kind: 'done' };
       case 'close':
-        await this.#listener?.close();
+        await Promise.all([this.#listener?.close(), this.#apiListeners?.close()]);
         await this.#region?.close();
         return { kind: 'done' };
     }
@@ -144,6 +146,9 @@ class RegionProcess {
           host,
         ),
       operationTimeoutMs,
+      apiAddressOf: (api, name) => ({
+        port: this.#places.find((place) => place.region === name)?.apiPorts[api],
+      }),
       regionsInProcess: () => 1,
       settings: this.#processConfig.settings,
       logger,
@@ -169,8 +174,10 @@ class RegionProcess {
       tls,
       bodyBytesMax: BODY_BYTES_MAX,
     });
+    this.#apiListeners = await listenApis(this.#processConfig.apis, () => local.apis);
+    const apiPorts = this.#apiListeners.ports;
     assert(local.region !== undefined, 'the region was just opened');
-    return { region, port: this.#listener.port, addresses: local.region.addresses };
+    return { region, port: this.#listener.port, apiPorts, addresses: local.region.addresses };
   }
 
   #regionAt(address: string): string {

@@ -44,6 +44,7 @@ import {
 import { SerialQueue } from '../deployment/serial-queue.ts';
 import { LogScrub } from '../jobs/log-scrub.ts';
 import { openRegion } from './region.ts';
+import { type ApiAddressOf, RegionApis } from './region-apis.ts';
 import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
 import { wipeRegion } from './region-files.ts';
 import type { Region, RegionAddresses } from './region-interface.ts';
@@ -64,6 +65,7 @@ export interface LocalRegionOptions {
   readonly listenAddresses: RegionAddresses;
   readonly addressesOf: (region: string) => RegionAddresses | undefined;
   readonly keys: AccountKeys;
+  readonly apiAddressOf?: ApiAddressOf;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -82,6 +84,7 @@ interface Open {
   readonly log: FileLog;
   readonly store: Store;
   readonly api: SqlApi;
+  readonly apis: RegionApis;
   readonly scrub: LogScrub;
   readonly stopTableScrub: () => void;
   hasStoreFailed?: boolean;
@@ -131,6 +134,10 @@ export class LocalRegion {
 
   get isServing(): boolean {
     return this.#open !== undefined && this.#isAdmitted && this.#paused === undefined;
+  }
+
+  get apis(): RegionApis | undefined {
+    return this.#open?.apis;
   }
 
   get region(): Region | undefined {
@@ -224,11 +231,11 @@ export class LocalRegion {
         await region.abandon();
         throw failure;
       }
-      const api = this.#createApi(region, fail, isOver);
+      const { api, apis } = this.#createApis(region, fail, isOver);
       const { runtime, disk, paths } = this.#options;
       const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
-      open = { region, log, store, api, scrub, stopTableScrub, waiting: new Slots() };
+      open = { region, log, store, api, apis, scrub, stopTableScrub, waiting: new Slots() };
       return open;
     } catch (error) {
       await store.close();
@@ -244,21 +251,24 @@ export class LocalRegion {
     );
   }
 
-  #createApi(region: Region, fail: (reason: unknown) => void, isOver: () => boolean): SqlApi {
-    const { keys, endpoints } = this.#options;
-    return createSqlApi({
+  #createApis(region: Region, fail: (reason: unknown) => void, isOver: () => boolean) {
+    const { keys, endpoints, apiAddressOf } = this.#options;
+    const shared = {
       engine: region.engine,
       runtime: region.runtime,
       keys: () => keys,
       isKeyPublic: keys.primary === WELL_KNOWN_KEY,
       endpoints,
       settings: this.#options.settings,
-      onFault: (error) => {
+      onFault: (error: unknown) => {
         if (isOver()) return;
         if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);
         else this.#options.logger.error(`region ${this.name}: ${describe(error)}`);
       },
-    });
+    };
+    const admits = () => this.#paused?.ended ?? (this.#isAdmitted && !this.#isGone);
+    const apis = new RegionApis({ ...shared, apiAddressOf, admits });
+    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
   }
 
   /** The store is only a view: one that cannot be opened is thrown away and made again from the log. */
@@ -428,8 +438,9 @@ export class LocalRegion {
     });
   }
 
-  async #abandon({ region, log, store, waiting, scrub, stopTableScrub }: Open): Promise<void> {
+  async #abandon({ region, log, store, apis, waiting, scrub, stopTableScrub }: Open): Promise<void> {
     this.#open = undefined;
+    apis.close();
     scrub.stop();
     stopTableScrub();
     // What was paused is gone, and whoever waited for it with it.
@@ -448,6 +459,7 @@ export class LocalRegion {
       if (open === undefined) return;
       this.#life += 1;
       this.#open = undefined;
+      open.apis.close();
       open.scrub.stop();
       open.stopTableScrub();
       await open.region.close();

@@ -1,6 +1,7 @@
 import type { RegionEndpoint } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
+import type { Statement, StatementResult } from '../../protocol/index.ts';
 import type { Route } from './route.ts';
 
 /** How a client came here; endpoints advertised to it should be reachable the same way. */
@@ -13,6 +14,8 @@ export interface ClientOrigin {
 export interface Service {
   readonly engine: Engine;
   readonly runtime: Runtime;
+  /** Runs a statement in the language of another API. */
+  readonly runStatement?: ((api: string, statement: Statement) => Promise<StatementResult>) | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
 }
 
@@ -21,6 +24,8 @@ export interface Exchange {
   readonly service: Service;
   readonly request: HttpRequest;
   readonly route: Route;
+  /** Whether the request was signed with a read-only key. */
+  readonly isReadOnly?: boolean;
   readonly activityId: string;
   /** Reading of the monotonic clock. */
   readonly startedMs: number;

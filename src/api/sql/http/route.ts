@@ -23,6 +23,7 @@ export type RouteKind =
   | 'conflict'
   | 'offers'
   | 'offer'
+  | 'statement'
   /** A kind of resource that this server keeps none of yet: its feeds are empty. */
   | 'absent-feed'
   | 'absent-member';
@@ -66,6 +67,8 @@ function readRoute(target: string): Route | undefined {
   }
   if (path.includes('?')) return readRoute(path.slice(0, path.indexOf('?')) || '/');
   if (parts[1] === 'dbs') return belowDatabases(parts);
+  if (parts[1] === '_statements' && parts.length === 3)
+    return route('statement', '_statements', '', '', '', decoded(parts[2]));
   if (parts[1] === 'offers') return offerRoute(parts);
   return path === '/' ? ACCOUNT : undefined;
 }

@@ -1,0 +1,73 @@
+/** Byte streams or WebSockets, plain and over TLS on one port. */
+import type { Socket } from 'node:net';
+import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
+import type { AcceptConnection } from './connection.ts';
+import { SocketConnection } from './socket-connection.ts';
+import { type ListenAddress, listenTcp, type TcpListener } from './tcp-listener.ts';
+
+export interface ConnectionListenOptions extends ListenAddress {
+  readonly transport: 'stream' | 'websocket';
+  /** PEM key and certificate. */
+  readonly tls: { readonly key: string; readonly cert: string };
+  /** Called once the client has sent its first bytes. */
+  readonly accept: AcceptConnection;
+}
+
+const FIRST_BYTES_TIMEOUT_MS = 60_000;
+/** A TLS record header and the handshake type. */
+const TLS_PREFIX_BYTES = 6;
+const TLS_HANDSHAKE = 0x16;
+
+/** Rejects with the platform's error when the address cannot be bound. */
+export function listenConnections(options: ConnectionListenOptions): Promise<TcpListener> {
+  const serve =
+    options.transport === 'stream' ? streamServer(options.accept) : webSocketServer(options.accept);
+  let tls: TlsServer | undefined;
+  const serveTls = (socket: Socket) => {
+    tls ??= createTlsServer(options.tls, (secured) => {
+      secured.on('error', () => secured.destroy());
+      serve(secured);
+    }).on('tlsClientError', (_error, failed) => failed.destroy());
+    tls.emit('connection', socket);
+  };
+  return listenTcp(options, (socket) =>
+    peek(socket, (head) => (isClientHello(head) ? serveTls : serve)(socket)),
+  );
+}
+
+function streamServer(accept: AcceptConnection): (socket: Socket) => void {
+  return (socket) => {
+    socket.resume();
+    const connection = new SocketConnection(socket, socket, accept);
+    socket.on('data', (data: Buffer) => connection.deliver(data, false));
+  };
+}
+
+function webSocketServer(accept: AcceptConnection): (socket: Socket) => void {
+  let loading: Promise<(socket: Socket) => void> | undefined;
+  return (socket) => {
+    loading ??= import('./web-sockets.ts').then((module) => module.serveWebSockets(accept));
+    void loading.then((serve) => {
+      if (!socket.destroyed) serve(socket);
+    });
+  };
+}
+
+/** Reads enough to recognize TLS, puts it back and leaves the socket paused. */
+function peek(socket: Socket, then: (head: Buffer) => void): void {
+  let head = Buffer.alloc(0);
+  const drop = () => socket.destroy();
+  const onData = (chunk: Buffer) => {
+    head = Buffer.concat([head, chunk]);
+    if (head[0] === TLS_HANDSHAKE && head.length < TLS_PREFIX_BYTES) return;
+    socket.off('data', onData).setTimeout(0, drop).pause().unshift(head);
+    then(head);
+  };
+  socket.setTimeout(FIRST_BYTES_TIMEOUT_MS, drop).on('data', onData);
+}
+
+/** One byte is not enough: a MongoDB message starts with the low byte of its length, which can be 0x16. */
+function isClientHello(head: Buffer): boolean {
+  const [type, major, minor = 0, , , handshakeType] = head;
+  return type === TLS_HANDSHAKE && major === 3 && minor >= 1 && minor <= 4 && handshakeType === 1;
+}

@@ -1,0 +1,91 @@
+import type { Socket } from 'node:net';
+import type { AcceptConnection, Connection, ConnectionHandler } from './connection.ts';
+
+/** How data crosses the socket: as bytes, or as WebSocket messages. */
+export interface Framing {
+  write(data: Uint8Array | string): void;
+  pause(): void;
+  resume(): void;
+  end(): void;
+}
+
+/** How long a closing connection waits for a client that does not read its output. */
+const LINGER_MS = 10_000;
+
+/** A Connection over a socket. It stops reading while its output buffer is full. */
+export class SocketConnection implements Connection {
+  readonly secure: boolean;
+  readonly host: string;
+  readonly port: number;
+  readonly peer: string;
+  readonly #socket: Socket;
+  readonly #framing: Framing;
+  readonly #handler: ConnectionHandler;
+  readonly #drainWaiters: (() => void)[] = [];
+  #isPaused = false;
+  #isClosed = false;
+
+  constructor(socket: Socket, framing: Framing, accept: AcceptConnection) {
+    const { encrypted, servername } = socket as { encrypted?: boolean; servername?: string | false };
+    this.secure = encrypted === true;
+    this.host = servername || hostOf(socket.localAddress);
+    this.port = socket.localPort ?? 0;
+    this.peer = `${hostOf(socket.remoteAddress)}:${socket.remotePort}`;
+    this.#socket = socket;
+    this.#framing = framing;
+    socket.on('drain', () => this.#onDrain());
+    socket.once('close', () => {
+      this.#isClosed = true;
+      this.#onDrain();
+      this.#handler.onClose();
+    });
+    this.#handler = accept(this);
+  }
+
+  deliver(data: Buffer, isText: boolean): void {
+    if (!this.#isClosed) this.#handler.onData(data, isText);
+  }
+
+  write(data: Uint8Array | string): boolean {
+    if (this.#isClosed || !this.#socket.writable) return true;
+    this.#framing.write(data);
+    if (!this.#socket.writableNeedDrain) return true;
+    this.#framing.pause();
+    return false;
+  }
+
+  drained(): Promise<void> {
+    if (!this.#socket.writableNeedDrain) return Promise.resolve();
+    return new Promise((resolve) => this.#drainWaiters.push(resolve));
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#framing.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (!this.#socket.writableNeedDrain) this.#framing.resume();
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#framing.end();
+    // Unread input would turn the close into a reset, which can discard the last response.
+    this.#framing.resume();
+    const timer = setTimeout(() => this.#socket.destroy(), LINGER_MS).unref();
+    this.#socket.once('close', () => clearTimeout(timer));
+  }
+
+  #onDrain(): void {
+    if (!this.#isPaused) this.#framing.resume();
+    for (const resolve of this.#drainWaiters.splice(0)) resolve();
+  }
+}
+
+function hostOf(address = ''): string {
+  const unmapped = address.replace(/^::ffff:(?=\d+\.)/, '');
+  return unmapped.includes(':') ? `[${unmapped}]` : unmapped;
+}

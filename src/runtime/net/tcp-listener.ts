@@ -1,0 +1,80 @@
+/** TCP listeners that track their sockets. */
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+
+export interface ListenAddress {
+  readonly host: string;
+  /** 0 picks a free port. */
+  readonly port: number;
+}
+
+export interface TcpListener {
+  readonly port: number;
+  /** Stops accepting and drops the open connections. */
+  close(): Promise<void>;
+}
+
+const KEEP_ALIVE_DELAY_MS = 60_000;
+
+/** Rejects with the platform's error when the address cannot be bound. */
+export function listenTcp(address: ListenAddress, accept: (socket: Socket) => void): Promise<TcpListener> {
+  const sockets = new Set<Socket>();
+  const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS };
+  const server = createServer(options, (socket) => {
+    sockets.add(socket);
+    socket.on('error', () => socket.destroy());
+    socket.once('close', () => sockets.delete(socket));
+    accept(socket);
+  });
+  const close = () =>
+    new Promise<void>((resolve) => {
+      server.close(() => resolve());
+      for (const socket of sockets) socket.destroy();
+    });
+  return new Promise((resolve, reject) => {
+    // The handler stays: a failed accept later costs only that connection.
+    server.on('error', reject);
+    server.listen(address.port, address.host, () => {
+      resolve({ port: (server.address() as AddressInfo).port, close });
+    });
+  });
+}
+
+export interface TcpProxy extends TcpListener {
+  /** Drops the connections that lead to a former target. A connection also checks when it sends data. */
+  dropStale(): void;
+}
+
+/** Forwards connections unchanged, TLS included, to another port of the address that the client dialled. */
+export async function listenTcpProxy(
+  address: ListenAddress,
+  targetPort: () => number | undefined,
+): Promise<TcpProxy> {
+  const checks = new Set<() => void>();
+  const listener = await listenTcp(address, (client) => {
+    const port = targetPort();
+    const host = client.localAddress;
+    if (port === undefined || host === undefined) {
+      client.destroy();
+      return;
+    }
+    const upstream = connect({ host, port, noDelay: true });
+    const drop = () => {
+      client.destroy();
+      upstream.destroy();
+    };
+    const check = () => {
+      if (targetPort() !== port) drop();
+    };
+    checks.add(check);
+    upstream.on('error', drop);
+    client.on('data', check).once('close', () => {
+      checks.delete(check);
+      upstream.destroySoon();
+    });
+    client.pipe(upstream).pipe(client);
+  });
+  const dropStale = () => {
+    for (const check of checks) check();
+  };
+  return { ...listener, dropStale };
+}

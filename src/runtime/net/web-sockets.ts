@@ -1,0 +1,52 @@
+/** The WebSocket handshake and framing. This file is loaded at the first WebSocket connection. */
+import { createServer, type IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { WebSocketServer } from 'ws';
+import type { AcceptConnection } from './connection.ts';
+import { type Framing, SocketConnection } from './socket-connection.ts';
+
+/** A larger message closes the connection with code 1009. */
+const MESSAGE_BYTES_MAX = 4 << 20;
+const HANDSHAKE_TIMEOUT_MS = 60_000;
+const LOOPBACK_ORIGIN = /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
+
+/** Returns a function that serves a socket as a WebSocket, at any path. */
+export function serveWebSockets(accept: AcceptConnection): (socket: Socket) => void {
+  const upgrader = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    maxPayload: MESSAGE_BYTES_MAX,
+    verifyClient: ({ req }, done) => done(!isForeignPage(req), 403),
+  });
+  const http = createServer((_request, response) => {
+    response.writeHead(426, { upgrade: 'websocket', connection: 'close', 'content-type': 'text/plain' });
+    response.end('This port accepts WebSocket connections only.\n');
+  });
+  http.timeout = HANDSHAKE_TIMEOUT_MS;
+  http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+    upgrader.handleUpgrade(request, socket, head, (webSocket) => {
+      const framing: Framing = {
+        write: (data) => webSocket.send(data),
+        pause: () => webSocket.pause(),
+        resume: () => webSocket.resume(),
+        end: () => webSocket.close(1000),
+      };
+      const connection = new SocketConnection(socket, framing, accept);
+      webSocket.on('message', (data: Buffer, isBinary) => connection.deliver(data, !isBinary));
+      webSocket.on('error', () => connection.close());
+    });
+  });
+  return (socket) => {
+    http.emit('connection', socket);
+    socket.resume();
+  };
+}
+
+/**
+ * The same-origin policy does not cover WebSockets, so any web page could sign in with the well-known key.
+ * Some drivers send an `Origin` too; a page cannot change its browser's `User-Agent`.
+ */
+function isForeignPage({ headers }: IncomingMessage): boolean {
+  const isBrowser = headers['user-agent']?.startsWith('Mozilla/') === true;
+  return isBrowser && headers.origin !== undefined && !LOOPBACK_ORIGIN.test(headers.origin);
+}

@@ -1,0 +1,121 @@
+/** The global and regional endpoints of the APIs besides SQL, for a server on one machine. */
+import { type Directory, findRegion, servingRegions } from '../../account/index.ts';
+import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
+import type { RegionListening } from '../deployment/local-deployment.ts';
+import type { ApiAddressOf, RegionApis } from '../region/region-apis.ts';
+import {
+  type ApiListeners,
+  type ApiListenOptions,
+  type ApiPorts,
+  listenApis,
+  proxyApis,
+} from './api-listeners.ts';
+import { type ApiConnections, apiConnections } from './connection-strings.ts';
+import { urlHost } from './endpoints.ts';
+
+/** The SQL endpoints and the management listener take this many ports from `--port` on. */
+const SQL_PORT_COUNT = 10;
+/** The distance between an API's ports. The default ports of Gremlin and Table are adjacent. */
+const REGION_PORT_STEP = 10;
+
+export class ApiEndpoints {
+  readonly #directory: Directory;
+  readonly #global: ApiListenOptions;
+  readonly #publicKey: string | undefined;
+  readonly #regionPorts = new Map<string, ApiPorts>();
+  readonly #regionListeners = new Map<string, ApiListeners>();
+  #globalListeners: ApiListeners | undefined;
+  #globalRegion: () => string | undefined = () => undefined;
+  #unsubscribe: (() => void) | undefined;
+
+  constructor(options: StartOptions, directory: Directory, tls: ApiListenOptions['tls']) {
+    const { host, port, apis, key } = options;
+    const sqlPorts = port === 0 ? [] : Array.from({ length: SQL_PORT_COUNT }, (_, offset) => port + offset);
+    const required = apis.filter((api) => api.isRequired).map((api) => api.port);
+    this.#directory = directory;
+    this.#global = { host, tls, ports: apis, reserved: [...sqlPorts, ...required] };
+    this.#publicKey = key === WELL_KNOWN_KEY ? key : undefined;
+  }
+
+  readonly addressOf: ApiAddressOf = (api, region) => ({ port: this.#regionPorts.get(region)?.[api] });
+
+  /** How a region should listen. A restarted region asks for the ports that it had. */
+  listenOptionsOf(region: string): ApiListenOptions {
+    const offset = REGION_PORT_STEP * (1 + (findRegion(this.#directory.state, region)?.place ?? 0));
+    const ports = this.#global.ports.map(({ api, port }) => ({
+      api,
+      port: this.#regionPorts.get(region)?.[api] ?? (port === 0 ? 0 : port + offset),
+      isRequired: false,
+    }));
+    return { ...this.#global, ports };
+  }
+
+  /** Records where a region's own process listens. */
+  setPorts(region: string, ports: ApiPorts): void {
+    this.#regionPorts.set(region, ports);
+  }
+
+  /** Opens and closes the listeners of each region of this process together with its SQL listener. */
+  alongside(sql: RegionListening): RegionListening {
+    return {
+      open: async (region, member) => {
+        await sql.open(region, member);
+        await this.#openRegion(region, () => member.apis);
+      },
+      retire: (region) => {
+        sql.retire(region);
+        this.#closeRegion(region);
+      },
+    };
+  }
+
+  async #openRegion(region: string, target: () => RegionApis | undefined): Promise<void> {
+    if (this.#regionListeners.has(region)) return;
+    const listeners = await listenApis(this.listenOptionsOf(region), target);
+    this.#regionListeners.set(region, listeners);
+    this.setPorts(region, listeners.ports);
+  }
+
+  #closeRegion(region: string): void {
+    void this.#regionListeners.get(region)?.close();
+    this.#regionListeners.delete(region);
+    this.#regionPorts.delete(region);
+  }
+
+  /** Opens the global ports in front of the regions of this process. */
+  async openGlobal(
+    first: () => { readonly name: string; readonly apis: RegionApis | undefined },
+  ): Promise<void> {
+    this.#follow(await listenApis(this.#global, () => first().apis), () => first().name);
+  }
+
+  /** Opens the global ports in front of regions that run in processes of their own. */
+  async proxyGlobal(first: () => string | undefined): Promise<void> {
+    this.#follow(await proxyApis(this.#global, () => this.#regionPorts.get(first() ?? '')), first);
+  }
+
+  #follow(listeners: ApiListeners, first: () => string | undefined): void {
+    this.#globalListeners = listeners;
+    this.#globalRegion = first;
+    this.#unsubscribe = this.#directory.onChange(() => listeners.dropStale());
+  }
+
+  /** The connection strings of a region, or else of the global ports. They never hold a secret key. */
+  connections(region?: string): ApiConnections {
+    const { state } = this.#directory;
+    return apiConnections({
+      host: urlHost(this.#global.host),
+      ports: (region === undefined ? this.#globalListeners?.ports : this.#regionPorts.get(region)) ?? {},
+      account: state.id,
+      key: this.#publicKey,
+      region: region ?? this.#globalRegion() ?? servingRegions(state)[0]?.name ?? '',
+      isGlobal: region === undefined,
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#unsubscribe?.();
+    const all = [this.#globalListeners, ...this.#regionListeners.values()];
+    await Promise.all(all.map((listeners) => listeners?.close()));
+  }
+}

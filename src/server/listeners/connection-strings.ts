@@ -1,0 +1,43 @@
+import type { ApiPorts } from './api-listeners.ts';
+
+/** What connects an unmodified client to each API that listens. */
+export type ApiConnections = {
+  mongo?: string;
+  cassandra?: { contactPoint: string; localDataCenter: string; username: string; password: string };
+  gremlin?: string;
+  table?: string;
+};
+
+export interface ConnectionFacts {
+  /** As in a URL. */
+  readonly host: string;
+  readonly ports: ApiPorts;
+  readonly account: string;
+  /** Undefined for a secret key: `<key>` stands in its place. */
+  readonly key: string | undefined;
+  /** The region that the ports lead to now. */
+  readonly region: string;
+  readonly isGlobal: boolean;
+}
+
+export function apiConnections(facts: ConnectionFacts): ApiConnections {
+  const { host, ports, account, key = '<key>', region } = facts;
+  const connections: ApiConnections = {};
+  if (ports.mongo !== undefined) {
+    const password = facts.key === undefined ? key : encodeURIComponent(key);
+    const appName = facts.isGlobal ? '' : `&appName=${encodeURIComponent(`@${account}@${region}`)}`;
+    const authority = `${account}:${password}@${host}:${ports.mongo}`;
+    connections.mongo = `mongodb://${authority}/?directConnection=true${appName}`;
+  }
+  if (ports.cassandra !== undefined) {
+    const contactPoint = `${host}:${ports.cassandra}`;
+    connections.cassandra = { contactPoint, localDataCenter: region, username: account, password: key };
+  }
+  if (ports.gremlin !== undefined) connections.gremlin = `ws://${host}:${ports.gremlin}/gremlin`;
+  if (ports.table !== undefined) {
+    connections.table =
+      `DefaultEndpointsProtocol=http;AccountName=${account};AccountKey=${key};` +
+      `TableEndpoint=http://${host}:${ports.table}/${account};`;
+  }
+  return connections;
+}
