@@ -3,6 +3,7 @@
 export { DataDirectoryError } from './deployment/data-directory.ts';
 export { RegionChanges, type RegionHosts } from './deployment/region-changes.ts';
 export { runRegionProcess } from './deployment/region-process.ts';
+export { API_LOADERS } from './listeners/protocols.ts';
 export { createLogger } from './logging.ts';
 export { type AdmissionOptions, awaitAdmission } from './region/admission.ts';
 export { needsCatchingUp } from './region/catching-up.ts';

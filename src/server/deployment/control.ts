@@ -4,8 +4,8 @@ import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts'
 import type { Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Caller } from '../../runtime/index.ts';
 import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
+import type { Caller } from '../../runtime/index.ts';
 import type { ApiListenOptions, ApiPorts } from '../listeners/api-listeners.ts';
 import type { LoggingOptions } from '../logging.ts';
 import type { LocalRegionOptions } from '../region/local-region.ts';
@@ -76,7 +76,11 @@ export interface PortFailure {
 }
 
 /** @throws DatabaseError when the child says that it failed, NoResponseError when it says nothing. */
-export async function ask(control: Caller, question: ControlRequest, timeoutMs: number): Promise<ControlResult> {
+export async function ask(
+  control: Caller,
+  question: ControlRequest,
+  timeoutMs: number,
+): Promise<ControlResult> {
   const answer = (await control.call(question, timeoutMs)) as ControlResult;
   if (answer.kind === 'failed') {
     const { message, cause } = answer;

@@ -27,6 +27,8 @@ export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime'
   readonly isKeyPublic?: boolean | undefined;
   readonly settings?: Settings | undefined;
   readonly apiAddressOf?: ApiAddressOf | undefined;
+  /** Replaces the table of protocols: the simulator loads the code beforehand. */
+  readonly loaders?: typeof API_LOADERS;
   /** Whether the region serves clients; while it is paused, a promise of the end of the pause. */
   readonly admits: () => boolean | Promise<void>;
 }
@@ -115,7 +117,7 @@ export class RegionApis {
   }
 
   #load(name: ApiName): Promise<void> | undefined {
-    const loading = API_LOADERS[name]?.().then((create) => {
+    const loading = (this.#options.loaders ?? API_LOADERS)[name]?.().then((create) => {
       if (!this.#isClosed) this.#apis.set(name, create(this.#contextOf(name)));
     });
     if (loading !== undefined) this.#apis.set(name, loading);

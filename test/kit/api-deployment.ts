@@ -1,0 +1,144 @@
+/** The real MongoDB, Cassandra, Gremlin and Table APIs over simulated regions. */
+import { expect } from 'vitest';
+import type { ApiName, Statement, StatementResult } from '../../src/api/protocol/index.ts';
+import type { Settings } from '../../src/base/index.ts';
+import type { HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
+import { API_LOADERS, type Region, RegionApis } from '../../src/server/index.ts';
+import type { SeededRandom } from '../simulation/environment/seeded-random.ts';
+import { MemoryConnection } from './memory-connection.ts';
+import { RegionDeployment, type RegionDeploymentOptions } from './region-deployment.ts';
+
+export const USER = 'tested';
+export const KEYS = { primary: btoa('the primary key'), primaryReadOnly: btoa('the read-only key') };
+
+/** One API in one region, until that region crashes. */
+export interface ApiEndpoint {
+  readonly region: string;
+  nowMs(): number;
+  connect(): MemoryConnection;
+  handle(request: HttpRequest): Promise<HttpResponse>;
+  runStatement(statement: Statement): Promise<StatementResult>;
+}
+
+/** Regions A, B and C, all writable. Time passes only inside `regions.until` and `regions.run`. */
+export async function openApiDeployment(
+  api: ApiName,
+  options: RegionDeploymentOptions & { settings?: Settings } = {},
+) {
+  // Simulated time must not wait for a module to load.
+  const create = await API_LOADERS[api]();
+  const regions = await RegionDeployment.open({ multipleWriteRegions: true, ...options });
+  const running = new Map<Region, RegionApis>();
+  const apisOf = (region: Region) =>
+    new RegionApis({
+      engine: region.engine,
+      runtime: region.runtime,
+      settings: options.settings,
+      loaders: { [api]: async () => create },
+      keys: () => KEYS,
+      admits: () => regions.isUp(region.name),
+      apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
+      onFault: (error) => running.has(region) && regions.failures.push(error),
+    });
+  const endpoint = (name: string): ApiEndpoint => {
+    const region = regions.region(name);
+    const apis = running.get(region) ?? apisOf(region);
+    running.set(region, apis);
+    return {
+      region: name,
+      nowMs: () => region.runtime.nowMs(),
+      connect: () => new MemoryConnection((connection) => apis.accept(api, connection)),
+      handle: async (request) => apis.handle(api, request),
+      runStatement: (statement) => apis.runStatement(api, statement),
+    };
+  };
+  const crash = (name: string) => {
+    running.get(regions.region(name))?.close();
+    running.delete(regions.region(name));
+    regions.crash(name);
+  };
+  return { regions, endpoint, crash };
+}
+
+type ApiDeployment = Awaited<ReturnType<typeof openApiDeployment>>;
+
+export interface ApiWorkload<Client, View> {
+  readonly api: ApiName;
+  /** Connects and signs in. Called again after a failed step. */
+  connect(endpoint: ApiEndpoint): Client | Promise<Client>;
+  /** Runs once, in the first region, before any fault. */
+  setUp(client: Client): Promise<unknown>;
+  /** One operation. A rejection means an unknown outcome; a failed `expect` fails the run. */
+  step(client: Client, random: SeededRandom, region: string): Promise<unknown>;
+  /** Everything that the region holds, in a fixed order. */
+  read(client: Client): Promise<View>;
+}
+
+const STEP_TIMEOUT_MS = 6_000;
+const FAULT_ROUNDS = 6;
+
+/**
+ * Runs a client in each region under cuts and crashes, heals, and checks that the regions converge.
+ * Returns their common view, which the caller checks against the acknowledged operations.
+ */
+export async function runApiWorkload<Client, View>(
+  seed: number,
+  workload: ApiWorkload<Client, View>,
+): Promise<View> {
+  const deployment = await openApiDeployment(workload.api, { seed, link: { jitterMs: 15 } });
+  const { regions } = deployment;
+  const connect = async (name: string) => workload.connect(deployment.endpoint(name));
+  await regions.until(connect('A').then((client) => workload.setUp(client)));
+  await regions.run(2_000);
+  const steps = { completed: 0, failed: 0, lastError: undefined };
+  let isOver = false;
+  const runClient = async (name: string) => {
+    const random = regions.random.split(`client ${name}`);
+    let client: Promise<Client> | undefined;
+    while (!isOver) {
+      await regions.runtime.sleep(50 + 200 * random.next(), 'think time');
+      if (!regions.isUp(name)) continue;
+      client ??= connect(name);
+      const timeout = regions.runtime.sleep(STEP_TIMEOUT_MS, 'timeout').then(() => Promise.reject('timeout'));
+      try {
+        await Promise.race([client.then((ready) => workload.step(ready, random, name)), timeout]);
+        steps.completed++;
+      } catch (error) {
+        if (error?.name === 'AssertionError') regions.failures.push(error);
+        steps.failed++;
+        steps.lastError = error;
+        client = undefined;
+      }
+    }
+  };
+  const clients = Promise.all(regions.names.map(runClient));
+  await injectFaults(deployment);
+  isOver = true;
+  await regions.until(clients);
+  await regions.run(30_000);
+  const reads = regions.names.map((name) => connect(name).then((client) => workload.read(client)));
+  const [view, ...others] = await regions.until(Promise.all(reads));
+  await regions.close();
+  expect(regions.failures).toEqual([]);
+  expect(steps.completed, `too many steps failed: ${steps.lastError}`).toBeGreaterThan(3 * steps.failed);
+  for (const other of others) expect(other).toEqual(view);
+  return view;
+}
+
+/** Each round isolates a region; every second round also crashes one. */
+async function injectFaults({ regions, crash }: ApiDeployment): Promise<void> {
+  const random = regions.random.split('faults');
+  const wait = () => regions.run(200 + 1_000 * random.next());
+  for (let round = 0; round < FAULT_ROUNDS; round++) {
+    regions.isolate(random.pick(regions.names));
+    await wait();
+    if (round % 2 === 1) {
+      const name = random.pick(regions.names);
+      crash(name);
+      await wait();
+      await regions.start(name);
+    }
+    regions.heal();
+    await wait();
+  }
+}
