@@ -2,7 +2,13 @@ import type { JsonObject } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';
-import type { ContainerDefinition, EpkRange, ScriptDefinition, Throughput } from '../resource/index.ts';
+import type {
+  ContainerDefinition,
+  EpkRange,
+  Model,
+  ScriptDefinition,
+  Throughput,
+} from '../resource/index.ts';
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
 
@@ -68,6 +74,8 @@ export interface DatabaseRecord {
   readonly ts: number;
   /** The number of containers ever created in this database, so that container rids are never reused. */
   readonly containersMade: number;
+  /** Undefined for a database of the SQL API. */
+  readonly model?: Model;
 }
 
 /** One partition set: the same range in every region. */

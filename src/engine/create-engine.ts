@@ -6,10 +6,11 @@ import type { Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import { Containers } from './catalog/containers.ts';
 import { RangeBarrier } from './catalog/range-barrier.ts';
-import { RegionPartitions } from './catalog/region-partitions.ts';
+import { RegionPartitions, throughSplits } from './catalog/region-partitions.ts';
 import { createResources } from './catalog/resources.ts';
 import { createScriptResources } from './catalog/script-resources.ts';
 import { ChangeFeed } from './change-feed/change-feed.ts';
+import { pollChanges } from './change-feed/long-poll.ts';
 import type { Peer } from './conflicts/conflict-barrier.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
@@ -21,6 +22,8 @@ import { Feeds } from './feeds/feeds.ts';
 import { runBatch } from './items/item-batch.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
+import { ModelReads } from './models/model-reads.ts';
+import { modify, transact } from './models/model-writes.ts';
 import { Deadlines } from './requests/deadlines.ts';
 import { MergedRanges } from './requests/merged-ranges.ts';
 import { Meter } from './requests/meter.ts';
@@ -116,7 +119,7 @@ export function createEngine(given: EngineOptions): EngineParts {
       ...createScriptResources({ ...options, containers }),
       execute: (execution) =>
         timed.run('execute', timed.dated(execution), (inward) =>
-          items.transact(() => scripts.execute(inward), inward),
+          items.withLease(() => scripts.execute(inward), inward),
         ),
     },
   };
@@ -183,7 +186,9 @@ function createItems(
     items,
     openSource: (partition, view) => host.openSource(partition, view),
   });
-  const changes = new ChangeFeed({ ...options, containers, items });
+  const shared = { ...options, containers, items };
+  const changes = new ChangeFeed(shared);
+  const reads = new ModelReads({ ...shared, forwarder });
   const inner: Items = {
     create: (write) =>
       write.triggers === undefined
@@ -206,8 +211,17 @@ function createItems(
     list: (scope) => feeds.list(scope),
     query: (request) => feeds.query(request),
     changes: (request) => changes.read(request),
-    batch: (request) => runBatch({ ...options, containers, items }, request),
-    deletePartitionKey: (scope) => deletePartitionKey({ ...options, containers, items }, scope),
+    batch: (request) => runBatch(shared, request),
+    deletePartitionKey: (scope) => deletePartitionKey(shared, scope),
+    modify: (target, change) => modify(shared, target, change),
+    transact: (scope, body) => transact(shared, scope, body),
+    readMany: (request) => throughSplits(() => reads.readMany(request)),
+    scan: (request) => throughSplits(() => reads.scan(request)),
   };
-  return new LevelItems(inner, { ...options, forwarder, commitTimeoutMs: options.operationTimeoutMs });
+  return new LevelItems(inner, {
+    ...options,
+    forwarder,
+    poll: (request, read) => pollChanges(shared, request, read),
+    commitTimeoutMs: options.operationTimeoutMs,
+  });
 }

@@ -1,10 +1,11 @@
-import type { AccountState, ConsistencyLevel, ContainerRecord } from '../account/index.ts';
+import type { AccountState, ConsistencyLevel, ContainerRecord, DatabaseRecord } from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
-import type { EpkRange, PartitionKey, Throughput } from '../resource/index.ts';
+import type { ContainerModel, EpkRange, Model, PartitionKey, Throughput } from '../resource/index.ts';
 import type { Explanation, QuerySpec, TraceDetail } from '../sql/index.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
+import type { ModelOperations } from './model-operations.ts';
 
 /**
  * The internal interface of a region: resource operations as plain data. APIs decode requests into these
@@ -24,6 +25,8 @@ export interface RequestContext {
   readonly sessionToken?: string;
   /** Must not be stronger than the account's level. */
   readonly consistency?: ConsistencyLevel;
+  /** Forwards a `scan` or `readMany` to the named region. Other operations are not affected. */
+  readonly servedBy?: string | undefined;
   /** When it differs from the container's rid the request is refused (400/1024). */
   readonly intendedContainerRid?: string;
   /**
@@ -191,7 +194,7 @@ export interface ChangeResult extends FeedResult {
  * failures (a conflict, a missing item, no read lease) reject with a DatabaseError, usually a ResultError
  * that carries the ResultHead.
  */
-export interface Items {
+export interface Items extends ModelOperations {
   create(write: ItemWrite): Promise<ItemResult>;
   upsert(write: ItemWrite): Promise<ItemResult>;
   replace(target: ItemTarget, body: Buffer): Promise<ItemResult>;
@@ -218,16 +221,28 @@ export interface Items {
 export interface Resources {
   listDatabases(): JsonObject[];
   readDatabase(database: string): JsonObject;
-  createDatabase(body: JsonObject, throughput: Throughput | undefined): Promise<JsonObject>;
+  createDatabase(body: JsonObject, throughput: Throughput | undefined, model?: Model): Promise<JsonObject>;
+  /** Replaces the database's model. */
+  replaceDatabase(database: string, model: Model, ifMatch?: string): Promise<JsonObject>;
+  /** The record, with its model and etag. @throws `NotFound` */
+  databaseOf(database: string): DatabaseRecord;
   deleteDatabase(database: string, ifMatch?: string): Promise<void>;
   listContainers(database: string): JsonObject[];
   readContainer(path: ContainerPath): JsonObject;
+  /** With a model, the body may omit the partition key: the container is then one logical partition. */
   createContainer(
     database: string,
     body: JsonObject,
     throughput: Throughput | undefined,
+    model?: ContainerModel,
   ): Promise<JsonObject>;
-  replaceContainer(path: ContainerPath, body: JsonObject, ifMatch?: string): Promise<JsonObject>;
+  /** Keeps the container's model unless `model` is given. */
+  replaceContainer(
+    path: ContainerPath,
+    body: JsonObject,
+    ifMatch?: string,
+    model?: ContainerModel,
+  ): Promise<JsonObject>;
   deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
   listOffers(): JsonObject[];

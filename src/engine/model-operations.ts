@@ -95,7 +95,7 @@ export interface ScanResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /** The number of items in this page. */
   readonly count: number;
-  /** Whether the page holds only matching items. Otherwise it is a superset, which the caller filters. */
+  /** False if the filter has a word or spatial condition: the page is then a superset of the matches. */
   readonly isExact: boolean;
   /** False, on a first page without rows or continuation, if no complete index has the requested order. */
   readonly isOrdered: boolean;

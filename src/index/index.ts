@@ -1,6 +1,7 @@
 /** The inverted index: order-preserving encoding of JSON values, indexed paths and packed posting lists. */
 export {
   type CompositeIndex,
+  type CompositePart,
   compositeIndex,
   compositeValue,
   orderIn,

@@ -22,6 +22,7 @@ export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/ho
 export { PartitionHost } from './host/partition-host.ts';
 export { conversionPercent } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';
+export type { KeyedText } from './read/key-scan.ts';
 export {
   conflictsIn,
   contendersOf,

@@ -4,6 +4,7 @@ import { objectAt, objectsAt, refuse } from './body-shape.ts';
 import { checkOthers, parseConflictPolicy, parseGeospatialConfig } from './container-policies.ts';
 import { indexingPolicyBody, parseIndexingPolicy } from './indexing-policy.ts';
 import { checkTtl } from './item-text.ts';
+import type { ContainerModel } from './model.ts';
 import {
   LEGACY_DEFINITION,
   parsePartitionKeyDefinition,
@@ -21,6 +22,7 @@ export interface NormalizeOptions {
   readonly allowMissingKey?: boolean;
   /** For a replacement: immutable policies that the body leaves out stay as they are. */
   readonly previous?: ContainerDefinition;
+  readonly model?: ContainerModel | undefined;
   /** Ids of the client encryption keys of the database; none unless given. */
   readonly encryptionKeyIds?: ReadonlySet<string>;
 }
@@ -42,7 +44,7 @@ const INHERITED_OTHERS = [...Object.keys(IMMUTABLE_OTHERS), 'vectorEmbeddingPoli
  * @throws DatabaseError `BadRequest` when anything breaks the published rules.
  */
 export function normalizeContainer(body: JsonObject, options: NormalizeOptions = {}): ContainerDefinition {
-  const { previous } = options;
+  const { previous, model } = options;
   const id = checkResourceId(body.id);
   const partitionKey = parseKey(body, options);
   const inherited: JsonObject = {};
@@ -74,6 +76,7 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
     geospatialConfig,
     ...(ttl === undefined ? {} : { defaultTtl: checkTtl(ttl, 'defaultTtl') }),
     others,
+    ...(model === undefined ? {} : { model }),
   };
 }
 

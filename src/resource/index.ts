@@ -28,6 +28,7 @@ export {
 export type { FullTextLanguage } from './full-text-language.ts';
 export { applyPatch, type Patch, parsePatch } from './item-patch.ts';
 export {
+  checkTtl,
   etagWithin,
   itemTtl,
   ownTtl,
@@ -62,7 +63,7 @@ export {
   setAt,
   valueAt,
 } from './path-edit.ts';
-export { checkResourceId, isWellFormed } from './resource-id.ts';
+export { checkResourceId, isWellFormed, MODEL_ID_BYTES_MAX } from './resource-id.ts';
 export {
   childRid,
   childSelfLink,

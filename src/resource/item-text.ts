@@ -60,7 +60,7 @@ const systemNames: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
  * @throws DatabaseError `RequestEntityTooLarge` above 2 MiB, `BadRequest` for what is not a JSON object in
  * UTF-8, is nested too deeply, holds a number that no double can say, or has no legal `id`.
  */
-export function readItem(received: Buffer, wanted = ALWAYS_WANTED): ReadItem {
+export function readItem(received: Buffer, wanted = ALWAYS_WANTED, idBytesMax?: number): ReadItem {
   if (received.length > ITEM_BYTES_MAX + SYSTEM_BYTES_MAX) throw tooLarge();
   const text = trim(received);
   if (!isUtf8(text)) throw invalidContent('it is not UTF-8');
@@ -80,7 +80,7 @@ export function readItem(received: Buffer, wanted = ALWAYS_WANTED): ReadItem {
   if (text[0] !== BRACE_OPEN) throw invalidContent('it is not a JSON object');
   const own = system === undefined ? text : withoutMembers(text, system);
   if (own.length > ITEM_BYTES_MAX) throw tooLarge();
-  checkItemId(members.id);
+  checkItemId(members.id, idBytesMax);
   return { members, text: own };
 }
 

@@ -2,6 +2,8 @@ import { DatabaseError } from '../errors/index.ts';
 
 const RESOURCE_ID_CHARS_MAX = 255;
 const ITEM_ID_BYTES_MAX = 1023;
+/** Other data models encode their keys into the id, which makes it longer. */
+export const MODEL_ID_BYTES_MAX = 2048;
 
 /**
  * The id of a database, container or other metadata resource, as found in its body.
@@ -22,14 +24,14 @@ export function checkResourceId(id: unknown): string {
 
 /**
  * The id of an item, as found in its body.
- * @throws DatabaseError `BadRequest` unless it is a string of 1 to 1023 bytes of UTF-8 without `/ \ #`.
+ * @throws DatabaseError `BadRequest` unless it is a string of 1 to `bytesMax` bytes of UTF-8 without `/ \ #`.
  */
-export function checkItemId(id: unknown): string {
+export function checkItemId(id: unknown, bytesMax = ITEM_ID_BYTES_MAX): string {
   if (id === undefined) throw missingId();
   if (typeof id !== 'string' || id === '') throw invalid('Id must be a non-empty string.');
   // Counting bytes costs a call; a UTF-16 unit takes at most three.
-  if (id.length * 3 > ITEM_ID_BYTES_MAX && Buffer.byteLength(id) > ITEM_ID_BYTES_MAX) {
-    throw invalid(`Id must not be longer than ${ITEM_ID_BYTES_MAX} bytes.`);
+  if (id.length * 3 > bytesMax && Buffer.byteLength(id) > bytesMax) {
+    throw invalid(`Id must not be longer than ${bytesMax} bytes.`);
   }
   if (/[/\\#]/.test(id)) throw invalid("Id contains illegal chars: '/', '\\' and '#' are not allowed.");
   checkWellFormed(id);

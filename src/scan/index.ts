@@ -15,6 +15,8 @@ export {
 } from './access.ts';
 export { type Candidates, chooseCandidates, mayGather } from './candidates.ts';
 export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
+export { conjuncts, planFilter, valueRangeOf } from './filter-access.ts';
+export { filterPredicate, isDecidable, isWithin } from './filter-match.ts';
 export {
   type CandidateScope,
   estimateAccess,
@@ -56,6 +58,7 @@ export type {
   ValuePostings,
   ValueRange,
 } from './source.ts';
+export { nearShape, termScan } from './term-access.ts';
 export {
   canonicalText,
   compareForOrder,

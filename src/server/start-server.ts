@@ -268,7 +268,12 @@ class Server {
     const { runtime, data } = this.#around;
     const log = await data.openAccount(runtime);
     this.#closers.push(() => log.close());
-    const directory = await openEmbeddedDirectory({ runtime, log, initial: this.#initialState() });
+    const directory = await openEmbeddedDirectory({
+      raiseFormat: () => data.raiseFormat(2),
+      runtime,
+      log,
+      initial: this.#initialState(),
+    });
     let isClosing = false;
     this.#closers.push(() => {
       isClosing = true;

@@ -55,6 +55,8 @@ function decideAny(view: AccountView, command: Command): Decision {
   switch (command.kind) {
     case 'createDatabase':
       return createDatabase(view, command);
+    case 'replaceDatabase':
+      return replaceDatabase(view.state, command);
     case 'deleteDatabase':
       return deleteDatabase(view, command);
     case 'createContainer':
@@ -124,7 +126,13 @@ function createDatabase(view: AccountView, command: Of<'createDatabase'>): Decis
   const existing = view.findDatabase(id);
   if (existing?.id === id) throw nameTaken();
   const rid = databaseRid(allot(state.next.database, RID_NUMBER_MAX));
-  const result: DatabaseRecord = { id, rid, ...stamp(state, command), containersMade: 0 };
+  const result: DatabaseRecord = {
+    id,
+    rid,
+    ...stamp(state, command),
+    containersMade: 0,
+    ...(command.model && { model: command.model }),
+  };
   const offers = command.throughput === undefined ? [] : [newOffer(state, rid, command.throughput, command)];
   const next = {
     ...state.next,
@@ -135,6 +143,13 @@ function createDatabase(view: AccountView, command: Of<'createDatabase'>): Decis
     change: { ...step(state), fields: { next }, databases: { put: [result] }, offers: { put: offers } },
     result,
   };
+}
+
+function replaceDatabase(state: AccountState, command: Of<'replaceDatabase'>): Decision<DatabaseRecord> {
+  const old = find(state.databases, command.rid);
+  checkMatch(old, command.ifMatch);
+  const result: DatabaseRecord = { ...old, ...stamp(state, command), model: command.model };
+  return { change: { ...step(state), databases: { put: [result] } }, result };
 }
 
 function deleteDatabase(view: AccountView, command: Of<'deleteDatabase'>): Decision<undefined> {
@@ -210,8 +225,11 @@ function checkShared(view: AccountView, database: string): void {
 function replaceContainer(state: AccountState, command: Of<'replaceContainer'>): Decision<ContainerRecord> {
   const old = find(state.containers, command.rid);
   checkMatch(old, command.ifMatch);
-  checkReplacement(old.definition, command.definition);
-  const result: ContainerRecord = { ...old, ...stamp(state, command), definition: command.definition };
+  // Inherited here and not by the caller, whose copy of the model may be stale.
+  const model = command.definition.model ?? old.definition.model;
+  const definition = model === undefined ? command.definition : { ...command.definition, model };
+  checkReplacement(old.definition, definition);
+  const result: ContainerRecord = { ...old, ...stamp(state, command), definition };
   return { change: { ...step(state), containers: { put: [result] } }, result };
 }
 

@@ -1,6 +1,12 @@
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { ContainerDefinition, EpkRange, ScriptDefinition, Throughput } from '../../resource/index.ts';
+import type {
+  ContainerDefinition,
+  EpkRange,
+  Model,
+  ScriptDefinition,
+  Throughput,
+} from '../../resource/index.ts';
 import type {
   AccountState,
   ContainerRecord,
@@ -23,8 +29,16 @@ export type Command =
   | {
       readonly kind: 'createDatabase';
       readonly id: string;
+      readonly model?: Model | undefined;
       /** Shared by the containers without dedicated throughput. */
       readonly throughput?: Throughput | undefined;
+      readonly timeMs: number;
+    }
+  | {
+      readonly kind: 'replaceDatabase';
+      readonly rid: string;
+      readonly model: Model;
+      readonly ifMatch?: string | undefined;
       readonly timeMs: number;
     }
   | {
@@ -201,8 +215,15 @@ export type RegionCommand =
     }
   | { readonly kind: 'changeAutomaticFailover'; readonly isOn: boolean };
 
+/** Whether the command stores a model, which versions without models would ignore. */
+export function storesModel(command: Command): boolean {
+  const holder = 'definition' in command ? command.definition : command;
+  return 'model' in holder && holder.model !== undefined;
+}
+
 export interface CommandResults {
   readonly createDatabase: DatabaseRecord;
+  readonly replaceDatabase: DatabaseRecord;
   readonly deleteDatabase: undefined;
   readonly createContainer: ContainerRecord;
   readonly replaceContainer: ContainerRecord;

@@ -12,7 +12,7 @@ const IN_REGION_CHANCE = 1;
 
 /** Operations that change nothing; see Meter. */
 const READS: ReadonlySet<string> = new Set([
-  ...['read', 'list', 'query', 'changes'],
+  ...['read', 'list', 'query', 'changes', 'scan', 'readMany'],
   ...['listConflicts', 'readConflict'],
 ]);
 

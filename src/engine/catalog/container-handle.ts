@@ -4,8 +4,12 @@ import { DatabaseError } from '../../errors/index.ts';
 import { compileIndexingPolicy, type Indexer } from '../../index/index.ts';
 import {
   type ContainerDefinition,
+  completeKey,
   type EffectivePartitionKey,
   type EpkRange,
+  effectivePartitionKey,
+  MODEL_ID_BYTES_MAX,
+  type PartitionKey,
   type SearchPolicies,
   searchPolicies,
   selfLink,
@@ -33,6 +37,8 @@ export interface ContainerHandle {
   readonly priorityPath: readonly string[] | undefined;
   /** What a write has to know of its item. */
   readonly wanted: WantedMembers;
+  /** Undefined for the SQL API's limit. */
+  readonly idBytesMax: number | undefined;
   /** Set when concurrent writes that lose are conflicts for somebody to decide. */
   readonly keepsConflicts: true | undefined;
   /** Set when writes that a concurrent delete ends are conflicts too. */
@@ -83,6 +89,7 @@ export function prepareContainer(
     selfLink: selfLink(record.rid),
     keyPaths,
     priorityPath,
+    idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
     // Where one region writes, conflicts come only of a failover that left writes behind: no policy was
     // chosen for those, and none of them may vanish without a trace.
@@ -125,6 +132,12 @@ export function priorityOf(handle: ContainerHandle, item: JsonObject): number | 
   let value: Json | undefined = item;
   for (const segment of handle.priorityPath) value = isJsonObject(value) ? value[segment] : undefined;
   return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
+}
+
+/** The effective key of the logical partition that a request names. */
+export function effectiveKeyOf({ record }: ContainerHandle, key: PartitionKey): EffectivePartitionKey {
+  const definition = record.definition.partitionKey;
+  return effectivePartitionKey(definition, completeKey(definition, key));
 }
 
 export function partitionFor(handle: ContainerHandle, epk: EffectivePartitionKey): PartitionRecord {

@@ -14,11 +14,13 @@ import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { conversionPercent } from '../../partition/index.ts';
 import {
+  type ContainerModel,
   checkReplacement,
   checkResourceId,
   childRid,
   childSelfLink,
   containerBody,
+  type Model,
   normalizeContainer,
   selfLink,
   type Throughput,
@@ -79,16 +81,31 @@ class AccountResources implements Resources {
     return databaseBody(this.#containers.database(database));
   }
 
-  async createDatabase(body: JsonObject, throughput: Throughput | undefined): Promise<JsonObject> {
+  async createDatabase(
+    body: JsonObject,
+    throughput: Throughput | undefined,
+    model?: Model,
+  ): Promise<JsonObject> {
     const id = checkResourceId(body.id);
     return databaseBody(
       await this.#execute({
         kind: 'createDatabase',
         id,
+        model,
         throughput,
         timeMs: this.#runtime.nowMs(),
       }),
     );
+  }
+
+  async replaceDatabase(database: string, model: Model, ifMatch?: string): Promise<JsonObject> {
+    const { rid } = this.#containers.database(database);
+    const timeMs = this.#runtime.nowMs();
+    return databaseBody(await this.#execute({ kind: 'replaceDatabase', rid, model, ifMatch, timeMs }));
+  }
+
+  databaseOf(database: string): DatabaseRecord {
+    return this.#containers.database(database);
   }
 
   async deleteDatabase(database: string, ifMatch?: string): Promise<void> {
@@ -119,9 +136,10 @@ class AccountResources implements Resources {
     database: string,
     body: JsonObject,
     throughput: Throughput | undefined,
+    model?: ContainerModel,
   ): Promise<JsonObject> {
     const { rid: databaseRid } = this.#owner(database);
-    const definition = normalizeContainer(body);
+    const definition = normalizeContainer(body, { model, allowMissingKey: model !== undefined });
     refuseUnsupported(definition);
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
@@ -137,9 +155,14 @@ class AccountResources implements Resources {
     return containerResource(record);
   }
 
-  async replaceContainer(path: ContainerPath, body: JsonObject, ifMatch?: string): Promise<JsonObject> {
+  async replaceContainer(
+    path: ContainerPath,
+    body: JsonObject,
+    ifMatch?: string,
+    model?: ContainerModel,
+  ): Promise<JsonObject> {
     const old = this.#containers.container(path);
-    const definition = normalizeContainer(body, { previous: old.definition });
+    const definition = normalizeContainer(body, { model, previous: old.definition });
     checkReplacement(old.definition, definition);
     refuseUnsupported(definition);
     computedPropertiesOf(definition);

@@ -2,6 +2,7 @@
  * A read that its own region cannot answer yet (the session token is ahead of it) goes to a region that can.
  * One channel to each region, opened on first use.
  */
+
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import {
   answerCalls,
@@ -22,12 +23,15 @@ import type {
   QueryRequest,
   ResultHead,
 } from '../engine.ts';
+import type { ReadManyRequest, ScanRequest } from '../model-operations.ts';
 import { ResultError } from '../requests/result-error.ts';
 
 export type ForwardedCall =
   | { readonly kind: 'read'; readonly request: ItemTarget }
   | { readonly kind: 'list'; readonly request: FeedScope }
   | { readonly kind: 'query'; readonly request: QueryRequest }
+  | { readonly kind: 'scan'; readonly request: ScanRequest }
+  | { readonly kind: 'readMany'; readonly request: ReadManyRequest }
   | { readonly kind: 'changes'; readonly request: ChangeRequest };
 
 type Outcome =
@@ -172,6 +176,10 @@ async function answer(items: Items, call: ForwardedCall): Promise<ItemResult | F
       return items.list(call.request);
     case 'query':
       return items.query(call.request);
+    case 'scan':
+      return items.scan(call.request);
+    case 'readMany':
+      return items.readMany(call.request);
     case 'changes':
       return items.changes(call.request);
   }

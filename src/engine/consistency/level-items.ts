@@ -2,6 +2,7 @@
  * Items as the account's consistency level promises them: who may answer a read, how long answers wait for
  * other regions, and what that costs. At Session and below there is nothing to add.
  */
+
 import {
   type ConsistencyLevel,
   type Directory,
@@ -30,6 +31,17 @@ import type {
   RequestContext,
   ResultHead,
 } from '../engine.ts';
+import type {
+  Change,
+  Item,
+  ItemTransaction,
+  ModifyTarget,
+  PartitionScope,
+  ReadManyRequest,
+  ReadManyResult,
+  ScanRequest,
+  ScanResult,
+} from '../model-operations.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
 import { hedgedRequest } from './hedged-request.ts';
@@ -45,6 +57,8 @@ export interface LevelItemsOptions {
   /** Undefined for items that answer forwarded requests: those go no further. */
   readonly forwarder: Forwarder | undefined;
   readonly runtime: Runtime;
+  /** Repeats a read of the change feed, without `waitMs`, until it finds a change. */
+  readonly poll: (request: ChangeRequest, read: Items['changes']) => Promise<ChangeResult>;
   /** How long an answer waits for other regions, in milliseconds. */
   readonly commitTimeoutMs: number;
 }
@@ -86,8 +100,20 @@ export class LevelItems implements Items {
   }
 
   changes(request: ChangeRequest): Promise<ChangeResult> {
+    // Each read of a long poll needs its own lease, and a forwarded read must not wait.
+    if (request.waitMs !== undefined) return this.#options.poll(request, (once) => this.changes(once));
     if (this.#options.gate.kind === 'none') return this.#inner.changes(request);
     return this.#read(request, { kind: 'changes', request }, () => this.#inner.changes(request));
+  }
+
+  scan(request: ScanRequest): Promise<ScanResult> {
+    if (this.#options.gate.kind === 'none') return this.#inner.scan(request);
+    return this.#read(request, { kind: 'scan', request }, () => this.#inner.scan(request));
+  }
+
+  readMany(request: ReadManyRequest): Promise<ReadManyResult> {
+    if (this.#options.gate.kind === 'none') return this.#inner.readMany(request);
+    return this.#read(request, { kind: 'readMany', request }, () => this.#inner.readMany(request));
   }
 
   async #read<A extends ItemResult | FeedResult>(
@@ -170,9 +196,17 @@ export class LevelItems implements Items {
     return this.#write(() => this.#inner.delete(target), target);
   }
 
+  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult> {
+    return this.afterCommit(this.#inner.modify(target, change), target);
+  }
+
+  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<ResultHead> {
+    return this.withLease(() => this.#inner.transact(scope, body), scope);
+  }
+
   /** Triggers may read whatever they like. */
   #write(run: () => Promise<ItemResult>, request: ItemWrite | ItemTarget): Promise<ItemResult> {
-    return request.triggers === undefined ? this.afterCommit(run(), request) : this.transact(run, request);
+    return request.triggers === undefined ? this.afterCommit(run(), request) : this.withLease(run, request);
   }
 
   deletePartitionKey(scope: FeedScope): Promise<ResultHead> {
@@ -183,11 +217,11 @@ export class LevelItems implements Items {
   batch(request: BatchRequest): Promise<BatchResult> {
     const run = () => this.#inner.batch(request);
     const reads = request.operations.some(({ kind }) => kind === 'read');
-    return reads ? this.transact(run, request) : this.afterCommit(run(), request);
+    return reads ? this.withLease(run, request) : this.afterCommit(run(), request);
   }
 
   /** A transaction that reads. One of several write regions needs a lease for that, and cannot pass it on. */
-  transact<A extends ResultHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
+  withLease<A extends ResultHead>(run: () => Promise<A>, context: RequestContext): Promise<A> {
     const { gate, directory, region } = this.#options;
     const needsLease = this.#levelOf(context) === 'BoundedStaleness' && takesWrites(directory.state, region);
     if (gate.kind !== 'bounded' || !needsLease || gate.holdsLease()) return this.afterCommit(run(), context);

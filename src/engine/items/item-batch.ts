@@ -233,7 +233,7 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
 }
 
 function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buffer): ReadItem {
-  const item = readItem(body, handle.wanted);
+  const item = readItem(body, handle.wanted, handle.idBytesMax);
   matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
   return item;
 }

@@ -7,7 +7,7 @@ import { isUtf8 } from 'node:buffer';
 import { asBuffer, assert, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { etagOf, type Intent, type Stamp, type StoredPut } from '../../partition/index.ts';
+import { etagOf, type Intent, type PutIntent, type Stamp, type StoredPut } from '../../partition/index.ts';
 import {
   applyPatch,
   childSelfLink,
@@ -80,7 +80,7 @@ export function decidePatch(
     const item = parseJson(asBuffer(current.body)) as JsonObject;
     condition?.require(item, etagOf(current));
     const { item: changed, edits } = applyPatch(item, patch.operations);
-    const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted);
+    const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;
     return { status: 200, intent: { ...putIntent(handle, read, conditions, ttlOf), edits } };
@@ -103,7 +103,7 @@ export function readReplacement(
   body: Buffer,
   target: { readonly id: string; readonly partitionKey: PartitionKey | undefined },
 ): ReadItem {
-  const item = readItem(body, handle.wanted);
+  const item = readItem(body, handle.wanted, handle.idBytesMax);
   if (item.members.id !== target.id) {
     throw new DatabaseError(
       'BadRequest',
@@ -123,12 +123,13 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
   return visible;
 }
 
-function putIntent(
+/** The write of a whole item, under the container's policies. */
+export function putIntent(
   handle: ContainerHandle,
   { members, text }: ReadItem,
   choice: IndexingChoice,
   ttlOf = itemTtl,
-): Intent {
+): PutIntent {
   const { rid } = handle.record;
   return {
     kind: 'put',

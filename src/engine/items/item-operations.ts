@@ -8,7 +8,6 @@ import type { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { epkOf, etagOf, type HeldItem, idIn, itemKey, Partition } from '../../partition/index.ts';
 import {
-  completeKey,
   effectivePartitionKey,
   matchPartitionKey,
   type PartitionKey,
@@ -18,7 +17,7 @@ import {
   readItem,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
+import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { isGone, throughSplits } from '../catalog/region-partitions.ts';
 import {
@@ -224,7 +223,7 @@ export class ItemOperations {
   ): Promise<ItemResult> {
     try {
       const handle = this.owner(write.path, write);
-      const item = readItem(write.body, handle.wanted);
+      const item = readItem(write.body, handle.wanted, handle.idBytesMax);
       const definition = handle.record.definition.partitionKey;
       const key = matchPartitionKey(definition, { named: write.partitionKey, item: item.members });
       const epk = effectivePartitionKey(definition, key);
@@ -324,11 +323,10 @@ export class ItemOperations {
   }
 
   #epkOf(handle: ContainerHandle, named: PartitionKey | undefined): string {
-    const definition = handle.record.definition.partitionKey;
     if (named === undefined) {
       throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
     }
-    return effectivePartitionKey(definition, completeKey(definition, named));
+    return effectiveKeyOf(handle, named);
   }
 
   /** Synchronous when nothing has to be waited for. */
@@ -413,7 +411,7 @@ async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs
 }
 
 /** Written out, since spreading the head into a new object showed in profiles of point reads. */
-function answerOf(
+export function answerOf(
   head: ResultHead,
   status: ItemResult['status'],
   etag: string | undefined,

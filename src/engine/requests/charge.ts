@@ -26,14 +26,15 @@ function interpolate(sizeBytes: number, column: 1 | 2): number {
   for (const above of PUBLISHED) {
     if (sizeKb <= above[0]) {
       const share = (sizeKb - below[0]) / (above[0] - below[0]);
-      return round(below[column] + share * (above[column] - below[column]));
+      return roundCharge(below[column] + share * (above[column] - below[column]));
     }
     below = above;
   }
   return below[column];
 }
 
-function round(units: number): number {
+/** Charges have two decimals. */
+export function roundCharge(units: number): number {
   return Math.round(units * 100) / 100;
 }
 
@@ -47,7 +48,7 @@ export function createCharge(sizeBytes: number): number {
 
 /** A replace takes the old index entries away too. */
 export function replaceCharge(sizeBytes: number): number {
-  return round(2 * interpolate(sizeBytes, 2));
+  return roundCharge(2 * interpolate(sizeBytes, 2));
 }
 
 /** For answers that read no item: preconditions that failed, items that are not there, metadata. */
@@ -55,5 +56,10 @@ export const LOOKUP_CHARGE = 1;
 
 /** Of a page of changes: like that of a list, but that to ask in vain costs a lookup. */
 export function changesCharge(itemCount: number, sizeBytes: number): number {
-  return round(LOOKUP_CHARGE + 0.02 * itemCount + (0.02 * sizeBytes) / 1024);
+  return roundCharge(LOOKUP_CHARGE + 0.02 * itemCount + (0.02 * sizeBytes) / 1024);
+}
+
+/** Of a page of a scan, by the items that it loaded and the index entries that it read. */
+export function scanCharge(itemCount: number, sizeBytes: number, postings: number): number {
+  return roundCharge(changesCharge(itemCount, sizeBytes) + 0.001 * postings);
 }

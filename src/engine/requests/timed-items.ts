@@ -18,6 +18,18 @@ import type {
   RequestContext,
   ResultHead,
 } from '../engine.ts';
+import type {
+  Change,
+  Item,
+  ItemTransaction,
+  ModifyTarget,
+  PartitionScope,
+  ReadManyRequest,
+  ReadManyResult,
+  ScanRequest,
+  ScanResult,
+} from '../model-operations.ts';
+import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
@@ -83,6 +95,26 @@ export class TimedItems implements Items {
 
   changes(request: ChangeRequest): Promise<ChangeResult> {
     return this.run('changes', this.dated(request), (inward) => this.#inner.changes(inward), true);
+  }
+
+  scan(request: ScanRequest): Promise<ScanResult> {
+    return this.run('scan', this.dated(request), (inward) => this.#inner.scan(inward), true);
+  }
+
+  readMany(request: ReadManyRequest): Promise<ReadManyResult> {
+    return this.run('readMany', this.dated(request), (inward) => this.#inner.readMany(inward), true);
+  }
+
+  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult> {
+    const result = this.run('modify', target, (inward) => this.#inner.modify(inward, wrappingErrors(change)));
+    return result.catch(rethrowUnwrapped);
+  }
+
+  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<ResultHead> {
+    const result = this.run('transact', scope, (inward) =>
+      this.#inner.transact(inward, wrappingErrors(body)),
+    );
+    return result.catch(rethrowUnwrapped);
   }
 
   create(write: ItemWrite): Promise<ItemResult> {

@@ -26,7 +26,7 @@ import {
   valueAt,
 } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import { type QuerySource } from '../../scan/index.ts';
+import type { QuerySource } from '../../scan/index.ts';
 import { type HostRequest, type HostResult, outOfTime, ThreadWaits } from '../../script/index.ts';
 import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
@@ -218,7 +218,7 @@ export class ScriptTransaction {
   #item(body: JsonObject): { readonly item: ReadItem; readonly key: ItemKey } {
     const { handle, key, epk } = this.#scope;
     signZeros(body, handle.keyPaths, key);
-    const item = readItem(Buffer.from(stringifyJson(body)), handle.wanted);
+    const item = readItem(Buffer.from(stringifyJson(body)), handle.wanted, handle.idBytesMax);
     matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
     this.#writtenBytes += item.text.length;
     if (this.#writtenBytes > WRITTEN_BYTES_MAX) {

@@ -18,6 +18,7 @@ import { IndexCompactor } from '../indexing/index-compactor.ts';
 import { needsConversion } from '../indexing/index-conversion.ts';
 import { VectorMemory } from '../indexing/vector-views.ts';
 import { Partition } from '../partition.ts';
+import { type KeyedText, type KeyScan, scanKeys } from '../read/key-scan.ts';
 import { openSource, type SourceDependencies, type SourceView } from '../read/partition-source.ts';
 import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
 import { buildExpiryIndex, hasExpiryIndex } from '../ttl/expiry-index.ts';
@@ -396,6 +397,10 @@ export class PartitionHost implements PartitionTable {
   /** Not to be written to; see `SourceView`. */
   openSource(partition: Partition, view: SourceView = {}): Promise<QuerySource> {
     return openSource(partition, this.#options.store, this.#dependencies, view);
+  }
+
+  scanKeys(partition: Partition, scan: KeyScan): AsyncIterable<KeyedText[]> {
+    return scanKeys(partition, this.#options.store, scan);
   }
 
   /** See all-versions.ts. */

@@ -15,8 +15,12 @@ import type { Disk, Runtime } from '../../runtime/index.ts';
 export class DataDirectory {
   readonly path: string;
   readonly #disk: Disk;
+  #format: number;
+  /** Serializes writes of the format file. */
+  #raising: Promise<void> = Promise.resolve();
 
-  private constructor(path: string, disk: Disk) {
+  private constructor(path: string, disk: Disk, format: number) {
+    this.#format = format;
     this.path = path;
     this.#disk = disk;
   }
@@ -25,8 +29,19 @@ export class DataDirectory {
   static async open(disk: Disk, path: string): Promise<DataDirectory> {
     await disk.makeDirectory(path);
     await ignoreInGit(disk, path);
-    await checkFormat(disk, path);
-    return new DataDirectory(path, disk);
+    return new DataDirectory(path, disk, await checkFormat(disk, path));
+  }
+
+  /** Makes versions that do not know `format` refuse the directory. Await it before storing such data. */
+  raiseFormat(format: number): Promise<void> {
+    assert(format <= FORMAT, 'this version can open the format that it writes');
+    const raise = async () => {
+      if (this.#format >= format) return;
+      await writeFormat(this.#disk, this.path, format);
+      this.#format = format;
+    };
+    this.#raising = this.#raising.then(raise, raise);
+    return this.#raising;
   }
 
   /**
@@ -62,20 +77,30 @@ export class DataDirectoryError extends Error {
   override name = 'DataDirectoryError';
 }
 
-const FORMAT = 1;
+/** A directory keeps this format until it first holds data that needs a later one. */
+const FORMAT_INITIAL = 1;
+/** The latest format. 2: databases and containers may have a model. */
+const FORMAT = 2;
 
-async function checkFormat(disk: Disk, path: string): Promise<void> {
+/** Replaces the format file atomically. */
+async function writeFormat(disk: Disk, path: string, format: number): Promise<void> {
+  await disk.remove(`${path}/format.new`);
+  const file = await disk.open(`${path}/format.new`, 'create');
+  try {
+    await file.write(0, [Buffer.from(`${format}\n`)]);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await disk.rename(`${path}/format.new`, `${path}/format`);
+  await disk.syncDirectory(path);
+}
+
+async function checkFormat(disk: Disk, path: string): Promise<number> {
   const names = await disk.list(path);
   if (!names.includes('format')) {
-    // Whole or not at all: nobody could start over half a one.
-    await disk.remove(`${path}/format.new`);
-    const file = await disk.open(`${path}/format.new`, 'create');
-    await file.write(0, [Buffer.from(`${FORMAT}\n`)]);
-    await file.sync();
-    await file.close();
-    await disk.rename(`${path}/format.new`, `${path}/format`);
-    await disk.syncDirectory(path);
-    return;
+    await writeFormat(disk, path, FORMAT_INITIAL);
+    return FORMAT_INITIAL;
   }
   const file = await disk.open(`${path}/format`, 'read');
   const text = (await file.read(0, 64)).toString('utf8').trim();
@@ -89,6 +114,7 @@ async function checkFormat(disk: Disk, path: string): Promise<void> {
       `the data directory ${path} has format ${format}, but this version knows formats up to ${FORMAT}`,
     );
   }
+  return format;
 }
 
 /** A folder that also holds the user's files, as with `--data .`, is left visible. */

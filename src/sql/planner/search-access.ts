@@ -8,19 +8,22 @@ import {
   analyzerFor,
   EARTH,
   equalRange,
-  type IndexRange,
   PLANE,
-  prefixRange,
   readShapeSteps,
-  searchCells,
 } from '../../index/index.ts';
-import { type Access, type IndexCoverage, intersection, NOTHING, UNKNOWN, union } from '../../scan/index.ts';
+import {
+  type Access,
+  type IndexCoverage,
+  intersection,
+  NOTHING,
+  nearShape,
+  termScan,
+  UNKNOWN,
+  union,
+} from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
 import { languageOf } from '../functions/search-functions.ts';
 import type { CellsCondition, WordsCondition } from './condition.ts';
-
-/** On the Earth a path of so many metres turns the direction from the centre by one radian at the most. */
-const EARTH_RADIUS_LEAST = 6_356_752;
 
 /** Cells where geometries may be that are near; their items tell. */
 export function* cellsSteps(
@@ -36,15 +39,7 @@ export function* cellsSteps(
   const parsed = value === undefined ? undefined : yield* readShapeSteps(value, isEarth ? EARTH : PLANE);
   const limit = reach === undefined ? 0 : yield* frame.work.settled(() => reach(frame));
   if (parsed?.kind !== 'shape' || typeof limit !== 'number' || limit < 0) return NOTHING;
-  const found = searchCells(parsed.shape, isEarth ? limit / EARTH_RADIUS_LEAST : limit, grid);
-  if (found === undefined) return UNKNOWN;
-  const scanOf = (range: IndexRange, isPoint: boolean): Access => {
-    return { kind: 'scan', pathId: path.id, range, isPoint, isBelowArray: true, isExact: false };
-  };
-  return union([
-    ...found.inside.map((cell) => scanOf(prefixRange(cell), false)),
-    ...found.around.map((cell) => scanOf(equalRange(cell), true)),
-  ]);
+  return nearShape(path, { shape: parsed.shape, reach: limit, isEarth }, indexes);
 }
 
 /** Phrases by their words: where those are found, the text tells whether they stand as they should. */
@@ -61,17 +56,7 @@ export function* wordsSteps(
   const found: Access[] = [];
   for (const value of values) {
     const phrase = yield* analyzePhraseSteps(analyzer, value);
-    const scans = soughtWords(phrase).map((word): Access => {
-      const range = equalRange(word);
-      return {
-        kind: 'scan',
-        pathId: path.id,
-        range,
-        isPoint: true,
-        isBelowArray: true,
-        isExact: range.exact,
-      };
-    });
+    const scans = soughtWords(phrase).map((word) => termScan(path, equalRange(word), true));
     if (scans.length === 0) found.push(NOTHING);
     else found.push(intersection(phrase.length === 1 ? scans : [...scans, UNKNOWN]));
   }

@@ -1,0 +1,51 @@
+/** Long polling of the change feed: see `ChangeRequest.waitMs`. */
+import type { PartitionHost } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { numbersOf } from '../catalog/region-partitions.ts';
+import type { ChangeRequest, ChangeResult } from '../engine.ts';
+
+export interface LongPollOptions {
+  readonly runtime: Runtime;
+  readonly containers: Containers;
+  readonly host: Pick<PartitionHost, 'onDurable' | 'onDropped'>;
+  readonly operationTimeoutMs: number;
+}
+
+/** A poll waits for at most this share of the operation timeout; the last read needs the rest. */
+const WAIT_SHARE = 0.5;
+
+/** Repeats `read` whenever the container's log grows, until there is a change or the wait is over. */
+export async function pollChanges(
+  options: LongPollOptions,
+  { waitMs = 0, ...request }: ChangeRequest,
+  read: (request: ChangeRequest) => Promise<ChangeResult>,
+): Promise<ChangeResult> {
+  if (!(waitMs > 0)) return read(request);
+  const { runtime, host, containers, operationTimeoutMs } = options;
+  const endMs =
+    (request.requestedAtMs ?? runtime.monotonicMs()) + Math.min(waitMs, operationTimeoutMs * WAIT_SHARE);
+  for (let { start } = request; ; ) {
+    const watched = numbersOf(containers.owner(request.path).record);
+    const cancels: (() => void)[] = [];
+    // Subscribes before reading, so that a write during the read is not missed.
+    const hasNews = new Promise<boolean>((resolve) => {
+      const wake = (numbers: readonly number[]) => {
+        if (numbers.some((number) => watched.has(number))) resolve(true);
+      };
+      const timer = runtime.after(Math.max(0, endMs - runtime.monotonicMs()), () => resolve(false));
+      cancels.push(
+        timer,
+        host.onDurable(wake),
+        host.onDropped((number) => wake([number])),
+      );
+    });
+    try {
+      const result = await read({ ...request, start });
+      if (result.isModified || runtime.monotonicMs() >= endMs || !(await hasNews)) return result;
+      start = { kind: 'etag', etag: result.etag };
+    } finally {
+      for (const cancel of cancels) cancel();
+    }
+  }
+}

@@ -1,0 +1,247 @@
+/** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
+import type { Directory, PartitionRecord } from '../../account/index.ts';
+import { asBuffer } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { itemKey, type Partition, type PartitionHost } from '../../partition/index.ts';
+import type { EpkRange, FilterPath } from '../../resource/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import { isDecidable, planFilter } from '../../scan/index.ts';
+import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
+import { headOf, sessionDemand } from '../consistency/request-gate.ts';
+import type { FeedResult, ResultHead } from '../engine.ts';
+import { scopeOf } from '../feeds/feed-scope.ts';
+import { openParts, type Part } from '../feeds/feed-sources.ts';
+import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import type {
+  IdRange,
+  PathOrder,
+  ReadManyRequest,
+  ReadManyResult,
+  ScanRequest,
+  ScanResult,
+} from '../model-operations.ts';
+import { scanCharge } from '../requests/charge.ts';
+import { beginPace } from '../requests/pace.ts';
+import type { TokenSeal } from '../requests/token-seal.ts';
+import { scanInKeyOrder } from './key-order-scan.ts';
+import { chooseOrderIndex } from './order-index.ts';
+import { OrderedScan, type OrderPosition } from './ordered-scan.ts';
+import { ScanPage } from './scan-page.ts';
+import { scanUnordered } from './unordered-scan.ts';
+
+export interface ModelReadsOptions {
+  readonly runtime: Runtime;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+  readonly host: Pick<PartitionHost, 'openSource' | 'scanKeys'>;
+  readonly region: string;
+  /** Undefined when serving a forwarded request. */
+  readonly forwarder: Forwarder | undefined;
+  readonly seal: TokenSeal;
+  readonly operationTimeoutMs: number;
+}
+
+/** Where a page ended: an item number, a place in an index order, or an item key. */
+type ScanPosition = number | OrderPosition | string;
+
+interface ScanContext {
+  readonly handle: ContainerHandle;
+  readonly parts: readonly Part[];
+  readonly epkRange: EpkRange | undefined;
+  readonly page: ScanPage;
+  readonly start: ScanPosition | undefined;
+}
+
+interface ScanOutcome extends Pick<ScanResult, 'isOrdered' | 'indexPaths'> {
+  readonly next: ScanPosition | undefined;
+}
+
+const READ_MANY_BYTES_MAX = 256 * 1024 * 1024;
+/** Up to this many keys are read in one step, and so from one state of each partition. */
+const KEYS_PER_TURN = 256;
+const NO_KEYS: EpkRange = { min: '', max: '' };
+
+/** Both operations reject with `PartitionKeyRangeGone` if a split interrupts them, and can then be repeated. */
+export class ModelReads {
+  readonly #options: ModelReadsOptions;
+  readonly #turns: CooperativeScheduler;
+
+  constructor(options: ModelReadsOptions) {
+    this.#options = options;
+    this.#turns = new CooperativeScheduler(options.runtime);
+  }
+
+  async readMany(request: ReadManyRequest): Promise<ReadManyResult> {
+    const handle = this.#options.items.owner(request.path, request);
+    const pace = beginPace(this.#options, this.#turns.begin());
+    const targets = request.keys.map(({ partitionKey, id }) => {
+      const epk = effectiveKeyOf(handle, partitionKey);
+      return { record: partitionFor(handle, epk), key: itemKey(epk, id) };
+    });
+    const records = targets.length === 0 ? [partitionFor(handle, '')] : targets.map(({ record }) => record);
+    const parts = await this.#reach(handle, new Set(records), { kind: 'readMany', request });
+    if (!Array.isArray(parts)) return parts as ReadManyResult;
+    const partitions = new Map(parts.map(({ record, partition }) => [record, partition]));
+    const newestRead = new Map<Partition, number>();
+    const rows: Buffer[] = [];
+    const keyIndexes: number[] = [];
+    let bytes = 0;
+    for (const [index, { record, key }] of targets.entries()) {
+      if (index > 0 && index % KEYS_PER_TURN === 0) await pace.turn();
+      const partition = partitions.get(record) as Partition;
+      partition.demandOpen();
+      const item = partition.lookup(key);
+      newestRead.set(partition, Math.max(newestRead.get(partition) ?? 0, item?.lsn ?? 0));
+      const visible = partition.shown(item);
+      if (visible === undefined) continue;
+      bytes += visible.body.length;
+      if (bytes > READ_MANY_BYTES_MAX)
+        throw new DatabaseError('RequestEntityTooLarge', 'The items to read at once exceed 256 MiB.');
+      rows.push(asBuffer(visible.body));
+      keyIndexes.push(index);
+    }
+    for (const [partition, lsn] of newestRead) await partition.settled(lsn);
+    const head = this.#headOf(handle, parts, scanCharge(targets.length, bytes, 0));
+    return { ...head, rows, keyIndexes, continuation: undefined, metrics: undefined };
+  }
+
+  async scan(request: ScanRequest): Promise<ScanResult> {
+    const { items, seal } = this.#options;
+    const { order = [] } = request;
+    const handle = items.owner(request.path, request);
+    const page = new ScanPage(request, beginPace(this.#options, this.#turns.begin()));
+    const start = this.#startOf(handle, request);
+    const { records, confine } = scopeOf(handle, request);
+    const parts = await this.#reach(handle, records, { kind: 'scan', request });
+    if (!Array.isArray(parts)) return parts as ScanResult;
+    page.pace.resume();
+    // Without a partition key the container is one logical partition, and confining would only cost time.
+    const keys = handle.record.definition.partitionKey.systemKey === true ? undefined : confine;
+    const epkRange =
+      request.epkRange === undefined
+        ? keys
+        : (intersectRanges(keys ?? EVERYTHING, request.epkRange) ?? NO_KEYS);
+    const context = { handle, parts, epkRange, page, start };
+    const { next, isOrdered, indexPaths } = await (isPathOrder(order)
+      ? this.#byIndex(context, order)
+      : this.#byKey(context, request, order));
+    const { rows, count, examinedCount, examinedBytes, meter } = page;
+    return {
+      ...this.#headOf(handle, parts, scanCharge(examinedCount, examinedBytes, meter.postings)),
+      rows,
+      count,
+      examinedCount,
+      isOrdered,
+      indexPaths,
+      isExact: isDecidable(page.filter),
+      continuation:
+        next === undefined
+          ? undefined
+          : seal.seal(purposeOf(handle, request), Buffer.from(JSON.stringify(next))),
+      metrics: undefined,
+    };
+  }
+
+  #startOf(handle: ContainerHandle, request: ScanRequest): ScanPosition | undefined {
+    if (request.continuation === undefined) return undefined;
+    const body = this.#options.seal.open(purposeOf(handle, request), request.continuation);
+    if (body === undefined) throw new DatabaseError('BadRequest', 'Invalid Continuation Token');
+    return JSON.parse(body.toString()) as ScanPosition;
+  }
+
+  async #byKey(context: ScanContext, { partitionKey }: ScanRequest, ids: IdRange): Promise<ScanOutcome> {
+    const { handle, parts, epkRange = EVERYTHING, page, start } = context;
+    const { paths, systemKey } = handle.record.definition.partitionKey;
+    const key = systemKey === true ? [undefined] : partitionKey;
+    const soleKey = key?.length === paths.length ? effectiveKeyOf(handle, key) : undefined;
+    const scope = {
+      host: this.#options.host,
+      parts,
+      epkRange,
+      soleKey,
+      ids,
+      after: start as string | undefined,
+    };
+    return { next: await scanInKeyOrder(scope, page), isOrdered: true, indexPaths: [] };
+  }
+
+  async #byIndex(context: ScanContext, order: readonly PathOrder[]): Promise<ScanOutcome> {
+    const { handle, parts, epkRange, page, start } = context;
+    const source = await openParts(parts, (partition) => this.#options.host.openSource(partition));
+    try {
+      const indexes = source.indexer;
+      const isEarth = handle.geospatialType === 'Geography';
+      const { access, paths } = planFilter(page.filter, { indexes, search: handle.search, isEarth });
+      const indexPaths = distinct([...order.map(({ path }) => path), ...paths]);
+      const scope = {
+        source,
+        access,
+        epkRange,
+        meter: page.meter,
+        after: typeof start === 'number' ? start : -1,
+      };
+      if (order.length === 0) return { next: await scanUnordered(scope, page), isOrdered: true, indexPaths };
+      const index = chooseOrderIndex(order, page.filter, indexes);
+      if (index === undefined) {
+        if (start === undefined) return { next: undefined, isOrdered: false, indexPaths: [] };
+        throw new DatabaseError(
+          'BadRequest',
+          'The index that ordered the earlier pages is no longer available.',
+        );
+      }
+      const next = await new OrderedScan(scope, index, page, start as OrderPosition | undefined).run();
+      return { next, isOrdered: true, indexPaths };
+    } finally {
+      await source.close();
+    }
+  }
+
+  /** The partitions, once they cover the session token; or the result from a region where they do. */
+  async #reach(
+    handle: ContainerHandle,
+    records: Iterable<PartitionRecord>,
+    call: ForwardedCall,
+  ): Promise<Part[] | FeedResult> {
+    const { containers, items, forwarder, region } = this.#options;
+    const { request } = call;
+    const { servedBy = region } = request;
+    if (servedBy !== region && forwarder !== undefined) return (await forwarder.call(servedBy, call)) as FeedResult;
+    const parts: Part[] = [];
+    for (const record of records) {
+      const partition = await containers.partition(handle, record);
+      parts.push({ record, partition });
+      const demand = sessionDemand(record, request);
+      if (demand === undefined || partition.vector.coversAll(demand)) continue;
+      const outcome = await items.reach({ partition, demand, request, call });
+      if (outcome === false) throw items.sessionNotAvailable({ handle, record, partition });
+      if (outcome !== true) return outcome as FeedResult;
+    }
+    return parts;
+  }
+
+  #headOf(handle: ContainerHandle, parts: readonly Part[], charge: number): ResultHead {
+    const { state } = this.#options.directory;
+    const heads = parts.map(({ record, partition }) => headOf(state, handle, record, partition, charge));
+    return { ...(heads[0] as ResultHead), sessionToken: heads.map((head) => head.sessionToken).join(',') };
+  }
+}
+
+function isPathOrder(order: readonly PathOrder[] | IdRange): order is readonly PathOrder[] {
+  return Array.isArray(order);
+}
+
+/** Binds a continuation to its container and order, which decide what the position means. */
+function purposeOf({ record }: ContainerHandle, { order = [] }: ScanRequest): string {
+  const terms = isPathOrder(order)
+    ? order.map(({ path, isDescending }) => [path, isDescending === true])
+    : order.isDescending === true;
+  return `scan ${record.rid} ${JSON.stringify(terms)}`;
+}
+
+function distinct(paths: readonly FilterPath[]): FilterPath[] {
+  return [...new Map(paths.map((path) => [JSON.stringify(path), path])).values()];
+}

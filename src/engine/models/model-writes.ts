@@ -1,0 +1,143 @@
+/** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
+import type { Directory } from '../../account/index.ts';
+import { asBuffer } from '../../base/index.ts';
+import { etagOf, itemKey, type PutIntent, type StoredPut, type Transaction } from '../../partition/index.ts';
+import { checkTtl, ownTtl, type PartitionKey } from '../../resource/index.ts';
+import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import { headOf } from '../consistency/request-gate.ts';
+import type { ItemResult, ResultHead } from '../engine.ts';
+import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
+import { answerOf, type ItemOperations } from '../items/item-operations.ts';
+import type {
+  Change,
+  Item,
+  ItemTransaction,
+  ModifyTarget,
+  PartitionScope,
+  PutChange,
+} from '../model-operations.ts';
+import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
+import { ResultError } from '../requests/result-error.ts';
+
+export interface ModelWritesOptions {
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+}
+
+/** See `ModelOperations.modify`. */
+export async function modify(
+  options: ModelWritesOptions,
+  target: ModifyTarget,
+  decide: (current: Item | undefined) => Change,
+): Promise<ItemResult> {
+  let status: ItemResult['status'] = 304;
+  let item: Item | undefined;
+  const head = await transact(options, target, (transaction) => {
+    const current = transaction.get(target.id);
+    const change = decide(current);
+    status = statusOf(change, current !== undefined);
+    item = transaction.write(target.id, change);
+  });
+  return answerOf(head, status, item?.etag, item?.body);
+}
+
+/** See `ModelOperations.transact`. */
+export function transact(
+  { directory, containers, items }: ModelWritesOptions,
+  scope: PartitionScope,
+  body: (transaction: ItemTransaction) => void,
+): Promise<ResultHead> {
+  return throughSplits(async () => {
+    const owner = items.owner(scope.path, scope);
+    const epk = effectiveKeyOf(owner, scope.partitionKey);
+    const { handle, record, partition } = await items.openForTransaction(
+      owner,
+      partitionFor(owner, epk),
+      epk,
+      scope,
+    );
+    const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
+    containers.requireOpen(handle, record, partition);
+    const transaction = new ModelTransaction(handle, scope.partitionKey, partition.begin(epk));
+    try {
+      await transaction.run(body);
+    } catch (error) {
+      throw ResultError.withHead(error, head(LOOKUP_CHARGE));
+    }
+    return head(transaction.charge);
+  });
+}
+
+function statusOf({ kind }: Change, exists: boolean): ItemResult['status'] {
+  if (kind === 'put') return exists ? 200 : 201;
+  return kind === 'delete' && exists ? 204 : 304;
+}
+
+function itemOf(put: StoredPut | undefined): Item | undefined {
+  return put && { body: asBuffer(put.body), etag: etagOf(put), time: put.time };
+}
+
+class ModelTransaction implements ItemTransaction {
+  readonly #handle: ContainerHandle;
+  readonly #partitionKey: PartitionKey;
+  readonly #inner: Transaction;
+  /** Request units by item id. The charge of a write includes reading the item. */
+  readonly #charges = new Map<string, number>();
+
+  constructor(handle: ContainerHandle, partitionKey: PartitionKey, inner: Transaction) {
+    this.#handle = handle;
+    this.#partitionKey = partitionKey;
+    this.#inner = inner;
+  }
+
+  get charge(): number {
+    let sum = 0;
+    for (const charge of this.#charges.values()) sum += charge;
+    return Math.max(LOOKUP_CHARGE, roundCharge(sum));
+  }
+
+  /** Commits what `body` writes. An error is reported only once the state that caused it is durable. */
+  run(body: (transaction: ItemTransaction) => void): Promise<unknown> {
+    try {
+      body(this);
+    } catch (error) {
+      return this.#inner.rollBack().then(() => Promise.reject(error));
+    }
+    return this.#inner.commit();
+  }
+
+  get(id: string): Item | undefined {
+    const put = this.#inner.get(itemKey(this.#inner.epk, id));
+    if (!this.#charges.has(id)) this.#charges.set(id, readCharge(put?.body.length ?? 0));
+    return itemOf(put);
+  }
+
+  write(id: string, change: Change): Item | undefined {
+    const key = itemKey(this.#inner.epk, id);
+    const old = this.#inner.get(key);
+    const status = statusOf(change, old !== undefined);
+    if (status === 304) return itemOf(old);
+    const put = this.#inner.write(
+      key,
+      change.kind === 'put' ? this.#intentOf(id, change) : { kind: 'delete' },
+    );
+    this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
+    return itemOf(put);
+  }
+
+  #intentOf(id: string, { body, edits, ttl, isUnindexed }: PutChange): PutIntent {
+    const item = readReplacement(this.#handle, body, { id, partitionKey: this.#partitionKey });
+    // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
+    const intent = putIntent(this.#handle, item, {}, ownTtl);
+    if (edits === undefined && ttl === undefined && isUnindexed !== true) return intent;
+    return {
+      ...intent,
+      edits,
+      ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),
+      isUnindexed: isUnindexed === true ? true : intent.isUnindexed,
+    };
+  }
+}

@@ -1,0 +1,175 @@
+/** Scans in the order of an index. Ties are broken by item number. */
+import { type Json, type JsonObject, prefixEnd } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  allRange,
+  compositeValue,
+  intersectRanges,
+  isEmptyRange,
+  placesOf,
+  toldLength,
+} from '../../index/index.ts';
+import { valueAt } from '../../resource/index.ts';
+import {
+  type CandidateScope,
+  compareForOrder,
+  GATHER_MAX,
+  gatherCandidates,
+  type ItemNumber,
+  type Posting,
+  type SourceItem,
+} from '../../scan/index.ts';
+import type { OrderIndex } from './order-index.ts';
+import type { ScanPage } from './scan-page.ts';
+import { isInScope } from './unordered-scan.ts';
+
+/** An item's place in the order. Each value is wrapped, so that a missing one survives JSON. */
+export interface OrderPosition {
+  readonly keys: readonly { readonly value?: Json | undefined }[];
+  readonly number: ItemNumber;
+}
+
+/** Up to this many candidates are sorted in memory instead of being looked for in the order's index. */
+const SORTED_CANDIDATES_MAX = 512;
+/** Limits the sort keys held in memory, in characters. */
+const SORT_KEYS_LENGTH_MAX = 64 * 1024 * 1024;
+const POSTINGS_BATCH_SIZE = 128;
+
+/** One page of an ordered scan. */
+export class OrderedScan {
+  readonly #scope: CandidateScope;
+  readonly #index: OrderIndex;
+  readonly #page: ScanPage;
+  readonly #start: OrderPosition | undefined;
+
+  constructor(scope: CandidateScope, index: OrderIndex, page: ScanPage, start: OrderPosition | undefined) {
+    this.#scope = scope;
+    this.#index = index;
+    this.#page = page;
+    this.#start = start;
+  }
+
+  /** Fills the page. Returns the position after which the next page starts; undefined at the end. */
+  async run(): Promise<OrderPosition | undefined> {
+    const { access, epkRange } = this.#scope;
+    if (access.kind === 'nothing') return undefined;
+    const isIndexEnough =
+      access.kind === 'everything' ||
+      (access.kind === 'scan' &&
+        access.pathId.equals(this.#index.pathId) &&
+        access.range.from.equals(this.#index.range.from) &&
+        access.range.to.equals(this.#index.range.to));
+    const gathered =
+      isIndexEnough && epkRange === undefined ? undefined : await gatherCandidates(this.#scope, GATHER_MAX);
+    const isExact = gathered?.isExact ?? (isIndexEnough && access.isExact);
+    const batches =
+      gathered !== undefined && gathered.numbers.length <= SORTED_CANDIDATES_MAX
+        ? this.#sorted([...gathered.numbers])
+        : this.#inIndexOrder(gathered && new Set(gathered.numbers));
+    const last = await this.#page.fill(batches, (item) => {
+      if (isInScope(item, this.#scope)) this.#page.offer(item.text, isExact);
+    });
+    return last && this.#positionOf(last);
+  }
+
+  /** The index truncates long strings, so entries that share a truncated prefix are sorted by their items. */
+  async *#inIndexOrder(members: ReadonlySet<ItemNumber> | undefined): AsyncGenerator<SourceItem[]> {
+    let group: ItemNumber[] = [];
+    let groupPrefix: string | undefined;
+    const flush = () => (groupPrefix === undefined ? this.#loaded(group) : this.#sorted(group));
+    for await (const postings of this.#postings()) {
+      for (const { value, number } of postings) {
+        if (members?.has(number) === false) continue;
+        const prefix = this.#truncatedPrefix(value)?.toString('latin1');
+        if (prefix !== groupPrefix || (prefix === undefined && group.length >= this.#page.batchSize)) {
+          yield* flush();
+          group = [];
+          groupPrefix = prefix;
+        }
+        group.push(number);
+      }
+    }
+    yield* flush();
+  }
+
+  #truncatedPrefix(value: Buffer): Buffer | undefined {
+    const length = toldLength(value, this.#index);
+    return length === undefined ? undefined : value.subarray(0, length);
+  }
+
+  async *#postings(): AsyncGenerator<Posting[]> {
+    const scan = this.#remainder();
+    if (isEmptyRange(scan.range)) return;
+    const cursor = this.#scope.source.scanIndex(scan);
+    try {
+      for (let isLast = false; !isLast; ) {
+        const postings = await cursor.next(POSTINGS_BATCH_SIZE);
+        await this.#page.meter.read(postings.length);
+        isLast = postings.length < POSTINGS_BATCH_SIZE;
+        yield postings;
+      }
+    } finally {
+      await cursor.close();
+    }
+  }
+
+  /** The part of the index after the previous page. A group of truncated entries is read again as a whole. */
+  #remainder(): OrderIndex & { readonly after?: Posting } {
+    const index = this.#index;
+    if (this.#start === undefined) return index;
+    const value = compositeValue(placesOf(this.#start.keys.map((key) => key.value)), index);
+    const prefix = this.#truncatedPrefix(value);
+    const all = allRange();
+    const edge = prefix ?? value;
+    const rest = index.reverse ? { ...all, to: prefixEnd(edge) ?? all.to } : { ...all, from: edge };
+    const scan = { ...index, range: intersectRanges(index.range, rest) };
+    const isInRange = value.compare(index.range.from) >= 0 && value.compare(index.range.to) < 0;
+    return prefix === undefined && isInRange
+      ? { ...scan, after: { value, number: this.#start.number } }
+      : scan;
+  }
+
+  async *#loaded(numbers: readonly ItemNumber[], size = this.#page.batchSize): AsyncGenerator<SourceItem[]> {
+    for (let from = 0; from < numbers.length; from += size) {
+      const items = await this.#scope.source.load(numbers.slice(from, from + size));
+      yield items.filter((item) => item !== undefined);
+    }
+  }
+
+  async *#sorted(numbers: readonly ItemNumber[]): AsyncGenerator<SourceItem[]> {
+    const positions: OrderPosition[] = [];
+    let length = 0;
+    for await (const items of this.#loaded(numbers, POSTINGS_BATCH_SIZE)) {
+      for (const position of items.map((item) => this.#positionOf(item))) {
+        if (this.#start !== undefined && this.#compare(position, this.#start) <= 0) continue;
+        positions.push(position);
+        length += JSON.stringify(position.keys).length;
+      }
+      if (length > SORT_KEYS_LENGTH_MAX)
+        throw new DatabaseError('BadRequest', 'The strings to sort by exceed the memory limit of 64 MiB.');
+      await this.#page.pace.turn();
+    }
+    const sorted = await this.#page.meter.sort(positions, (a, b) => this.#compare(a, b));
+    yield* this.#loaded(sorted.map(({ number }) => number));
+  }
+
+  #positionOf({ text, number }: SourceItem): OrderPosition {
+    const item = JSON.parse(text.toString()) as JsonObject;
+    return { number, keys: this.#index.parts.map(({ path }) => ({ value: sortKeyOf(valueAt(item, path)) })) };
+  }
+
+  #compare(a: OrderPosition, b: OrderPosition): number {
+    const { parts, reverse } = this.#index;
+    for (const [place, { isDescending }] of parts.entries()) {
+      const order = compareForOrder(a.keys[place]?.value, b.keys[place]?.value);
+      if (order !== 0) return isDescending === reverse ? order : -order;
+    }
+    return reverse ? b.number - a.number : a.number - b.number;
+  }
+}
+
+/** Arrays and objects order by their type alone. */
+function sortKeyOf(value: Json | undefined): Json | undefined {
+  if (typeof value !== 'object' || value === null) return value;
+  return Array.isArray(value) ? [] : {};
+}

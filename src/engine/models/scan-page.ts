@@ -1,0 +1,74 @@
+import type { Json } from '../../base/index.ts';
+import type { Filter } from '../../resource/index.ts';
+import { filterPredicate, PostingMeter } from '../../scan/index.ts';
+import type { ScanRequest } from '../model-operations.ts';
+import type { Pace } from '../requests/pace.ts';
+
+const ITEM_COUNT_DEFAULT = 100;
+/** A page ends with the row that reaches this size. */
+const PAGE_BYTES = 4 * 1024 * 1024;
+const BATCH_SIZE_MAX = 128;
+const NO_FILTER: Filter = { kind: 'and', terms: [] };
+
+/** Collects the rows of one page of a scan, within its limits of count, size and time. */
+export class ScanPage {
+  readonly rows: Buffer[] = [];
+  readonly filter: Filter;
+  readonly meter: PostingMeter;
+  readonly pace: Pace;
+  readonly isCountOnly: boolean;
+  count = 0;
+  examinedCount = 0;
+  examinedBytes = 0;
+  #bytes = 0;
+  readonly #countMax: number;
+  #matches: ((item: Json) => boolean) | undefined;
+
+  constructor({ filter = NO_FILTER, countOnly = false, itemCountMax = -1 }: ScanRequest, pace: Pace) {
+    this.filter = filter;
+    this.pace = pace;
+    this.meter = new PostingMeter(pace);
+    this.isCountOnly = countOnly;
+    const fallback = countOnly ? Number.POSITIVE_INFINITY : ITEM_COUNT_DEFAULT;
+    this.#countMax = itemCountMax >= 1 ? Math.floor(itemCountMax) : fallback;
+  }
+
+  /** How many more items the page takes. */
+  get room(): number {
+    return this.#bytes >= PAGE_BYTES ? 0 : this.#countMax - this.count;
+  }
+
+  /** One more than fits, to learn whether a next page exists; grows as the filter rejects items. */
+  get batchSize(): number {
+    return Math.min(BATCH_SIZE_MAX, this.room + 1 + Math.max(0, this.examinedCount - this.count));
+  }
+
+  /** Adds the item if it matches. `isMatch`: an index has already shown that it does. */
+  offer(text: Buffer, isMatch = false): void {
+    this.examinedCount++;
+    this.examinedBytes += text.length;
+    if (!isMatch && this.filter !== NO_FILTER) {
+      this.#matches ??= filterPredicate(this.filter);
+      if (!this.#matches(JSON.parse(text.toString()) as Json)) return;
+    }
+    this.count++;
+    if (this.isCountOnly) return;
+    this.rows.push(text);
+    this.#bytes += text.length;
+  }
+
+  /** Passes entries to `take` until the page ends. Returns the last one taken, or undefined if none is left. */
+  async fill<T>(batches: AsyncIterable<readonly T[]>, take: (entry: T) => void): Promise<T | undefined> {
+    let last: T | undefined;
+    for await (const batch of batches) {
+      if (last !== undefined && this.pace.isOverdue()) return last;
+      for (const entry of batch) {
+        if (this.room === 0) return last;
+        take(entry);
+        last = entry;
+      }
+      await this.pace.turn();
+    }
+    return undefined;
+  }
+}

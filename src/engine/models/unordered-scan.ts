@@ -1,0 +1,71 @@
+/** Scans in item number order, which is the same in every region and survives splits. */
+import {
+  type CandidateScope,
+  type Candidates,
+  chooseCandidates,
+  type ItemNumber,
+  type SourceItem,
+} from '../../scan/index.ts';
+import type { ScanPage } from './scan-page.ts';
+
+const COUNT_BATCH_SIZE = 4096;
+
+/** Fills the page. Returns the number after which the next page starts; undefined at the end. */
+export async function scanUnordered(scope: CandidateScope, page: ScanPage): Promise<ItemNumber | undefined> {
+  const isWhole = page.room === Number.POSITIVE_INFINITY;
+  const total = isWhole ? countFromIndex(scope) : undefined;
+  if (total !== undefined) {
+    page.count = await total;
+    return undefined;
+  }
+  const candidates = await chooseCandidates({
+    ...scope,
+    isWhole,
+    isBare: page.isCountOnly && scope.access.isExact,
+  });
+  try {
+    if (page.isCountOnly && candidates.isExact && candidates.isConfined)
+      return await page.fill(
+        numbersOf(candidates, () => COUNT_BATCH_SIZE),
+        () => page.count++,
+      );
+    const last = await page.fill(itemsOf(candidates, scope, page), (item) => {
+      if (isInScope(item, scope)) page.offer(item.text, candidates.isExact);
+    });
+    return last?.number;
+  } finally {
+    await candidates.numbers.close();
+  }
+}
+
+/** Whether the item lies in the key range that the scan is confined to. */
+export function isInScope({ epk }: SourceItem, { epkRange }: CandidateScope): boolean {
+  return epkRange === undefined || (epk >= epkRange.min && epk < epkRange.max);
+}
+
+/** Undefined unless the matches are all items, or one index range with one posting per item. */
+function countFromIndex({ source, access, epkRange, after }: CandidateScope): Promise<number> | undefined {
+  if (!access.isExact || epkRange !== undefined || after >= 0) return undefined;
+  if (access.kind === 'everything') return source.count();
+  return access.kind === 'scan' && !access.isBelowArray ? source.count(access) : undefined;
+}
+
+async function* numbersOf(candidates: Candidates, batchSize: () => number): AsyncGenerator<ItemNumber[]> {
+  for (;;) {
+    const numbers = await candidates.numbers.next(batchSize());
+    if (numbers.length === 0) return;
+    yield numbers;
+  }
+}
+
+async function* itemsOf(
+  candidates: Candidates,
+  { source }: CandidateScope,
+  page: ScanPage,
+): AsyncGenerator<SourceItem[]> {
+  for await (const numbers of numbersOf(candidates, () => page.batchSize)) {
+    const countBefore = page.count;
+    yield (await source.load(numbers)).filter((item) => item !== undefined);
+    candidates.observe?.(numbers.length, page.count - countBefore);
+  }
+}

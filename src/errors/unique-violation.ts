@@ -1,0 +1,21 @@
+import { DatabaseError } from './database-error.ts';
+import { findCause } from './find-cause.ts';
+
+/** A write, or a new unique key, was refused because two items would share a unique value. */
+export class UniqueViolation extends DatabaseError {
+  /** The name of a model's unique key, or the position of a key in the `uniqueKeyPolicy`. */
+  readonly keyName: string;
+  /** The id of an item that has the value. */
+  readonly holderId: string;
+
+  constructor(keyName: string, holderId: string) {
+    super('Conflict', 'Unique index constraint violation.');
+    this.keyName = keyName;
+    this.holderId = holderId;
+  }
+}
+
+/** The violation that caused an error of the engine, if any. */
+export function uniqueViolationOf(error: unknown): UniqueViolation | undefined {
+  return findCause(error, UniqueViolation);
+}

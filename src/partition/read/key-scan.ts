@@ -1,0 +1,87 @@
+/** Reads items in key order, by merging the store's `k` records with the dirty items. */
+import { asBuffer } from '../../base/index.ts';
+import type { StoredPut } from '../../merge/index.ts';
+import { compareForOrder } from '../../scan/index.ts';
+import type { Store, StoreSnapshot } from '../../store/index.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+import { decodeDocument, decodeState } from '../codec/record.ts';
+import { documentKey, keyText, stateKey } from '../codec/store-key.ts';
+import type { Partition } from '../partition.ts';
+import { loadItem } from './item-loader.ts';
+
+/** Item keys from `from` (inclusive) to `to` (exclusive), in code point order. */
+export interface KeyScan {
+  readonly from: string;
+  readonly to: string;
+  readonly reverse: boolean;
+  /** How many records to read from the store at a time. */
+  readonly batchSize: number;
+}
+
+export interface KeyedText {
+  readonly key: ItemKey;
+  /** Undefined for a deleted or expired item, which is reported so that a page can end on it. */
+  readonly text: Buffer | undefined;
+}
+
+/** Yields batches from one durable snapshot, unindexed items included. */
+export async function* scanKeys(
+  partition: Partition,
+  store: Store,
+  scan: KeyScan,
+): AsyncGenerator<KeyedText[]> {
+  const { from, to, reverse, batchSize } = scan;
+  partition.demandOpen();
+  const compare = (a: { key: ItemKey }, b: { key: ItemKey }) =>
+    (reverse ? -1 : 1) * compareForOrder(a.key, b.key);
+  const dirty = partition.dirty
+    .list()
+    .filter(({ key }) => compareForOrder(key, from) >= 0 && compareForOrder(key, to) < 0)
+    .sort(compare);
+  const shadowed = new Set(dirty.map(({ key }) => key));
+  const shown = partition.expiry.asOfNow();
+  const rowOf = (key: ItemKey, put: StoredPut | undefined): KeyedText => {
+    const body = shown(put)?.body;
+    return { key, text: body && asBuffer(body) };
+  };
+  const { number } = partition;
+  const snapshot = store.snapshot();
+  const cursor = snapshot.scan({ from: stateKey(number, from), to: stateKey(number, to), reverse });
+  try {
+    await partition.settled(partition.applied.lsn);
+    for (let isLast = false; !isLast; ) {
+      const records = (await cursor.next(batchSize)).map(([key, state]) => ({ key: keyText(key), state }));
+      const last = records[batchSize - 1];
+      isLast = last === undefined;
+      const current = records.filter(({ key }) => !shadowed.has(key));
+      const puts = await loadVisible(snapshot, number, current);
+      const rows = current.map(({ key }, index) => rowOf(key, puts[index]));
+      const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);
+      for (const item of dirty.splice(0, beyond < 0 ? dirty.length : beyond))
+        rows.push(rowOf(item.key, item.hold().visible));
+      yield rows.length > current.length ? rows.sort(compare) : rows;
+    }
+  } finally {
+    await cursor.close();
+    await snapshot.close();
+  }
+}
+
+/** Settled items, which are nearly all, are loaded in one call. */
+async function loadVisible(
+  snapshot: StoreSnapshot,
+  partition: number,
+  records: readonly { readonly key: ItemKey; readonly state: Buffer }[],
+): Promise<(StoredPut | undefined)[]> {
+  const states = records.map(({ state }) => decodeState(state));
+  const keys = states
+    .filter((state) => typeof state === 'number')
+    .map((state) => documentKey(partition, state));
+  const documents = keys.length === 0 ? [] : await snapshot.getMany(keys);
+  let next = 0;
+  return records.map(({ key }, index) => {
+    const state = states[index];
+    if (typeof state !== 'number') return loadItem(snapshot, partition, key)?.visible;
+    return decodeDocument(documents[next++] as Buffer, state).put;
+  });
+}
