@@ -120,10 +120,17 @@ describe('in one region', () => {
     expect(shown(await changes(a, answer.etag))).toEqual(['last']);
   });
 
+  test('the etag is the LSN, and any earlier LSN resumes the feed', async () => {
+    for (const id of 'vwxyz') await put(a, id);
+    expect((await changes(a, BEGINNING)).etag).toBe('"5"');
+    expect(await follow(a, '"3"')).toEqual({ found: ['y', 'z'], etag: '"5"' });
+    expect((await follow(a, '0')).found).toHaveLength(5);
+  });
+
   test('an etag of something else is refused', async () => {
     await put(a, 'x');
     const { etag } = await changes(a, BEGINNING);
-    for (const wrong of ['"5"', 'x', '""', etag.replace('A', 'B'), `${etag.slice(0, -3)}"`])
+    for (const wrong of ['"5"', 'x', '""', '"-1"', `"${'7'.repeat(80)}"`])
       expect(await refusal(changes(a, wrong)), wrong).toBe('BadRequest');
     await a.engine.resources.deleteContainer(PATH);
     await deployment.makeContainer().catch(() => undefined);
@@ -206,9 +213,9 @@ describe('in several ranges', () => {
     expect((await follow(a, first.etag)).found).toEqual([]);
   });
 
-  test('an etag of one range is not good for another', async () => {
+  test('an etag of one range is not good for the whole container', async () => {
     const { etag } = await changes(a, BEGINNING, { rangeId: '0' });
-    expect(await refusal(changes(a, etag, { rangeId: '1' }))).toBe('BadRequest');
+    expect(await refusal(changes(a, etag))).toBe('BadRequest');
   });
 });
 
@@ -226,6 +233,22 @@ describe('in two regions', () => {
     expect(second.found).toEqual(['y=2']);
     await a.pull(b);
     expect((await follow(a, second.etag)).found).toEqual(['z=3']);
+  });
+
+  test('an LSN means the same in a region whose log has another order', async () => {
+    await put(b, 'y');
+    await put(a, 'x');
+    await b.pull(a);
+    expect((await follow(b, '"1"')).found).toEqual(['y']);
+  });
+
+  test('the etag is all digits, and its earlier spelling in base64 still resumes the feed', async () => {
+    await put(b, 'x');
+    const { etag } = await follow(b, BEGINNING);
+    expect(etag).toMatch(/^"\d{20,}"$/);
+    await put(b, 'y');
+    const base64 = Buffer.from(`0${BigInt(JSON.parse(etag)).toString(16)}`, 'hex').toString('base64url');
+    expect((await follow(b, `"${base64}"`)).found).toEqual(['y']);
   });
 
   test('a region shows nothing until it has what the reader was told of', async () => {
@@ -349,6 +372,18 @@ describe('all versions and deletes', () => {
     deployment.skewMs = 18 * 60_000;
     expect(await refusal(changes(a, etag, ALL))).toBe('BadRequest');
     expect((await changes(a, later.etag, ALL)).isModified).toBe(false);
+  });
+
+  test('with one write region an LSN resumes the feed while the next change is retained', async () => {
+    await deployment.close();
+    deployment = await EngineDeployment.open({ multipleWriteRegions: false });
+    a = deployment.region(0);
+    await deployment.makeContainer(history);
+    for (const n of [1, 2]) await put(a, 'x', { n });
+    expect(await all(a, '"1"')).toEqual({ found: ['replace x=2 2<1'], etag: '"2"' });
+    deployment.skewMs = 11 * 60_000;
+    expect(await refusal(changes(a, '"1"', ALL))).toBe('BadRequest');
+    expect((await all(a, '"2"')).found).toEqual([]);
   });
 
   test('a container without the policy keeps no versions', async () => {

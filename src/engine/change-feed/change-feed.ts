@@ -4,10 +4,10 @@
  */
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { assert, murmur3x86Hash32 } from '../../base/index.ts';
-import { hybridTime, VersionVector } from '../../causality/index.ts';
+import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
-import { type Partition, type PartitionHost, writesBefore } from '../../partition/index.ts';
+import { type Partition, type PartitionHost, peekEntry, writesBefore } from '../../partition/index.ts';
 import { type EpkRange, historyMinutes } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
@@ -43,9 +43,11 @@ import {
   decodeChangeToken,
   encodeChangeToken,
 } from './change-token.ts';
+import { FIRST_ORIGIN, formatLsnEtag, isOfFirstOrigin, parseLsnEtag, positionsAtLsn } from './lsn-etag.ts';
 
 export interface ChangeFeedOptions {
   readonly runtime: Runtime;
+  readonly origin: Origin;
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
@@ -133,7 +135,9 @@ export class ChangeFeed {
     const left = steps.slice(read.length);
     // Who comes again begins where this answer left off: no range waits for another to be read to its end.
     const places = [...left, ...read].map(({ place }) => place);
-    const etag = encodeChangeToken(seal, identity, { madeMs: runtime.nowMs(), places });
+    const etag =
+      formatLsnEtag(places, { account: directory.state, mode: request.mode }) ??
+      encodeChangeToken(seal, identity, { madeMs: runtime.nowMs(), places });
     const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
     const { rows } = page;
     const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
@@ -162,8 +166,9 @@ export class ChangeFeed {
     { path, start }: ChangeRequest,
     identity: ChangeIdentity,
   ): Promise<Step[]> {
-    const { containers, gate, runtime, seal } = this.#options;
-    const token = start.kind === 'etag' ? decodeChangeToken(seal, identity, start.etag) : undefined;
+    const { containers, gate, runtime } = this.#options;
+    const token =
+      start.kind === 'etag' ? await this.#decode(handle, records, identity, start.etag) : undefined;
     if (identity.mode === 'all') checkRetention(handle, start, token, runtime.nowMs());
     const known = token?.places ?? [];
     await this.#hearOf(path, known);
@@ -180,6 +185,32 @@ export class ChangeFeed {
       steps.push({ handle, record, partition, place, turn });
     }
     return steps.sort((a, b) => a.turn - b.turn);
+  }
+
+  /** Reads an ETag of either form. An LSN is as old as the first change that follows it. */
+  async #decode(
+    handle: ContainerHandle,
+    records: readonly PartitionRecord[],
+    identity: ChangeIdentity,
+    etag: string,
+  ): Promise<ChangeToken> {
+    const { containers, directory, origin, runtime, seal } = this.#options;
+    const lsn = parseLsnEtag(etag);
+    if (lsn === undefined) return decodeChangeToken(seal, identity, etag);
+    const places = positionsAtLsn(lsn, records, { account: directory.state, mode: identity.mode });
+    let madeMs = runtime.nowMs();
+    for (const record of records) {
+      const partition = await containers.partition(handle, record);
+      if (records.length === 1 && origin === FIRST_ORIGIN && lsn > partition.vector.get(origin)) {
+        throw new DatabaseError('BadRequest', `Invalid Continuation Token: the range has no LSN ${lsn}.`);
+      }
+      if (identity.mode === 'latest' || lsn >= partition.durableLsn) continue;
+      const [next] = await partition
+        .read(lsn + 1, 1)
+        .catch((error) => this.#fail({ handle, record, partition }, error));
+      if (next !== undefined) madeMs = Math.min(madeMs, unixMs(peekEntry(next).time));
+    }
+    return { madeMs, places };
   }
 
   /**
@@ -247,16 +278,19 @@ export class ChangeFeed {
     page.bytes += changes.bytes;
     if (!changes.isAll) page.isAll = false;
     const known = { life: this.#life, lsn: changes.lsn };
-    const since = changes.isAll ? 0 : place.since;
+    // The writes of one origin are in time order, so none after the first row is too old.
+    const isPastStart = changes.isAll || (changes.rows.length > 0 && isOfFirstOrigin(partition.vector));
+    const since = isPastStart ? 0 : place.since;
     return advanced(place, { seen, known, since }, partition.vector, fateIn(gate, partition));
   }
 
   /** `seen` grows by what is told. */
   async #changesOf({ handle, record, partition, place }: Step, page: Page, seen: VersionVector) {
     const { host } = this.#options;
+    const knownLsn = place.known.life === this.#life ? place.known.lsn : 0;
     const request = {
       seen,
-      knownLsn: place.known.life === this.#life ? place.known.lsn : 0,
+      knownLsn: isOfFirstOrigin(partition.vector) ? seen.total() : knownLsn,
       // What came from a split has the whole log of what it was a part of.
       range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
       since: place.since,

@@ -37,9 +37,13 @@ export interface ChangeToken {
  */
 export function encodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, token: ChangeToken): string {
   const detailed = encode(seal, identity, token);
-  if (detailed.length <= TOKEN_LENGTH_DETAILED) return detailed;
+  if (detailed.length <= TOKEN_LENGTH_DETAILED) return `"${toDigits(detailed)}"`;
   const text = encode(seal, identity, { ...token, places: token.places.map(withOneFooting) });
-  if (text.length <= TOKEN_LENGTH_MAX) return text;
+  if (text.length <= TOKEN_LENGTH_MAX) {
+    const digits = toDigits(text);
+    // Only a request for dozens of ranges at once outgrows the header, and the official clients read by range.
+    return `"${digits.length <= TOKEN_LENGTH_MAX ? digits : text}"`;
+  }
   throw new DatabaseError(
     'BadRequest',
     'The changes of so many ranges in so many regions are read by range.',
@@ -58,7 +62,19 @@ function encode(seal: TokenSeal, identity: ChangeIdentity, { madeMs, places }: C
       encodeNear(seen, restsOn, writer);
     }
   }
-  return `"${seal.seal(purposeOf(identity), writer.take())}"`;
+  return seal.seal(purposeOf(identity), writer.take());
+}
+
+/** The Python client silently discards an ETag that is not all digits. */
+function toDigits(sealed: string): string {
+  return BigInt(`0x${Buffer.from(sealed, 'base64url').toString('hex')}`).toString();
+}
+
+/** Reverses `toDigits`. A token in base64 begins with a letter, and is returned unchanged. */
+function fromDigits(token: string): string {
+  if (!/^\d+$/.test(token)) return token;
+  // The number lacks the leading zero of the format byte.
+  return Buffer.from(`0${BigInt(token).toString(16)}`, 'hex').toString('base64url');
 }
 
 /**
@@ -110,7 +126,8 @@ function withOneFooting(place: ChangePosition): ChangePosition {
 /** @throws DatabaseError `BadRequest` when it was made for something else, or not made here at all. */
 export function decodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, etag: string): ChangeToken {
   const token = etag.replace(/^"(.*)"$/, '$1');
-  const body = token.length > TOKEN_LENGTH_MAX ? undefined : seal.open(purposeOf(identity), token);
+  const body =
+    token.length > TOKEN_LENGTH_MAX ? undefined : seal.open(purposeOf(identity), fromDigits(token));
   if (body?.[0] !== FORMAT) {
     throw new DatabaseError(
       'BadRequest',
