@@ -236,7 +236,7 @@ export interface Resources {
     throughput: Throughput | undefined,
     model?: ContainerModel,
   ): Promise<JsonObject>;
-  /** Keeps the container's model unless `model` is given. */
+  /** Keeps the container's model unless `model` is given. @throws UniqueViolation of a new unique key. */
   replaceContainer(
     path: ContainerPath,
     body: JsonObject,

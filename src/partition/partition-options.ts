@@ -36,6 +36,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
   /** Called for each change of an item: the bytes of its body, and what it was before. */
   readonly onDirty: (partition: Partition, bytes: number, kind: DirtyKind) => void;
+  /** Requests a flush although no item has changed. */
+  readonly onBehind: (partition: Partition) => void;
   /** Resolves when the store has caught up enough for more; undefined when it has. */
   readonly backpressure: () => Promise<void> | undefined;
   /** Resolves when others had their turn on this thread. */

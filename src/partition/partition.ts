@@ -7,6 +7,7 @@
  * lose. The store is updated asynchronously (see flush/flusher.ts): until an item is flushed, it stays
  * *dirty* in memory and shadows the stored version.
  */
+
 import { assert } from '../base/index.ts';
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
@@ -32,6 +33,7 @@ import type { PartitionOptions } from './partition-options.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { DueItems } from './ttl/due-items.ts';
 import { ExpiryRule } from './ttl/expiry.ts';
+import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './write/cascaded-deletes.ts';
 import { deliverable } from './write/delivery.ts';
@@ -72,6 +74,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   readonly horizon: CollectionHorizon;
   readonly expiry: ExpiryRule;
   readonly rollback: Rollback;
+  readonly modelKeys: UniqueKeyChanges;
   /** What the store still has of what expired. */
   readonly due: DueItems;
   /** Whether entries say what they replaced. */
@@ -99,6 +102,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
       fences: () => this.rollback.fences,
       onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
     });
+    this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
     this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;

@@ -14,6 +14,7 @@ import {
 import { checkResourceId } from './resource-id.ts';
 import { fullTextPaths, vectorDimensions } from './search-policies.ts';
 import type { ContainerDefinition, PartitionKeyDefinition } from './types.ts';
+import { uniqueKeysOf } from './unique-keys.ts';
 
 export interface NormalizeOptions {
   /**
@@ -56,6 +57,8 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
     ...inherited,
     ...checkOthers(body, { partitionKey, encryptionKeyIds: options.encryptionKeyIds ?? new Set() }),
   };
+  if (model?.uniqueKeys?.length && uniqueKeysOf({ others }) !== undefined)
+    throw refuse("A container with a 'uniqueKeyPolicy' cannot have further unique keys.");
   const conflictBody = objectAt(body, 'conflictResolutionPolicy');
   const geospatialConfig = parseGeospatialConfig(
     objectAt(body, 'geospatialConfig') ?? previous?.geospatialConfig,

@@ -112,4 +112,4 @@ export type {
   PartitionKeyDefinition,
   Throughput,
 } from './types.ts';
-export { type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
+export { shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';

@@ -58,9 +58,13 @@ export function uniqueKeysOf({ others }: Pick<ContainerDefinition, 'others'>): U
 export function uniqueTexts(keys: UniqueKeys, item: JsonObject): string[] {
   return keys.map((paths, place) => {
     const values = paths.map((path) => canonicalText(valueAt(item, path) ?? null)).join();
-    const text = values.length <= TEXT_MAX ? values : `#${createHash('sha256').update(values).digest('hex')}`;
-    return `${place}:${text}`;
+    return `${place}:${shortText(values)}`;
   });
+}
+
+/** The text of unique values, or its hash if it is long. */
+export function shortText(values: string): string {
+  return values.length <= TEXT_MAX ? values : `#${createHash('sha256').update(values).digest('hex')}`;
 }
 
 function canonicalText(value: Json): string {

@@ -144,6 +144,7 @@ export class RegionPartitions {
         this.#host.setIndexer(partition, policiesNow().indexer);
         partition.keepsHistory = policiesNow().keepsHistory;
         await this.#host.setDefaultTtl(partition, policiesNow().defaultTtl);
+        await partition.modelKeys.declare(this.#now(container)?.definition.model?.uniqueKeys);
       } catch (error) {
         if (isWanted() === true) throw error;
       }
@@ -184,7 +185,13 @@ function rulesOf(
 ): PartitionRules {
   const descent = ancestors === undefined ? undefined : { ancestors, share, range };
   const keepsHistory = historyMinutes(definition) > 0;
-  return { defaultTtl: definition.defaultTtl, uniqueKeys: uniqueKeysOf(definition), keepsHistory, descent };
+  return {
+    defaultTtl: definition.defaultTtl,
+    uniqueKeys: uniqueKeysOf(definition),
+    modelKeys: definition.model?.uniqueKeys,
+    keepsHistory,
+    descent,
+  };
 }
 
 export function ownerNotFound(): DatabaseError {

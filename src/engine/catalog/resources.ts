@@ -1,4 +1,5 @@
 /** Databases, containers, ranges and offers as clients see them, and the commands that change them. */
+
 import {
   type AccountState,
   type Command,
@@ -31,6 +32,7 @@ import type { ContainerPath, ContainerUsage, Resources } from '../engine.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
+import { withUniqueKeys } from './unique-key-proposal.ts';
 import { refuseUnsupported } from './unsupported-policies.ts';
 
 export interface ResourcesOptions {
@@ -167,16 +169,19 @@ class AccountResources implements Resources {
     refuseUnsupported(definition);
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
-    const record = await this.#execute({
-      kind: 'replaceContainer',
-      rid: old.rid,
-      definition,
-      ifMatch,
-      timeMs,
+    demandWriteRole(this.#state, this.#region);
+    return withUniqueKeys(this.#containers, old, model?.uniqueKeys ?? [], async () => {
+      const record = await this.#execute({
+        kind: 'replaceContainer',
+        rid: old.rid,
+        definition,
+        ifMatch,
+        timeMs,
+      });
+      // Whoever is told of a new policy sees its indexes grow from here on.
+      await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
+      return containerResource(record);
     });
-    // Whoever is told of a new policy sees its indexes grow from here on.
-    await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
-    return containerResource(record);
   }
 
   async deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void> {

@@ -18,7 +18,7 @@ import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { loadItem } from '../read/item-loader.ts';
 import { applyChange } from '../write/rollback.ts';
-import { UniqueIndex } from '../write/unique-index.ts';
+import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import { candidateOf, type HeldItem, isSuppressed } from './item-cache.ts';
 import { StoredKeys } from './stored-keys.ts';
@@ -48,7 +48,7 @@ export class PartitionItems {
   readonly #storedKeys: StoredKeys;
   readonly unsettled: UnsettledItems;
   /** Undefined when the container has no unique keys. */
-  readonly unique: UniqueIndex | undefined;
+  unique: UniqueIndex | undefined;
   /** Whether the store has nothing of the partition. */
   #isStoreEmpty: boolean;
 
@@ -56,10 +56,16 @@ export class PartitionItems {
     const { uniqueKeys, store, number, applied } = options;
     this.#options = options;
     this.dirty = new DirtyItems(options.cache);
-    this.unique = uniqueKeys && new UniqueIndex(uniqueKeys, store, number);
+    this.unique = loadUniqueIndex(uniqueKeys, store, number);
     this.#storedKeys = new StoredKeys({ store, number, count: () => applied.itemCount + applied.unsettled });
     this.unsettled = new UnsettledItems(applied.unsettled);
     this.#isStoreEmpty = applied.lsn === 0;
+  }
+
+  /** The unique index, which is created with a model's first unique key. */
+  openUnique(): UniqueIndex {
+    this.unique ??= new UniqueIndex([], this.#options.store, this.#options.number);
+    return this.unique;
   }
 
   lookup(key: ItemKey): HeldItem | undefined {
@@ -116,10 +122,10 @@ export class PartitionItems {
   /**
    * To be called once an entry is applied as a whole: what has a unique value is shown, what lost it is not.
    */
-  judge(): void {
+  judge(suspects?: readonly ItemKey[]): void {
     if (this.unique === undefined) return;
     const { lsn } = this.#options.applied;
-    for (const [key, isLosing] of this.unique.judge((each) => candidateOf(this.lookup(each)))) {
+    for (const [key, isLosing] of this.unique.judge((each) => candidateOf(this.lookup(each)), suspects)) {
       const item = this.lookup(key);
       assert(item !== undefined, 'what claims a unique value is there');
       if (isSuppressed(item) === isLosing) continue;

@@ -62,7 +62,7 @@ export class GarbageCollector {
       partition.horizon.hear(horizon);
       if (!isCollectible) continue;
       if (hasTtl && this.#options.mayExpire?.() !== false) await this.#expire(partition, stable, isOurs);
-      if (partition.unique !== undefined) {
+      if (partition.unique?.keepsSuppressed === false) {
         const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
         await this.#endItems(partition, partition.unsettled.suppressed(), isLost);
       }

@@ -1,7 +1,7 @@
 import type { HybridClock, Origin } from '../../causality/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { Log, PartitionNumber } from '../../log/index.ts';
-import type { UniqueKeys } from '../../resource/index.ts';
+import type { ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
 import type { Runtime, SpareTime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
@@ -45,6 +45,8 @@ export interface PartitionRules {
   /** In seconds; -1 for items with one of their own only. */
   readonly defaultTtl?: number | undefined;
   readonly uniqueKeys?: UniqueKeys | undefined;
+  /** The unique keys of the container's model. */
+  readonly modelKeys?: readonly ModelUniqueKey[] | undefined;
   /** Undefined for a partition that its container was made with. */
   readonly descent?: SplitLineage | undefined;
   /** Whether entries say what they replaced. */

@@ -124,6 +124,7 @@ export class PartitionHost implements PartitionTable {
     this.#growing.delete(number);
     log.settle();
     await catchUp(growing, async () => this.#flusher.backpressure());
+    await partition.modelKeys.declare(rules.modelKeys);
     while (partition.rollback.isDue) await partition.rollback.run();
     this.#enter(partition);
     await this.setDefaultTtl(partition, rules.defaultTtl);
@@ -150,6 +151,7 @@ export class PartitionHost implements PartitionTable {
       indexer,
       uniqueKeys,
       vectorViews: { runtime, memory: this.#vectorMemory },
+      onBehind: (behind) => this.#flusher.markBehind(behind),
       onDirty: (...change) => this.#flusher.markDirty(...change),
       backpressure: () => this.#flusher.backpressure(),
       turn: this.#dependencies.turn,
@@ -219,6 +221,7 @@ export class PartitionHost implements PartitionTable {
     };
     try {
       await catchUp(grown, pause, GROWING_CHUNK_BYTES);
+      await partition.modelKeys.declare(rules.modelKeys);
     } catch (error) {
       // The logs go with the container.
       if (!partition.isEnded) throw error;

@@ -9,7 +9,7 @@ import type { UniqueIndex } from './unique-index.ts';
 
 interface Items {
   lookup(key: ItemKey): HeldItem | undefined;
-  readonly expiry: Pick<ExpiryRule, 'defaultTtl'>;
+  readonly expiry: Pick<ExpiryRule, 'defaultTtl' | 'shown'>;
 }
 
 /**
@@ -38,8 +38,8 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
     if (put === undefined) continue;
     for (const value of index.valuesOf(key, put.body)) {
       for (const other of index.claimants(value)) {
-        if (written.has(other)) continue;
         const holder = items.lookup(other);
+        if (written.has(other) || isSpared(holder, index, items)) continue;
         // Whether it has expired was asked when the write was decided: clocks may have been set back since.
         const isFree = holder?.visible === undefined || items.expiry.defaultTtl !== undefined;
         assert(isFree, 'a write that takes a value from an item that is shown was refused');
@@ -52,6 +52,11 @@ export function cascadedDeletesOf(drafts: readonly ItemDraft[], index: UniqueInd
   return [...ended];
 }
 
+/** Where suppressed items are kept, a write ends only expired holders of its values. */
+function isSpared(holder: HeldItem | undefined, index: UniqueIndex, { expiry }: Items): boolean {
+  return index.keepsSuppressed && expiry.shown(candidateOf(holder)) !== undefined;
+}
+
 /** Adds to `ended` what shares a value with one of these items, and so gave way to it. */
 export function endSuppressedBy(
   keys: readonly ItemKey[],
@@ -59,6 +64,7 @@ export function endSuppressedBy(
   items: Pick<Items, 'lookup'>,
   ended: Set<ItemKey>,
 ): void {
+  if (index.keepsSuppressed) return;
   for (const key of keys) {
     const visible = items.lookup(key)?.visible;
     if (visible === undefined) continue;

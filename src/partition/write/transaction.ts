@@ -8,12 +8,12 @@
  */
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
+import { DatabaseError, UniqueViolation } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
 import { appendEdit, type EffectivePartitionKey, type PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
-import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Intent, PutIntent, Stamp } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
@@ -226,8 +226,8 @@ export class Transaction {
     if (unique === undefined) return;
     const values = unique.valuesOf(key, put.body);
     for (const value of values) {
-      if ((this.#holderOf(value, unique) ?? key) === key) continue;
-      throw new DatabaseError('Conflict', 'Unique index constraint violation.');
+      const holder = this.#holderOf(value, unique) ?? key;
+      if (holder !== key) throw new UniqueViolation(unique.keyNameOf(value), idIn(holder));
     }
     if (intent !== undefined) this.#giveValuesBack(key);
     for (const value of values) this.#ownValues.set(value, key);

@@ -6,22 +6,36 @@
  * (see unique-claims.ts); here the claims that bear on a change are found, without a scan. Like items, claims
  * are in memory until the store has them.
  */
+
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Claim, losingClaims, type StoredPut } from '../../merge/index.ts';
-import { type UniqueKeys, uniqueTexts } from '../../resource/index.ts';
+import { type ModelUniqueKey, type UniqueKeys, uniqueTexts } from '../../resource/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { claimsKey } from '../codec/store-key.ts';
+import { ModelKey } from '../unique/model-key.ts';
 
-/** Effective partition key, number of the unique key, values: names a place that one item may have. */
+/** Effective partition key, id of the unique key, values: names a place that one item may have. */
 export type UniqueValue = string;
 
 /** Those who claim a value, by the value: what the store does not have yet. Empty: nobody does any more. */
 export type ClaimChanges = ReadonlyMap<UniqueValue, readonly ItemKey[]>;
 
 const NOBODY: readonly ItemKey[] = [];
+/** In place of claimants, this record lists the model keys whose claims are complete, as JSON. */
+const MODEL_KEYS_RECORD: UniqueValue = '';
+
+/** The index of a partition that is being opened; undefined if it has no unique keys. */
+export function loadUniqueIndex(
+  keys: UniqueKeys | undefined,
+  store: Pick<Store, 'get'>,
+  partition: PartitionNumber,
+): UniqueIndex | undefined {
+  const index = new UniqueIndex(keys ?? [], store, partition);
+  return keys === undefined && index.modelKeys.length === 0 ? undefined : index;
+}
 
 export class UniqueIndex {
   readonly #keys: UniqueKeys;
@@ -29,22 +43,86 @@ export class UniqueIndex {
   readonly #partition: PartitionNumber;
   readonly #changes = new Map<UniqueValue, readonly ItemKey[]>();
   /** Bodies are never changed in place, and most are asked for again. */
-  readonly #known = new WeakMap<Uint8Array, readonly UniqueValue[]>();
+  #known = new WeakMap<Uint8Array, readonly UniqueValue[]>();
   /** Values whose claimants have changed since the last verdict. */
   #unjudged = new Set<UniqueValue>();
+  #modelKeys: readonly ModelKey[];
+  /** Keys whose claims are being built, and their values that have had several claimants. */
+  #building: { readonly keys: readonly ModelKey[]; readonly contested: Set<UniqueValue> } | undefined;
 
   constructor(keys: UniqueKeys, store: Pick<Store, 'get'>, partition: PartitionNumber) {
     this.#keys = keys;
     this.#store = store;
     this.#partition = partition;
+    this.#modelKeys = this.claimants(MODEL_KEYS_RECORD).map(
+      (text) => new ModelKey(JSON.parse(text) as ModelUniqueKey),
+    );
+  }
+
+  /**
+   * Whether suppressed items are kept. Model keys change outside the log, so a region may apply one to a
+   * state that it was never meant for: hiding an item can then be undone, deleting it cannot.
+   */
+  get keepsSuppressed(): boolean {
+    return this.#keys.length === 0;
+  }
+
+  /** The model keys in force. */
+  get modelKeys(): readonly ModelKey[] {
+    return this.#modelKeys;
+  }
+
+  /** Puts these keys in force. Their claims must be complete. */
+  setModelKeys(keys: readonly ModelKey[]): void {
+    this.#modelKeys = keys;
+    this.#known = new WeakMap();
+    this.#changes.set(
+      MODEL_KEYS_RECORD,
+      keys.map(({ definition }) => JSON.stringify(definition)),
+    );
+  }
+
+  /** Keeps the claims of keys that are not yet in force. Returns the live set of their contested values. */
+  beginBuild(keys: readonly ModelKey[]): ReadonlySet<UniqueValue> {
+    this.#building = { keys, contested: new Set() };
+    return this.#building.contested;
+  }
+
+  endBuild(): void {
+    this.#building = undefined;
+  }
+
+  /** Updates an item's claims under the keys that are being built. Idempotent. */
+  build(key: ItemKey, before: StoredPut | undefined, after: StoredPut | undefined): void {
+    if (this.#building === undefined) return;
+    const { keys, contested } = this.#building;
+    const now = after === undefined ? NOBODY : valuesUnder([], keys, key, after.body);
+    if (before !== undefined)
+      for (const value of valuesUnder([], keys, key, before.body)) this.#release(value, key);
+    for (const value of now) if (this.#claim(value, key) > 1) contested.add(value);
+  }
+
+  /** Deletes the claims on those of the values that belong to no model key in force. */
+  dropObsolete(values: Iterable<UniqueValue>): void {
+    const live = new Set(this.#modelKeys.map(({ id }) => id));
+    for (const value of values)
+      if (value !== MODEL_KEYS_RECORD && !live.has(keyIdOf(value))) this.#changes.set(value, []);
+  }
+
+  /** See `UniqueViolation.keyName`. */
+  keyNameOf(value: UniqueValue): string {
+    const id = keyIdOf(value);
+    return (
+      [...this.#modelKeys, ...(this.#building?.keys ?? [])].find((key) => key.id === id)?.definition.name ??
+      id
+    );
   }
 
   /** The values of an item. */
   valuesOf(key: ItemKey, body: Uint8Array): readonly UniqueValue[] {
     let values = this.#known.get(body);
     if (values === undefined) {
-      const epk = epkOf(key);
-      values = uniqueTexts(this.#keys, parseBody(body)).map((text) => `${epk}/${text}`);
+      values = valuesUnder(this.#keys, this.#modelKeys, key, body);
       this.#known.set(body, values);
     }
     return values;
@@ -60,39 +138,53 @@ export class UniqueIndex {
 
   /** The item was `before` and is `after`, in itself: undefined for nothing. */
   note(key: ItemKey, before: StoredPut | undefined, after: StoredPut | undefined): void {
-    const old = before === undefined ? NOBODY : this.valuesOf(key, before.body);
-    const now = after === undefined ? NOBODY : this.valuesOf(key, after.body);
+    this.build(key, before, after);
+    const old = new Set(before && this.valuesOf(key, before.body));
+    const now = new Set(after && this.valuesOf(key, after.body));
     for (const value of old) {
       this.#unjudged.add(value);
-      if (now.includes(value)) continue;
-      this.#changes.set(
-        value,
-        this.claimants(value).filter((other) => other !== key),
-      );
+      if (!now.has(value)) this.#release(value, key);
     }
     for (const value of now) {
       this.#unjudged.add(value);
-      if (!old.includes(value)) this.#changes.set(value, [...this.claimants(value), key].sort());
+      if (!old.has(value)) this.#claim(value, key);
     }
+  }
+
+  /** Returns how many items claim the value now. */
+  #claim(value: UniqueValue, key: ItemKey): number {
+    const keys = [...this.claimants(value).filter((other) => other !== key), key].sort();
+    this.#changes.set(value, keys);
+    return keys.length;
+  }
+
+  #release(value: UniqueValue, key: ItemKey): void {
+    this.#changes.set(
+      value,
+      this.claimants(value).filter((other) => other !== key),
+    );
   }
 
   /**
    * Every item that what was noted since the last call may have bearing on, and whether it has to give way.
    * `candidateOf`: what an item would show if it were alone.
+   * `suspects`: further items to judge, after a change of keys.
    */
-  judge(candidateOf: (key: ItemKey) => StoredPut | undefined): readonly [key: ItemKey, isLosing: boolean][] {
+  judge(
+    candidateOf: (key: ItemKey) => StoredPut | undefined,
+    suspects = NOBODY,
+  ): readonly [key: ItemKey, isLosing: boolean][] {
     const claims = new Map<ItemKey, Claim>();
-    // Grows while it is gone through: who shares a value with a claimant may depend on it.
-    for (const value of this.#unjudged) {
-      for (const key of this.claimants(value)) {
-        if (claims.has(key)) continue;
-        const put = candidateOf(key);
-        if (put === undefined) continue;
-        const values = this.valuesOf(key, put.body);
-        claims.set(key, { key, put, values });
-        for (const other of values) this.#unjudged.add(other);
-      }
-    }
+    const include = (key: ItemKey) => {
+      const put = claims.has(key) ? undefined : candidateOf(key);
+      if (put === undefined) return;
+      const values = this.valuesOf(key, put.body);
+      claims.set(key, { key, put, values });
+      for (const other of values) this.#unjudged.add(other);
+    };
+    suspects.forEach(include);
+    // The set grows during the loop: an item that shares a value with a claimant may depend on it.
+    for (const value of this.#unjudged) this.claimants(value).forEach(include);
     this.#unjudged = new Set();
     const losing = losingClaims([...claims.values()]);
     return [...claims.keys()].map((key) => [key, losing.has(key)]);
@@ -107,6 +199,24 @@ export class UniqueIndex {
   flushed(changes: ClaimChanges): void {
     for (const [value, keys] of changes) if (this.#changes.get(value) === keys) this.#changes.delete(value);
   }
+}
+
+function valuesUnder(
+  policy: UniqueKeys,
+  model: readonly ModelKey[],
+  key: ItemKey,
+  body: Uint8Array,
+): readonly UniqueValue[] {
+  if (policy.length + model.length === 0) return NOBODY;
+  const item = parseBody(body);
+  const epk = epkOf(key);
+  return [...uniqueTexts(policy, item), ...model.flatMap((each) => each.textsOf(item))].map(
+    (text) => `${epk}/${text}`,
+  );
+}
+
+function keyIdOf(value: UniqueValue): string {
+  return value.slice(value.indexOf('/') + 1, value.indexOf(':'));
 }
 
 /** Appends the store writes that make these the claimants. */

@@ -1,0 +1,152 @@
+/**
+ * Adds and drops the unique keys of a model while the partition serves. A new key's claims are built from the
+ * items in the background, and writes keep them current. The key takes effect in one step at the end.
+ */
+import { UniqueViolation } from '../../errors/index.ts';
+import type { ModelUniqueKey } from '../../resource/index.ts';
+import { candidateOf } from '../cache/item-cache.ts';
+import type { PartitionItems } from '../cache/partition-items.ts';
+import { idIn } from '../codec/item-key.ts';
+import { boundKey, keyText, kindEnd } from '../codec/store-key.ts';
+import type { Partition } from '../partition.ts';
+import type { PartitionOptions } from '../partition-options.ts';
+import { scanKeys } from '../read/key-scan.ts';
+import type { UniqueIndex, UniqueValue } from '../write/unique-index.ts';
+import { ModelKey } from './model-key.ts';
+
+const BATCH_SIZE = 128;
+const ALL_KEYS = { from: '', to: 'FF', reverse: false, batchSize: BATCH_SIZE };
+
+type Options = Pick<PartitionOptions, 'store' | 'turn' | 'onBehind'>;
+
+/** Applies the changes to one partition's unique keys, one at a time. */
+export class UniqueKeyChanges {
+  readonly #partition: Partition;
+  readonly #items: PartitionItems;
+  readonly #options: Options;
+  /** The keys that the container has. */
+  #declared: readonly ModelUniqueKey[] = [];
+  /** Keys that are enforced here while the account directory decides on them. */
+  readonly #proposals = new Set<readonly ModelUniqueKey[]>();
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(partition: Partition, items: PartitionItems, options: Options) {
+    this.#partition = partition;
+    this.#items = items;
+    this.#options = options;
+  }
+
+  /** Follows the container's keys. Of items that share a value, all but the latest are suppressed. */
+  declare(keys: readonly ModelUniqueKey[] = []): Promise<void> {
+    this.#declared = keys;
+    return this.#enqueue(() => this.#reconcile());
+  }
+
+  /** Enforces the keys until `withdraw`. @throws UniqueViolation if existing items violate one of them. */
+  propose(keys: readonly ModelUniqueKey[]): Promise<void> {
+    this.#proposals.add(keys);
+    return this.#enqueue(() => this.#add(keys, { refusesDuplicates: true }));
+  }
+
+  /** Ends a proposal: its keys stay only if they have been declared since. */
+  withdraw(keys: readonly ModelUniqueKey[]): Promise<void> {
+    this.#proposals.delete(keys);
+    return this.declare(this.#declared);
+  }
+
+  #enqueue(change: () => Promise<void>): Promise<void> {
+    const run = async () => {
+      try {
+        if (!this.#partition.isEnded) await change();
+      } catch (error) {
+        // A partition that was dropped, split or stopped needs no claims.
+        if (!this.#partition.isEnded) throw error;
+      }
+    };
+    this.#queue = this.#queue.then(run, run);
+    return this.#queue;
+  }
+
+  async #reconcile(): Promise<void> {
+    const index = this.#items.unique;
+    const wanted = new Set([this.#declared, ...this.#proposals].flat().map((key) => new ModelKey(key).id));
+    if (index?.modelKeys.some(({ id }) => !wanted.has(id)) === true) {
+      this.#enforce(
+        index,
+        index.modelKeys.filter(({ id }) => wanted.has(id)),
+      );
+      await this.#sweep(index);
+    }
+    await this.#add(this.#declared, { refusesDuplicates: false });
+  }
+
+  async #add(
+    keys: readonly ModelUniqueKey[],
+    { refusesDuplicates }: { refusesDuplicates: boolean },
+  ): Promise<void> {
+    const present = this.#items.unique?.modelKeys ?? [];
+    const added = keys
+      .map((key) => new ModelKey(key))
+      .filter((key) => present.every(({ id }) => id !== key.id));
+    if (added.length === 0) return;
+    const index = this.#items.openUnique();
+    await this.#sweep(index);
+    const contested = index.beginBuild(added);
+    try {
+      for await (const batch of scanKeys(this.#partition, this.#options.store, ALL_KEYS)) {
+        this.#partition.demandOpen();
+        for (const { key } of batch) index.build(key, undefined, candidateOf(this.#items.lookup(key)));
+        if (refusesDuplicates) this.#refuseDuplicates(index, contested);
+        await this.#yieldToFlusher();
+      }
+      if (refusesDuplicates) this.#refuseDuplicates(index, contested);
+      this.#enforce(index, [...present, ...added], contested);
+    } finally {
+      index.endBuild();
+    }
+  }
+
+  #refuseDuplicates(index: UniqueIndex, contested: ReadonlySet<UniqueValue>): void {
+    const partition = this.#partition;
+    for (const value of contested) {
+      const [, second] = index
+        .claimants(value)
+        .filter((key) => partition.shown(partition.lookup(key)) !== undefined);
+      if (second !== undefined) throw new UniqueViolation(index.keyNameOf(value), idIn(second));
+    }
+  }
+
+  /** Synchronous, so that the keys and the visibility that follows from them reach the store in one batch. */
+  #enforce(index: UniqueIndex, keys: readonly ModelKey[], contested: Iterable<UniqueValue> = []): void {
+    this.#partition.demandOpen();
+    index.setModelKeys(keys);
+    const rivals = [...contested].flatMap((value) => index.claimants(value));
+    this.#items.judge([...this.#items.unsettled.suppressed(), ...rivals]);
+    this.#options.onBehind(this.#partition);
+  }
+
+  /** Deletes the claims of dropped keys and of unfinished builds. */
+  async #sweep(index: UniqueIndex): Promise<void> {
+    const { number } = this.#partition;
+    index.dropObsolete(index.takeChanges().keys());
+    const snapshot = this.#options.store.snapshot();
+    const cursor = snapshot.scan({ from: boundKey(number, 'q'), to: kindEnd(number, 'q') });
+    try {
+      for (;;) {
+        const records = await cursor.next(BATCH_SIZE);
+        if (records.length === 0) return;
+        index.dropObsolete(records.map(([key]) => keyText(key)));
+        await this.#yieldToFlusher();
+      }
+    } finally {
+      await cursor.close();
+      await snapshot.close();
+    }
+  }
+
+  #yieldToFlusher(): Promise<void> {
+    this.#partition.demandOpen();
+    this.#options.onBehind(this.#partition);
+    return this.#options.turn();
+  }
+}
