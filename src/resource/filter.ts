@@ -18,7 +18,7 @@ export interface Bound<T = FilterValue> {
 export type ValueFilter = { readonly path: FilterPath } & (
   | { readonly kind: 'equals'; readonly value: FilterValue }
   | { readonly kind: 'in'; readonly values: readonly FilterValue[] }
-  /** Matches only values of the bounds' JSON type. Strings compare by code point. Needs at least one bound. */
+  /** Matches only values of the bounds' JSON type. Strings compare by code point. */
   | { readonly kind: 'range'; readonly from?: Bound | undefined; readonly to?: Bound | undefined }
   | { readonly kind: 'prefix'; readonly prefix: string }
   | { readonly kind: 'type'; readonly type: 'null' | 'boolean' | 'number' | 'string' | 'array' | 'object' }

@@ -310,7 +310,10 @@ export class RegionDeployment {
       ...(operationTimeoutMs === undefined ? {} : { operationTimeoutMs }),
       ...(rangeBytesMax === undefined ? {} : { rangeBytesMax }),
       awaitsAdmission,
-      onFailed: (reason) => this.failures.push(reason),
+      onFailed: (reason) => {
+        // A crashed region's objects still receive account changes, and then find their store taken over.
+        if (!machine.isHalted) this.failures.push(reason);
+      },
     });
     const region = await opening;
     this.#nodes.set(name, { machine, region, log, store, life, isAdmitted: !awaitsAdmission });

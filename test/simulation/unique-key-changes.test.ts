@@ -43,7 +43,7 @@ async function agreedItems(deployment) {
   return first;
 }
 
-test.each(seeds(5))('regions converge and lose nothing while unique keys change, seed %i', async (seed) => {
+test.each(seeds(10))('regions converge and lose nothing while unique keys change, seed %i', async (seed) => {
   const deployment = await RegionDeployment.open({ seed, multipleWriteRegions: true });
   const { runtime, directory, names } = deployment;
   const container = () => Object.values(directory.state.containers)[0];

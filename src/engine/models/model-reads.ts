@@ -65,7 +65,7 @@ const READ_MANY_BYTES_MAX = 256 * 1024 * 1024;
 const KEYS_PER_TURN = 256;
 const NO_KEYS: EpkRange = { min: '', max: '' };
 
-/** Both operations reject with `PartitionKeyRangeGone` if a split interrupts them, and can then be repeated. */
+/** An operation that a split interrupts rejects with `PartitionKeyRangeGone`, and can be repeated. */
 export class ModelReads {
   readonly #options: ModelReadsOptions;
   readonly #turns: CooperativeScheduler;

@@ -57,7 +57,7 @@ export class ScanPage {
     this.#bytes += text.length;
   }
 
-  /** Passes entries to `take` until the page ends. Returns the last one taken, or undefined if none is left. */
+  /** Passes entries to `take` until the page ends. Returns the last one taken; undefined if none is left. */
   async fill<T>(batches: AsyncIterable<readonly T[]>, take: (entry: T) => void): Promise<T | undefined> {
     let last: T | undefined;
     for await (const batch of batches) {

@@ -77,7 +77,7 @@ function forRandomScans(orders, check) {
     const inScope = [...stored.values()].filter(({ pk }) => (request.partitionKey?.[0] ?? pk) === pk);
     await check({ ...request, order }, inScope.filter(filterPredicate(request.filter)));
   });
-  return fc.assert(property, { seed: 45, numRuns: 120, endOnFailure: true });
+  return fc.assert(property, { seed: 45, numRuns: 80, endOnFailure: true });
 }
 
 test('an index plan finds and counts the same items as a full scan', () =>

@@ -1,3 +1,4 @@
+import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,6 +25,22 @@ test('is made, used by one at a time, and used again', async () => {
   await (await second.openAccount(runtime)).close();
 });
 
+test('the format rises with the first model, and not before', async () => {
+  const data = await DataDirectory.open(disk, path);
+  const log = await data.openAccount(runtime);
+  const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
+  const initial = initialAccountState({ id: 'a', tokenSecret: 's', regions: ['A'], multipleWriteRegions: false, consistency });
+  const directory = await openEmbeddedDirectory({ runtime, log, initial, raiseFormat: () => data.raiseFormat(2) });
+  const create = (id, model) => directory.execute({ kind: 'createDatabase', id, model, timeMs: runtime.nowMs() });
+  await create('sql');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('1\n');
+  await Promise.all(['table', 'mongo'].map((api) => create(api, { api })));
+  await directory.close();
+  await log.close();
+  await (await DataDirectory.open(disk, path)).raiseFormat(1);
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('2\n');
+});
+
 test('a start that was cut short leaves nothing in the way', async () => {
   await disk.makeDirectory(path);
   await writeFile(join(path, 'format.new'), '');
@@ -31,7 +48,7 @@ test('a start that was cut short leaves nothing in the way', async () => {
   expect(await readdir(path)).toEqual(['format']);
 });
 
-test.each(['2\n', '0', '', 'one', '1.5'])('format %j is refused', async (text) => {
+test.each(['99\n', '0', '', 'one', '1.5'])('format %j is refused', async (text) => {
   await disk.makeDirectory(path);
   await writeFile(join(path, 'format'), text);
   await expect(DataDirectory.open(disk, path)).rejects.toThrow(DataDirectoryError);

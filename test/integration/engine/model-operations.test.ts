@@ -106,10 +106,10 @@ test.each([[undefined], [{}], [[{ path: ['n'] }]]])(
       const request = { order, filter: { kind: 'defined', path: ['n'] } };
       const rest = (await idsIn(a, request)).slice(10);
       const { continuation } = await a.scan({ ...request, itemCountMax: 10 });
-      const rangeIds = await directory.execute({ kind: 'beginSplit', containerRid, rangeId: '0' });
+      const [rangeId] = await directory.execute({ kind: 'beginSplit', containerRid, rangeId: '0' });
       await wait(3_000);
       expect(await idsIn(b, { ...request, continuation })).toEqual(rest);
-      const { id } = await directory.execute({ kind: 'beginMerge', containerRid, rangeIds });
+      const { id } = await directory.execute({ kind: 'beginMerge', containerRid, rangeId });
       await wait(5_000);
       expect(await idsIn(b, { ...request, continuation, rangeId: id })).toEqual(rest);
     }),
