@@ -28,8 +28,7 @@ export type ValueFilter = { readonly path: FilterPath } & (
 /** A condition that a full-text or spatial index narrows down. It is never exact. */
 export type SearchFilter = {
   readonly path: FilterPath;
-} & /** The text has any or all of the words of `text`, as analyzed in the language of the path's index. */
-(
+} /** The text has any or all of the words of `text`, as analyzed in the language of the path's index. */ & (
   | { readonly kind: 'words'; readonly text: string; readonly match: 'any' | 'all' }
   /** The GeoJSON value is within `meters` of `geometry`; 0 for intersection and containment. */
   | { readonly kind: 'near'; readonly geometry: JsonObject; readonly meters: number }

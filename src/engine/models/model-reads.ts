@@ -209,7 +209,8 @@ export class ModelReads {
     const { containers, items, forwarder, region } = this.#options;
     const { request } = call;
     const { servedBy = region } = request;
-    if (servedBy !== region && forwarder !== undefined) return (await forwarder.call(servedBy, call)) as FeedResult;
+    if (servedBy !== region && forwarder !== undefined)
+      return (await forwarder.call(servedBy, call)) as FeedResult;
     const parts: Part[] = [];
     for (const record of records) {
       const partition = await containers.partition(handle, record);

@@ -1,15 +1,31 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { EngineDeployment } from '../../../test/kit/engine-deployment.ts';
+import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import { effectivePartitionKey } from '../../resource/index.ts';
 import { compareForOrder, filterPredicate, isWithin } from '../../scan/index.ts';
 
 const path = { database: 'd', container: 'c' };
 const LONG = 'x'.repeat(210);
-const scalar = fc.constantFrom(null, true, false, -1, 0, 1, 2.5, '', 'a', 'ab', '～', '😀', `${LONG}a`, `${LONG}b`);
+const scalar = fc.constantFrom(
+  null,
+  true,
+  false,
+  -1,
+  0,
+  1,
+  2.5,
+  '',
+  'a',
+  'ab',
+  '～',
+  '😀',
+  `${LONG}a`,
+  `${LONG}b`,
+);
 const value = fc.oneof(scalar, scalar, fc.array(scalar, { maxLength: 3 }), fc.record({ x: scalar }));
 const fields = fc.record({ a: value, b: value, c: value, u: value }, { requiredKeys: [] });
-const boundOf = (values) => fc.option(fc.record({ value: values, isInclusive: fc.boolean() }), { nil: undefined, freq: 3 });
+const boundOf = (values) =>
+  fc.option(fc.record({ value: values, isInclusive: fc.boolean() }), { nil: undefined, freq: 3 });
 const paths = fc.constantFrom(['a'], ['a'], ['b'], ['c'], ['u'], ['c', null], ['c', 'x']);
 const leaf = (kind, more = {}) => fc.record({ kind: fc.constant(kind), path: paths, ...more });
 const leaves = fc.oneof(
@@ -21,15 +37,19 @@ const leaves = fc.oneof(
   leaf('defined'),
   leaf('missing'),
 );
-const combined = (terms) => fc.oneof(leaves, fc.record({ kind: fc.constantFrom('and', 'or'), terms: fc.array(terms, { maxLength: 3 }) }));
+const combined = (terms) =>
+  fc.oneof(
+    leaves,
+    fc.record({ kind: fc.constantFrom('and', 'or'), terms: fc.array(terms, { maxLength: 3 }) }),
+  );
 const requests = fc.record({
   filter: combined(combined(leaves)),
   itemCountMax: fc.constantFrom(37, 150, undefined),
   partitionKey: fc.constantFrom(undefined, undefined, ['p1']),
 });
 
-let deployment;
-let region;
+let deployment: EngineDeployment;
+let region: EngineRegion;
 const stored = new Map();
 
 function write(n, content) {
@@ -43,7 +63,10 @@ function write(n, content) {
 beforeAll(async () => {
   deployment = await EngineDeployment.open({ regions: ['A'] });
   region = deployment.region(0);
-  const composite = (order) => [{ path: '/a', order: 'ascending' }, { path: '/b', order }];
+  const composite = (order) => [
+    { path: '/a', order: 'ascending' },
+    { path: '/b', order },
+  ];
   const indexingPolicy = {
     includedPaths: [{ path: '/*' }, { path: '/a/?' }],
     excludedPaths: [{ path: '/u/*' }],
@@ -57,7 +80,7 @@ afterAll(() => deployment.close());
 
 async function scanAll(request) {
   const all = { items: [], count: 0 };
-  let continuation;
+  let continuation: string | undefined;
   do {
     const page = await region.items.scan({ path, ...request, continuation });
     all.items.push(...page.rows.map((row) => JSON.parse(row)));
@@ -80,32 +103,49 @@ function forRandomScans(orders, check) {
   return fc.assert(property, { seed: 45, numRuns: 80, endOnFailure: true });
 }
 
-test('an index plan finds and counts the same items as a full scan', () =>
-  forRandomScans(fc.constant(undefined), async (request, expected) => {
-    expect(idsOf((await scanAll(request)).items).sort()).toEqual(idsOf(expected).sort());
-    expect(await scanAll({ ...request, countOnly: true })).toEqual({ items: [], count: expected.length });
-  }), 120_000);
+test(
+  'an index plan finds and counts the same items as a full scan',
+  () =>
+    forRandomScans(fc.constant(undefined), async (request, expected) => {
+      expect(idsOf((await scanAll(request)).items).sort()).toEqual(idsOf(expected).sort());
+      expect(await scanAll({ ...request, countOnly: true })).toEqual({ items: [], count: expected.length });
+    }),
+  120_000,
+);
 
 test('an ordered scan equals a sorted full scan', () => {
   const by = (name) => fc.record({ path: fc.constant([name]), isDescending: fc.boolean() });
-  return forRandomScans(fc.oneof(fc.tuple(by('a')), fc.tuple(by('a'), by('b'))), async (request, expected) => {
-    const { items } = await scanAll(request);
-    const compare = (x, y) =>
-      request.order.reduce((order, { path: [name], isDescending }) => order || (isDescending ? -1 : 1) * compareForOrder(x[name], y[name]), 0);
-    expect(idsOf(items).sort()).toEqual(idsOf(expected).sort());
-    expect(idsOf(items)).toEqual(idsOf(items.toSorted(compare)));
-  });
+  return forRandomScans(
+    fc.oneof(fc.tuple(by('a')), fc.tuple(by('a'), by('b'))),
+    async (request, expected) => {
+      const { items } = await scanAll(request);
+      const compare = (x, y) =>
+        request.order.reduce(
+          (order, { path: [name], isDescending }) =>
+            order || (isDescending ? -1 : 1) * compareForOrder(x[name], y[name]),
+          0,
+        );
+      expect(idsOf(items).sort()).toEqual(idsOf(expected).sort());
+      expect(idsOf(items)).toEqual(idsOf(items.toSorted(compare)));
+    },
+  );
 }, 120_000);
 
 test('a scan in key order equals a full scan sorted by key', () => {
   const bound = boundOf(fc.constantFrom('i15', 'i57', '～1', '～43', '😀8'));
   const { partitionKey } = region.engine.resources.containerOf(path).definition;
   const keyOf = ({ pk, id }) => `${effectivePartitionKey(partitionKey, [pk])}/${id}`;
-  return forRandomScans(fc.record({ from: bound, to: bound, isDescending: fc.boolean() }), async (request, expected) => {
-    const { from, to, isDescending } = request.order;
-    const keys = expected.filter(({ id }) => isWithin(id, from, 1) && isWithin(id, to, -1)).map(keyOf).sort(compareForOrder);
-    expect((await scanAll(request)).items.map(keyOf)).toEqual(isDescending ? keys.reverse() : keys);
-  });
+  return forRandomScans(
+    fc.record({ from: bound, to: bound, isDescending: fc.boolean() }),
+    async (request, expected) => {
+      const { from, to, isDescending } = request.order;
+      const keys = expected
+        .filter(({ id }) => isWithin(id, from, 1) && isWithin(id, to, -1))
+        .map(keyOf)
+        .sort(compareForOrder);
+      expect((await scanAll(request)).items.map(keyOf)).toEqual(isDescending ? keys.reverse() : keys);
+    },
+  );
 }, 120_000);
 
 test('a scan reports the indexes that it uses and loads only their matches', async () => {
@@ -124,5 +164,7 @@ test('an order that would omit the items without a value is declined', async () 
 
 test('a continuation is refused in another order', async () => {
   const { continuation } = await region.items.scan({ path });
-  await expect(region.items.scan({ path, continuation, order: {} })).rejects.toMatchObject({ code: 'BadRequest' });
+  await expect(region.items.scan({ path, continuation, order: {} })).rejects.toMatchObject({
+    code: 'BadRequest',
+  });
 });

@@ -1,8 +1,8 @@
-import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { DataDirectory, DataDirectoryError } from './data-directory.ts';
 
@@ -29,9 +29,21 @@ test('the format rises with the first model, and not before', async () => {
   const data = await DataDirectory.open(disk, path);
   const log = await data.openAccount(runtime);
   const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
-  const initial = initialAccountState({ id: 'a', tokenSecret: 's', regions: ['A'], multipleWriteRegions: false, consistency });
-  const directory = await openEmbeddedDirectory({ runtime, log, initial, raiseFormat: () => data.raiseFormat(2) });
-  const create = (id, model) => directory.execute({ kind: 'createDatabase', id, model, timeMs: runtime.nowMs() });
+  const initial = initialAccountState({
+    id: 'a',
+    tokenSecret: 's',
+    regions: ['A'],
+    multipleWriteRegions: false,
+    consistency,
+  });
+  const directory = await openEmbeddedDirectory({
+    runtime,
+    log,
+    initial,
+    raiseFormat: () => data.raiseFormat(2),
+  });
+  const create = (id, model) =>
+    directory.execute({ kind: 'createDatabase', id, model, timeMs: runtime.nowMs() });
   await create('sql');
   expect(await readFile(join(path, 'format'), 'utf8')).toBe('1\n');
   await Promise.all(['table', 'mongo'].map((api) => create(api, { api })));
