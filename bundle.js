@@ -1,14 +1,35 @@
 // The second half of `npm run build`: what `orrery` runs, in a few files. Node.js takes three times as long to
 // load the five hundred modules that the compiler makes; those are for whoever measures a single one. Where a
 // module refers to a file beside it, that is in `dist/cli` too.
-import { chmod } from 'node:fs/promises';
+import { chmod, copyFile, readdir, rm } from 'node:fs/promises';
+import { isAbsolute, relative } from 'node:path';
 import { build } from 'rolldown';
 
-await build({
-  input: { main: 'src/cli/main.ts', 'script-thread': 'src/script/script-thread.ts' },
+const BUNDLED = ['@peculiar/x509', 'asn1js'];
+const isPackage = (id) => !id.startsWith('.') && !isAbsolute(id);
+const isInPackage = (file = '.') => relative('.', file).includes('node_modules');
+
+const { output } = await build({
+  input: {
+    main: 'src/cli/main.ts',
+    library: 'src/cli/library/start.ts',
+    'script-thread': 'src/script/script-thread.ts',
+  },
   platform: 'node',
-  // Packages stay what they are: some bring files of their own.
-  external: /^[^./]/,
-  output: { dir: 'dist/cli', chunkFileNames: '[name].js', sourcemap: true, comments: false },
+  // Packages stay what they are: some bring files of their own. The certificate library is the exception:
+  // every first start needs it, and it has hundreds of files.
+  external: (id, importer) => isPackage(id) && !BUNDLED.includes(id) && !isInPackage(importer),
+  output: {
+    dir: 'dist/cli',
+    chunkFileNames: '[name].js',
+    sourcemap: true,
+    comments: { legal: true, annotation: false, jsdoc: false },
+  },
 });
+// The package ships `dist/cli`, so the compiler's modules and earlier bundles must not stay there.
+for (const name of await readdir('dist/cli')) {
+  const isUsed = name.endsWith('.cjs') || output.some(({ fileName }) => fileName === name);
+  if (!isUsed) await rm(`dist/cli/${name}`, { recursive: true });
+}
+await copyFile('src/cli/library/types.d.ts', 'dist/cli/library.d.ts');
 await chmod('dist/cli/launch.cjs', 0o755);

@@ -59,15 +59,18 @@ interface Ban {
   readonly use: string;
 }
 
+/** Client-side code, which the simulator does not run. */
+const CLIENTS = ['cli/data', 'cli/library', 'cli/start-command.ts'];
+
 const BANNED: readonly Ban[] = [
   {
     text: /\b(Date\.now|performance\.now|process\.hrtime)\b|new Date\(\)/,
-    only: ['runtime'],
+    only: ['runtime', ...CLIENTS],
     use: 'Runtime.nowMs or monotonicMs',
   },
   {
     text: /(?<![.\w#])(setTimeout|setInterval|setImmediate)\(|node:timers/,
-    only: ['runtime'],
+    only: ['runtime', ...CLIENTS],
     use: 'Runtime.after or soon',
   },
   {
@@ -77,10 +80,10 @@ const BANNED: readonly Ban[] = [
   },
   {
     text: /^import (?!type ).*'node:(fs|net|tls|http|https|http2|dgram|dns|worker_threads)(\/\w+)?'/m,
-    only: ['runtime'],
+    only: ['runtime', ...CLIENTS],
     use: 'the Disk, Network and HTTP interfaces of runtime',
   },
-  { text: /'node:(child_process|cluster)'/, only: ['runtime', 'server'], use: 'runtime' },
+  { text: /'node:(child_process|cluster)'/, only: ['runtime', 'server', ...CLIENTS], use: 'runtime' },
   { text: /from 'classic-level'/, only: ['store', 'runtime/disk/file-lock.ts'], use: 'Store' },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   { text: /\bprocess\.exit\(/, only: ['cli', 'server'], use: 'an error that reaches the composition root' },
@@ -309,6 +312,7 @@ test('no dead file: each is reached from the command line, or from tests other t
     for (const { target } of byPath.get(path)?.imports ?? []) if (target !== undefined) visit(target);
   };
   visit('src/cli/main.ts');
+  visit('src/cli/library/start.ts');
   for (const file of tests) visit(file.path);
   for (const file of sources) {
     if (!file.path.endsWith('.test.ts')) continue;

@@ -1,8 +1,8 @@
-import { createHmac } from 'node:crypto';
 import { EXPLAIN_OPTIONS, endpointUrl, environment, readFlags } from '../config/index.ts';
+import { QUERY_HEADERS, SqlClient } from './data/sql-client.ts';
 import { type Explanation, explanationLines } from './explain-tree.ts';
 import { type RankedPlan, scoreQueries, type TextStatistics } from './ranked-queries.ts';
-import { messageOf, refuse, type Terminal } from './terminal.ts';
+import { CommandError, messageOf, refuse, type Terminal } from './terminal.ts';
 
 const EXPLAIN_HEADER = 'x-orrery-explain';
 const USAGE = 'usage: orrery explain DATABASE/CONTAINER QUERY [flags]';
@@ -21,8 +21,7 @@ export async function explain(argv: readonly string[], terminal: Terminal): Prom
   try {
     const scope = { partitionKey: values.partitionKey, range: values.range };
     const server = {
-      endpoint: endpointUrl(values),
-      key: values.key,
+      client: new SqlClient(endpointUrl(values), values.key),
       link: `dbs/${database}/colls/${container}`,
     };
     const all = await explainAll(server, query, scope);
@@ -51,15 +50,9 @@ function sumLine(all: readonly Explained[]): string {
   return `all ${rangeCount} ranges${queries}: ${sum('rows')} rows  ${times}`;
 }
 
-/** The server said no, or nobody answered. */
-class ExplainError extends Error {
-  override name = 'ExplainError';
-}
-
 /** A container, and how to reach it. */
 interface Server {
-  readonly endpoint: string;
-  readonly key: string;
+  readonly client: SqlClient;
   /** `dbs/d/colls/c`. */
   readonly link: string;
 }
@@ -103,8 +96,8 @@ async function explainAll(server: Server, query: string, scope: Scope): Promise<
   const asked = await ask(server, query, scope);
   if ('explanation' in asked) return [{ explanation: asked.explanation }];
   const { queryInfo, hybridSearchQueryInfo, queryRanges } = asked.plan;
-  const response = await send(server, 'pkranges', { method: 'GET' });
-  const { PartitionKeyRanges: ranges } = (await response.json()) as { PartitionKeyRanges: KeyRange[] };
+  const response = await server.client.demand({ method: 'GET', path: `${server.link}/pkranges` });
+  const { PartitionKeyRanges: ranges } = JSON.parse(response.text) as { PartitionKeyRanges: KeyRange[] };
   const concerned = ranges.filter(
     ({ id, minInclusive, maxExclusive }) =>
       (scope.range ?? id) === id &&
@@ -151,7 +144,7 @@ async function explainRanked(
 async function askRange(server: Server, query: string, scope: Scope): Promise<Reply> {
   const own = await ask(server, query.replaceAll(FILTER_PLACEHOLDER, 'true'), scope);
   if ('explanation' in own) return own;
-  throw new ExplainError(`range ${scope.range} does not answer this query by itself`);
+  throw new CommandError(`range ${scope.range} does not answer this query by itself`);
 }
 
 interface Reply {
@@ -165,61 +158,26 @@ async function ask(
   query: string,
   { partitionKey, range }: Scope,
 ): Promise<Reply | { readonly plan: ClientPlan }> {
-  const response = await send(server, 'docs', {
+  const response = await server.client.send({
+    path: `${server.link}/docs`,
     method: 'POST',
     body: JSON.stringify({ query, parameters: [] }),
     headers: {
-      'content-type': 'application/query+json',
-      'x-ms-documentdb-isquery': 'True',
-      'x-ms-documentdb-query-enablecrosspartition': 'True',
+      ...QUERY_HEADERS,
       [EXPLAIN_HEADER]: 'true',
       ...(partitionKey === undefined ? {} : { 'x-ms-documentdb-partitionkey': partitionKey }),
       ...(range === undefined ? {} : { 'x-ms-documentdb-partitionkeyrangeid': range }),
     },
   });
-  const text = await response.text();
-  const told = response.headers.get(EXPLAIN_HEADER);
-  if (response.ok && told !== null) {
+  const { text } = response;
+  const told = response.headers[EXPLAIN_HEADER];
+  if (response.status === 200 && typeof told === 'string') {
     const { Documents: rows } = JSON.parse(text) as { Documents: unknown[] };
     return { explanation: JSON.parse(decodeURIComponent(told)) as Explanation, rows };
   }
   const { message = text, additionalErrorInfo } = errorIn(text);
   if (additionalErrorInfo !== undefined) return { plan: JSON.parse(additionalErrorInfo) as ClientPlan };
-  throw new ExplainError(`the server answered ${response.status}: ${message}`);
-}
-
-/** Asks for a feed of the container: its items (`docs`) or its ranges (`pkranges`). */
-async function send(
-  { endpoint, key, link }: Server,
-  feed: 'docs' | 'pkranges',
-  init: {
-    readonly method: 'GET' | 'POST';
-    readonly body?: string;
-    readonly headers?: Record<string, string>;
-  },
-): Promise<Response> {
-  // Dated by the server's clock, so that it does not matter when this machine's is wrong.
-  const date = (await reach(endpoint, { method: 'GET' })).headers.get('date') ?? '';
-  const payload = `${init.method.toLowerCase()}\n${feed}\n${link}\n${date.toLowerCase()}\n\n`;
-  const signature = createHmac('sha256', Buffer.from(key, 'base64')).update(payload).digest('base64');
-  return reach(`${endpoint}/${link.split('/').map(encodeURIComponent).join('/')}/${feed}`, {
-    ...init,
-    headers: {
-      ...init.headers,
-      authorization: encodeURIComponent(`type=master&ver=1.0&sig=${signature}`),
-      'x-ms-date': date,
-      'x-ms-version': '2020-07-15',
-    },
-  });
-}
-
-async function reach(url: string, init: RequestInit): Promise<Response> {
-  try {
-    return await fetch(url, init);
-  } catch (error) {
-    const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-    throw new ExplainError(`no server answers at ${url} (${messageOf(cause)}); is it running there?`);
-  }
+  throw new CommandError(`the server answered ${response.status}: ${message}`);
 }
 
 /** What the body of an error says, if it is one of ours. */

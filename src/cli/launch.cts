@@ -5,4 +5,9 @@
  * its size when it is first used, which loading an ES module does: so this file is not one.
  */
 process.env.UV_THREADPOOL_SIZE ??= '16';
-void import('./main.ts');
+
+// An installed command gets no V8 flags from `npm start`, and not every system takes flags in a shebang.
+const isInstalled = __dirname.includes('node_modules') || !process.argv[1]?.endsWith('.cjs');
+if (process.argv[2] === 'start' && (isInstalled || process.platform === 'win32')) {
+  require('./server-launcher.cjs').supervise(process.argv.slice(3));
+} else void import('./main.ts');

@@ -4,15 +4,20 @@ import { CLIENT_OPTIONS, describeOptions, EXPLAIN_OPTIONS, OPTIONS } from '../co
 import { messageOf, type Terminal } from './terminal.ts';
 
 /** Promised by INTERFACE.md, and not written yet: said clearly, rather than "unknown command". */
-const LATER = ['backup', 'restore', 'export', 'import'];
+const LATER = ['backup', 'restore'];
 
 const HELP = `orrery: a globally distributed, multi-master database with the protocols of Azure Cosmos DB
 
 orrery start [flags]      run a server
-orrery status [flags]     how a running server and its replication are
+orrery status [flags]     show the regions, replication and containers of a running server
 orrery regions … [flags]  add, remove and list regions; see orrery regions --help
 orrery failover REGION    make another region the write region
 orrery fault … [flags]    inject, list and heal faults; see orrery fault --help
+orrery query DATABASE/CONTAINER QUERY
+                          print the rows of a query as a table, or as JSON lines with --json
+orrery import DATABASE/CONTAINER FILE
+orrery export DATABASE/CONTAINER --to FILE
+                          load or save items as JSON, JSON Lines or CSV; see orrery import --help
 orrery explain DATABASE/CONTAINER QUERY [flags]
                           run a page of a query and show how it was answered
 orrery split DATABASE/CONTAINER [--range ID] [flags]
@@ -38,7 +43,16 @@ const terminal: Terminal = {
 // Whoever reads what we say may go away (a closed terminal, a log's pipe): no reason for a server to end.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 
+/** Commands that answer --help themselves. */
+const DATA_COMMANDS = new Map([
+  ['query', async () => (await import('./data/query-command.ts')).query],
+  ['import', async () => (await import('./data/import-command.ts')).importItems],
+  ['export', async () => (await import('./data/export-command.ts')).exportItems],
+]);
+
 async function run(command: string | undefined, argv: readonly string[]): Promise<number> {
+  const load = DATA_COMMANDS.get(command ?? '');
+  if (load !== undefined) return (await load())(argv, terminal);
   const wantsHelp = argv.includes('--help') || argv.includes('-h');
   if (command === 'fault' && wantsHelp) {
     const { faultHelp } = await import('./fault-command.ts');
@@ -60,6 +74,9 @@ async function run(command: string | undefined, argv: readonly string[]): Promis
     return 0;
   }
   if (command === 'start') return (await import('./start-command.ts')).start(argv, terminal);
+  // Hidden: how server-launcher.cts starts the server.
+  if (command === 'supervised-start')
+    return (await import('./start-command.ts')).start(argv, terminal, process.stdin);
   if (command === 'status') return (await import('./status-command.ts')).status(argv, terminal);
   if (command === 'fault') return (await import('./fault-command.ts')).fault(argv, terminal);
   if (command === 'split') return (await import('./range-commands.ts')).split(argv, terminal);

@@ -20,7 +20,8 @@ interface Changed {
   readonly isDrained?: boolean;
 }
 
-interface Listed {
+/** A row of `GET /regions`. */
+export interface Listed {
   readonly region: string;
   readonly status: string;
   readonly role: string;
@@ -117,7 +118,8 @@ function describeChange({ region, status, isDrained }: Changed): string {
   }
 }
 
-function describeList(rows: readonly Listed[]): string[] {
+/** One aligned line for each region. */
+export function describeList(rows: readonly Listed[]): string[] {
   const width = Math.max(0, ...rows.map(({ region }) => region.length));
   return rows.map(({ region, status, role, isRunning }) => {
     const down = isRunning ? '' : '  not running';

@@ -1,27 +1,35 @@
+import { existsSync } from 'node:fs';
+import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { AssertionError } from '../base/index.ts';
+import { AssertionError, type Logger } from '../base/index.ts';
 import { environment, readOptions, type StartOptions } from '../config/index.ts';
-import type { RunningServer } from '../server/index.ts';
+import type { RunningServer, ServerConsole } from '../server/index.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
+import { welcomeLines } from './welcome.ts';
 
 /**
  * Runs `orrery start` until a signal ends it; gives the exit code: 0 after a clean stop, 1 when the server
- * cannot start, 2 for bad flags.
+ * cannot start, 2 for bad flags. It also stops when `supervisor`, a pipe from the parent process, closes.
  */
-export async function start(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const result = readOptions(argv, environment());
+export async function start(
+  argv: readonly string[],
+  terminal: Terminal,
+  supervisor?: Readable,
+): Promise<number> {
+  const result = readOptions(argv, environment(), (data) => existsSync(`${data}/account`));
   if (result.kind === 'problems') {
     refuse(terminal, argv.includes('--json'), result.problems);
     return 2;
   }
   const { options } = result;
   // From now on, so that a signal during a long recovery is not lost.
-  const stopped = firstStopSignal();
+  const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
     const { createLogger, startServer } = await import('../server/index.ts');
     const entry = fileURLToPath(new URL('main.js', import.meta.url));
-    const server = await startServer(options, { logger: createLogger(options, terminal.err), entry });
+    const logger = createLogger(options, terminal.err);
+    const server = await startServer(options, { logger, entry, seed: seederOf(options, logger) });
     announce(server, options, terminal);
     await stopped;
     await server.close();
@@ -33,21 +41,37 @@ export async function start(argv: readonly string[], terminal: Terminal): Promis
   }
 }
 
+function seederOf({ seed: path, key }: StartOptions, logger: Logger): ServerConsole['seed'] {
+  if (path === undefined) return undefined;
+  return async (endpoint) => (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, logger.warn);
+}
+
 function announce(server: RunningServer, options: StartOptions, terminal: Terminal): void {
   const { endpoint, management, apis, regions, down, readySeconds } = server;
   if (!options.json) {
     terminal.out(`orrery ready ${endpoint} (${readySeconds.toFixed(2)} s)`);
+    terminal.out(['', ...welcomeLines(server, options), ''].join('\n'));
     return;
   }
   // A line that says nothing of it means that all regions are up.
   const missing = down.length === 0 ? {} : { down };
   terminal.out(
-    JSON.stringify({ event: 'ready', endpoint, management, apis, regions, ...missing, readySeconds }),
+    JSON.stringify({
+      event: 'ready',
+      endpoint,
+      management,
+      apis,
+      regions,
+      data: server.dataPath,
+      certificate: server.certificatePath,
+      ...missing,
+      readySeconds,
+    }),
   );
 }
 
 /** Resolves at the first SIGTERM or SIGINT; the second ends the process at once. */
-function firstStopSignal(): Promise<void> {
+function firstStopSignal(supervisor?: Readable): Promise<void> {
   return new Promise((resolve) => {
     let isStopping = false;
     const stop = (): void => {
@@ -55,6 +79,7 @@ function firstStopSignal(): Promise<void> {
       isStopping = true;
       resolve();
     };
+    supervisor?.once('close', resolve).resume();
     process.on('SIGTERM', stop);
     process.on('SIGINT', stop);
   });

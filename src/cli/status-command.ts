@@ -1,6 +1,7 @@
 import { CLIENT_OPTIONS, environment, managementUrl, readFlags } from '../config/index.ts';
 import { askManagement, demandManagement, ManagementError } from './management-client.ts';
-import { refuse, type Terminal } from './terminal.ts';
+import { describeList, type Listed } from './region-command.ts';
+import { printable, refuse, type Terminal } from './terminal.ts';
 
 /** A line of `/replication`, as far as `status` looks at it. */
 interface ReplicationLine {
@@ -24,11 +25,18 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
   try {
     const ready = await askManagement(base, 'GET', '/readyz');
     const replication = await demandManagement(base, 'GET', '/replication');
+    const regions = (await demandManagement(base, 'GET', '/regions')) as Listed[];
+    // A server of an earlier version answers 404.
+    const { containers = [] } = Object((await askManagement(base, 'GET', '/overview')).body);
     if (values.json)
-      terminal.out(JSON.stringify({ ready: ready.status === 200, reason: ready.body, replication }));
+      terminal.out(
+        JSON.stringify({ ready: ready.status === 200, reason: ready.body, replication, regions, containers }),
+      );
     else {
       terminal.out(ready.status === 200 ? 'ready' : `not ready: ${JSON.stringify(ready.body)}`);
       for (const line of describeReplication(linesOf(replication))) terminal.out(line);
+      terminal.out(section('Regions', describeList(regions)));
+      terminal.out(section('Containers', describeContainers(containers)));
     }
     return ready.status === 200 ? 0 : 1;
   } catch (error) {
@@ -36,6 +44,26 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     refuse(terminal, values.json, [error.message]);
     return 1;
   }
+}
+
+function section(title: string, lines: readonly string[]): string {
+  return [`\n${title}`, ...lines.map((line) => printable(line))].join('\n  ');
+}
+
+interface ContainerLine {
+  readonly database: string;
+  readonly container: string;
+  readonly partitionKey: readonly string[];
+  readonly ranges: number;
+}
+
+function describeContainers(containers: readonly ContainerLine[]): string[] {
+  if (containers.length === 0) return ['none yet; try orrery import DATABASE/CONTAINER FILE'];
+  const nameOf = ({ database, container }: ContainerLine) => `${database}/${container}`;
+  const width = Math.max(...containers.map((one) => nameOf(one).length));
+  return containers
+    .map((one) => `${nameOf(one).padEnd(width)}  ranges ${one.ranges}  partition key ${one.partitionKey}`)
+    .sort();
 }
 
 /** The list itself, or the one list that an envelope holds. */

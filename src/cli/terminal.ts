@@ -14,3 +14,15 @@ export function refuse(terminal: Terminal, asJson: boolean, problems: readonly s
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** A command cannot go on; the message is for the user. */
+export class CommandError extends Error {
+  override name = 'CommandError';
+}
+
+/** Escapes characters as JSON does; by default the control characters, which could steer a terminal. */
+export function printable(text: string, characters = /\p{Cc}/gu): string {
+  return text.replace(characters, (found) =>
+    found === '\n' ? '\\n' : `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}

@@ -94,6 +94,12 @@ export const OPTIONS = {
     default: './.orrery',
     help: 'Folder of the durable state.',
   },
+  seed: {
+    type: 'text',
+    placeholder: 'PATH',
+    default: undefined,
+    help: 'File or folder of databases, containers and items; what is missing is created at the start.',
+  },
   restored: {
     type: 'switch',
     default: false,

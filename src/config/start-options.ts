@@ -26,6 +26,7 @@ export interface StartOptions {
     readonly names: readonly string[];
     readonly files?: { readonly cert: string; readonly key: string };
   };
+  readonly seed: string | undefined;
   readonly singleEndpoint: boolean;
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
@@ -111,6 +112,7 @@ export function readOptions(
     staleness: Object.freeze(staleness),
     given: Object.freeze([...reading.sources.keys()]),
     tls: Object.freeze(tls),
+    seed: values.seed,
     singleEndpoint: values.singleEndpoint,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,

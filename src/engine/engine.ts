@@ -161,6 +161,8 @@ export interface QueryRequest extends FeedScope {
   readonly metrics?: TraceDetail;
   /** If the named range was split or merged, its successors serve the query as if they were that range. */
   readonly followsSplits?: boolean;
+  /** The client cannot follow a query plan: the server sorts, groups and ranks over up to 64 ranges. */
+  readonly mergesRanges?: boolean;
   /** Rejects a cross-partition query, unless it names one range or filters by one partition key. */
   readonly staysInOneKey?: boolean;
 }

@@ -38,7 +38,7 @@ export function checkSameAccount(state: AccountState, options: StartOptions): vo
 /** One sentence for each given flag that has no effect. */
 export function ignoredFlags(state: AccountState, options: StartOptions): string[] {
   const stored = 'the stored account has another setting; change it with PATCH /account';
-  const reasons: Readonly<Record<string, string | false>> = {
+  const reasons: Record<string, string | false> = {
     topology: !isDeepStrictEqual(state.topology, options.topology) && stored,
     automaticFailover: state.automaticFailover !== options.automaticFailover && stored,
     staleness: state.consistency.level !== 'BoundedStaleness' && 'the level is not BoundedStaleness',
@@ -47,6 +47,9 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
     restored: options.data === undefined && 'an ephemeral server starts empty',
     tlsNames: options.tls.files !== undefined && 'the names are those of --tls-cert',
   };
+  for (const api of ['mongo', 'cassandra', 'gremlin', 'table']) {
+    reasons[`${api}Port`] = !options.apis.some((one) => one.api === api) && `--apis does not list ${api}`;
+  }
   return options.given.flatMap((name) =>
     reasons[name] ? [`${flagOf(name)} is ignored: ${reasons[name]}`] : [],
   );

@@ -72,12 +72,13 @@ describe('a start that cannot be', () => {
 });
 
 describe('a server', () => {
-  test('prints one ready line, keeps its data, and stops with 0 at either signal', async () => {
+  test('prints how to connect, keeps its data, and stops with 0 at either signal', async () => {
     const server = new ServerProcess(['--port', '0', '--data', own.data, '--regions', 'One,Two']);
     running.push(server);
     expect(await server.firstLine()).toMatch(/^orrery ready http:\/\/127\.0\.0\.1:\d+\/ \(\d+\.\d\d s\)$/);
     expect(await server.stop('SIGINT')).toEqual({ code: 0, signal: null });
-    expect(server.stdout.trim().split('\n')).toHaveLength(1);
+    for (const told of ['AccountEndpoint=http', 'Console', own.data, 'ca.pem'])
+      expect(server.stdout).toContain(told);
     expect(server.stderr).toBe('');
 
     const first = await start('--regions', 'One,Two');

@@ -148,13 +148,14 @@ export class Feeds {
     const token = request.continuation ? decodeFeedToken(seal, identity, request.continuation) : undefined;
     // More partitions are read one by one, and their tokens name only those that are left.
     if (records.length <= RANGES_MAX) checkResumption(handle, request, token, compiled.isPartOfOrder);
-    const isWhole = found.isWhole || (isServableAsOne(compiled) && request.rangeId === undefined);
+    const isMerged = request.mergesRanges === true && !isServableAcrossPartitions(compiled);
+    const isWhole = found.isWhole || isMerged || (isServableAsOne(compiled) && request.rangeId === undefined);
     const steps =
       isWhole && token === undefined && records.length <= RANGES_MAX
         ? stepOver(records, asked)
         : stepsAfter(records, token, all, asked);
     // Ranks rest on all rows: those of a range mean nothing, while nobody but us knows those of a key.
-    const isPart = steps.length > 1 || (compiled.tree.isRanked && partitionKey === undefined);
+    const isPart = steps.length > 1 || (compiled.tree.isRanked && partitionKey === undefined && !isMerged);
     if (isPart && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
     // A token of another key range, which the client took for this one.

@@ -51,6 +51,7 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route, service } = exchange;
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec };
   if (asksForEver(request)) query.followsSplits = true;
+  if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
   const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
   const wantsFirstForm = !wantsIndexes && isSet(request, 'x-ms-cosmos-populateindexmetrics');

@@ -1,0 +1,26 @@
+# A development server: docker compose up --wait
+services:
+  orrery:
+    build: .
+    environment:
+      ORRERY_TLS_NAMES: orrery,host.docker.internal
+      # The regional ports are published below, so clients can choose their region.
+      ORRERY_SINGLE_ENDPOINT: "false"
+    # On loopback only, because the default key is public.
+    ports:
+      - "127.0.0.1:8081-8090:8081-8090" # SQL, its regions, console and management
+      - "127.0.0.1:8901:8901" # Gremlin
+      - "127.0.0.1:8902:8902" # Table
+      - "127.0.0.1:10255:10255" # MongoDB
+      - "127.0.0.1:10350:10350" # Cassandra
+    volumes:
+      - data:/data
+    healthcheck:
+      test: ["CMD", "orrery", "status"]
+      interval: 5s
+      timeout: 5s
+      start_period: 60s
+    stop_grace_period: 20s
+
+volumes:
+  data:

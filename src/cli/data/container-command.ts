@@ -1,0 +1,87 @@
+/** What `query`, `import` and `export` share: their first argument, finding the server, and errors. */
+import {
+  DATA_OPTIONS,
+  describeOptions,
+  endpointUrl,
+  environment,
+  managementUrl,
+  type OptionTable,
+  readFlags,
+  type Values,
+} from '../../config/index.ts';
+import { demandManagement } from '../management-client.ts';
+import { CommandError, messageOf, refuse, type Terminal } from '../terminal.ts';
+import { SqlClient } from './sql-client.ts';
+
+export interface Invocation<T extends OptionTable> {
+  readonly client: SqlClient;
+  readonly database: string;
+  readonly container: string;
+  /** `dbs/d/colls/c`. */
+  readonly link: string;
+  /** The argument after the container; empty if the command takes none. */
+  readonly argument: string;
+  readonly values: Values<T>;
+  readonly json: boolean;
+  readonly terminal: Terminal;
+}
+
+interface Definition<T extends OptionTable> {
+  readonly usage: string;
+  readonly options: T;
+  readonly takesArgument: boolean;
+  readonly run: (invocation: Invocation<T>) => Promise<number>;
+}
+
+/** Makes a command whose first argument is DATABASE/CONTAINER. The command resolves to its exit code. */
+export function containerCommand<T extends OptionTable>({
+  usage,
+  options,
+  takesArgument,
+  run,
+}: Definition<T>): (argv: readonly string[], terminal: Terminal) => Promise<number> {
+  const table = { ...options, ...DATA_OPTIONS };
+  return async (argv, terminal) => {
+    if (argv.includes('--help') || argv.includes('-h')) {
+      terminal.out(`${usage}\n\n${describeOptions(table)}`);
+      return 0;
+    }
+    const { values, positionals, problems } = readFlags<typeof DATA_OPTIONS>(table, argv, environment());
+    const { json } = values;
+    const [place = '', argument = ''] = positionals;
+    const [, database = '', container = ''] = /^([^/]+)\/([^/]+)$/.exec(place) ?? [];
+    const isComplete = database !== '' && positionals.length === (takesArgument ? 2 : 1);
+    if (!isComplete || problems.length > 0) {
+      refuse(terminal, json, isComplete ? problems : [...problems, `usage: ${usage}`]);
+      return 2;
+    }
+    try {
+      const client = new SqlClient(await findEndpoint(values), values.key);
+      const link = `dbs/${database}/colls/${container}`;
+      return await run({
+        client,
+        database,
+        container,
+        link,
+        argument,
+        values: values as unknown as Values<T>,
+        json,
+        terminal,
+      });
+    } catch (error) {
+      // The reader of the output has seen enough, as `head` does.
+      if (Object(error).code === 'EPIPE') return 0;
+      refuse(terminal, json, [messageOf(error)]);
+      return 1;
+    }
+  };
+}
+
+async function findEndpoint(values: Values<typeof DATA_OPTIONS>): Promise<string> {
+  if (values.endpoint !== undefined || values.management === undefined) return endpointUrl(values);
+  const base = managementUrl(values);
+  const { globalPort } = (await demandManagement(base, 'GET', '/overview')) as { globalPort: number | null };
+  if (globalPort === null) throw new CommandError(`${base} names no SQL endpoint; give --endpoint`);
+  const { protocol, hostname } = new URL(base);
+  return `${protocol}//${hostname}:${globalPort}`;
+}

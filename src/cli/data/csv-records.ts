@@ -1,0 +1,78 @@
+/** CSV records with their line numbers. Each is parsed alone, so that a stray quote spoils only one. */
+import { CsvError, parse } from 'csv-parse/sync';
+import type { Located } from './text-file.ts';
+
+export interface Cell {
+  readonly text: string;
+  readonly isQuoted: boolean;
+}
+
+export interface CsvRecord {
+  readonly line: number;
+  /** Undefined when the record's quotes do not match. */
+  readonly cells: readonly Cell[] | undefined;
+}
+
+/** No item is larger, so a quote that is still open by then is a stray one. */
+const RECORD_CHARACTERS_MAX = 2 << 20;
+
+/** The records that have content. After a malformed one, reading continues in the line below its first. */
+export function* csvRecords(lines: Generator<Located>, delimiter: string): Generator<CsvRecord> {
+  const unread: Located[] = [];
+  const next = (): Located | undefined => unread.pop() ?? lines.next().value;
+  try {
+    for (let first = next(); first !== undefined; first = next()) {
+      const cells = parseRecord(first.text, delimiter) ?? parseMultiline(first.text, delimiter, next, unread);
+      if (cells === undefined || cells.some(({ text }) => text !== '')) yield { line: first.line, cells };
+    }
+  } finally {
+    lines.return(undefined);
+  }
+}
+
+/** Adds lines until the quotes match; puts them on `unread` if that gives no record. */
+function parseMultiline(
+  start: string,
+  delimiter: string,
+  next: () => Located | undefined,
+  unread: Located[],
+): Cell[] | undefined {
+  const taken: Located[] = [];
+  let text = start;
+  for (let isOpen = hasOddQuotes(start); isOpen && text.length < RECORD_CHARACTERS_MAX; ) {
+    const line = next();
+    if (line === undefined) break;
+    taken.push(line);
+    text += line.text;
+    isOpen = !hasOddQuotes(line.text);
+  }
+  const cells = parseRecord(text, delimiter);
+  if (cells === undefined) for (const line of taken.reverse()) unread.push(line);
+  return cells;
+}
+
+function hasOddQuotes(text: string): boolean {
+  return text.split('"').length % 2 === 0;
+}
+
+function parseRecord(text: string, delimiter: string, isRelaxed = false): Cell[] | undefined {
+  // Setting up a parser takes longer than importing the row.
+  if (!text.includes('"'))
+    return text.split(delimiter).map((cell) => ({ text: cell.trim(), isQuoted: false }));
+  const cells: Cell[] = [];
+  try {
+    const records = parse(text, {
+      delimiter,
+      trim: true,
+      relax_quotes: isRelaxed,
+      cast: (cell, { quoting }) => cells.push({ text: cell, isQuoted: quoting }),
+    });
+    return records.length === 1 ? cells : undefined;
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    // A quote inside an unquoted cell, as in: 5" disk.
+    return error.code === 'INVALID_OPENING_QUOTE' && !isRelaxed
+      ? parseRecord(text, delimiter, true)
+      : undefined;
+  }
+}

@@ -1,0 +1,65 @@
+/** Turns pages of JSON rows into the text of a file. */
+import { appendFile, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { stringify } from 'csv-stringify/sync';
+import type { Json } from '../../base/index.ts';
+import { escapeFormula } from './csv-values.ts';
+import type { Format } from './item-rows.ts';
+import { TextFile } from './text-file.ts';
+
+type Pages = AsyncIterable<readonly string[]>;
+
+/** The five properties that the server appends to every item. */
+const SYSTEM_PROPERTIES = /(?:,"_(?:rid|self|etag|attachments|ts)":(?:"(?:[^"\\]|\\.)*"|\d+)){5}\}$/;
+
+/** Works on the text, so that large numbers keep their digits. */
+export function withoutSystemProperties(json: string): string {
+  return json.replace(SYSTEM_PROPERTIES, '}');
+}
+
+/** The file in pieces. `delimiter` is for CSV. */
+export async function* formatItems(pages: Pages, format: Format, delimiter = ','): AsyncGenerator<string> {
+  if (format === 'csv') return yield* csv(pages, delimiter);
+  let isFirst = true;
+  for await (const rows of pages) {
+    if (rows.length === 0) continue;
+    yield format === 'jsonl' ? `${rows.join('\n')}\n` : `${isFirst ? '[' : ','}\n${rows.join(',\n')}`;
+    isFirst = false;
+  }
+  if (format === 'json') yield isFirst ? '[]\n' : '\n]\n';
+}
+
+/** The header needs the properties of all items, so the pages wait in a temporary file, one in each line. */
+async function* csv(pages: Pages, delimiter: string): AsyncGenerator<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'orrery-export-'));
+  try {
+    const spool = join(folder, 'pages');
+    const names = new Set(['id']);
+    for await (const rows of pages) {
+      for (const name of rows.flatMap((row) => Object.keys(JSON.parse(row)))) names.add(name);
+      await appendFile(spool, `[${rows.join(',')}]\n`);
+    }
+    const options = { delimiter, record_delimiter: 'windows', quoted_match: /[\r\n;]|^\s|\s$/ };
+    // Excel reads UTF-8 only after a byte order mark.
+    yield `\ufeff${stringify([Array.from(names, escapeFormula)], options)}`;
+    for (const { text } of new TextFile(spool, 'utf-8').lines()) {
+      const records = (JSON.parse(text) as object[]).map((item) => {
+        const values = new Map(Object.entries(item));
+        return Array.from(names, (name) => ({ value: values.get(name) }));
+      });
+      yield stringify(records, {
+        ...options,
+        cast: { object: ({ value }) => cellOf(value as Json | undefined) },
+      });
+    }
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/** Text is always quoted, which tells `"42"` from `42` at import. */
+function cellOf(value: Json | undefined): { value: string; quoted?: true; quoted_empty?: true } {
+  if (typeof value === 'string') return { value: escapeFormula(value), quoted: true, quoted_empty: true };
+  return { value: value === undefined ? '' : JSON.stringify(value) };
+}

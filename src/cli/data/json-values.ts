@@ -1,0 +1,106 @@
+/**
+ * Cuts JSON text into its top-level values, or the elements of its top-level array, without parsing them.
+ * Unlike a streaming parser it continues after a malformed value, and numbers keep all their digits.
+ */
+import { CommandError } from '../terminal.ts';
+import { type Located, ROW_CHARACTERS_MAX } from './text-file.ts';
+
+/** @throws CommandError after the last value when the array is not closed. */
+export function* jsonValues(chunks: Iterable<string>): Generator<Located> {
+  const splitter = new Splitter();
+  for (const chunk of chunks) yield* splitter.read(chunk);
+  yield* splitter.end();
+}
+
+/** The JSON texts of the rows in a page of a feed. */
+export function rowsOfPage(page: string): string[] {
+  const array = page.slice(page.indexOf('[', page.indexOf('"Documents"')), page.lastIndexOf(']') + 1);
+  return Array.from(jsonValues([array]), ({ text }) => text);
+}
+
+class Splitter {
+  readonly #done: Located[] = [];
+  /** The brackets that are open within the current value. */
+  readonly #open: string[] = [];
+  #value: { line: number; column: number; text: string; from: number } | undefined;
+  #line = 1;
+  #column = 0;
+  /** The last character outside strings that was not white space. */
+  #previous = '';
+  #isInArray = false;
+  #isInString = false;
+  #isEscaped = false;
+
+  read(chunk: string): Located[] {
+    for (let at = 0; at < chunk.length; at++, this.#column++) {
+      const character = chunk.charAt(at);
+      if (character === '\n') this.#nextLine(chunk, at);
+      else if (this.#isInString) {
+        this.#isInString = this.#isEscaped || character !== '"';
+        this.#isEscaped = !this.#isEscaped && character === '\\';
+      } else if (character > ' ') {
+        this.#take(character, chunk, at);
+        this.#previous = character;
+      }
+    }
+    const value = this.#value;
+    if (value !== undefined) {
+      value.text += chunk.slice(value.from);
+      value.from = 0;
+      if (value.text.length > ROW_CHARACTERS_MAX)
+        throw new CommandError(`the value in line ${value.line} is longer than 16 MB`);
+    }
+    return this.#done.splice(0);
+  }
+
+  *end(): Generator<Located> {
+    this.#finish('', 0);
+    yield* this.#done;
+    if (this.#isInArray) throw new CommandError(`the file ends in line ${this.#line}, inside its array`);
+  }
+
+  #nextLine(chunk: string, at: number): void {
+    this.#line++;
+    this.#column = -1;
+    // A string cannot span lines, so a missing quote spoils only one.
+    this.#isInString = false;
+    this.#isEscaped = false;
+    if (this.#open.length === 0) this.#finish(chunk, at);
+  }
+
+  #take(character: string, chunk: string, at: number): void {
+    if (character === '{' && this.#startsNextValue()) this.#finish(chunk, at);
+    if (this.#open.length === 0 && this.#takeSeparator(character)) {
+      this.#finish(chunk, at);
+      return;
+    }
+    this.#value ??= { line: this.#line, column: this.#column, text: '', from: at };
+    if (character === '"') this.#isInString = true;
+    else if (character === '{' || character === '[') this.#open.push(character);
+    else if (character === '}' || character === ']') {
+      // A closing brace also ends the arrays that were left open inside its object.
+      const opener = this.#open.lastIndexOf(character === '}' ? '{' : '[');
+      if (opener >= 0) this.#open.length = opener;
+      if (this.#open.length === 0) this.#finish(chunk, at + 1);
+    }
+  }
+
+  #takeSeparator(character: string): boolean {
+    if (character !== (this.#isInArray ? ']' : '[')) return character === ',';
+    this.#isInArray = !this.#isInArray;
+    return true;
+  }
+
+  /** An object where a name is due, indented like the current value: that value lacks its closing brace. */
+  #startsNextValue(): boolean {
+    return this.#open.at(-1) === '{' && this.#previous !== ':' && this.#column <= (this.#value?.column ?? 0);
+  }
+
+  #finish(chunk: string, end: number): void {
+    if (this.#value === undefined) return;
+    const { line, text, from } = this.#value;
+    this.#done.push({ line, text: text + chunk.slice(from, end) });
+    this.#value = undefined;
+    this.#open.length = 0;
+  }
+}

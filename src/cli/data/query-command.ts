@@ -1,0 +1,70 @@
+import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { EXPLAIN_OPTIONS } from '../../config/index.ts';
+import { printable } from '../terminal.ts';
+import { containerCommand } from './container-command.ts';
+import { withoutSystemProperties } from './export-formats.ts';
+import { rowsOfPage } from './json-values.ts';
+import { counted, writeOut } from './output.ts';
+import { QUERY_HEADERS, type SqlClient } from './sql-client.ts';
+
+/** Longer cells are printed whole, but do not widen their column. */
+const COLUMN_CHARACTERS_MAX = 48;
+
+/** `orrery query`: prints each page as it arrives. */
+export const query = containerCommand({
+  usage: 'orrery query DATABASE/CONTAINER "SELECT …" [flags]',
+  options: { partitionKey: EXPLAIN_OPTIONS.partitionKey },
+  takesArgument: true,
+  async run({ client, link, argument, values, json }) {
+    const widths = new Map<string, number>();
+    let count = 0;
+    for await (const rows of queryPages(client, link, argument, values.partitionKey)) {
+      count += rows.length;
+      await writeOut(`${(json ? rows : tableLines(rows, widths)).join('\n')}\n`);
+    }
+    if (!json) await writeOut(`(${counted(count, 'row')})\n`);
+    return 0;
+  },
+});
+
+/** The rows of a query over all ranges, as JSON texts, in pages that are not empty. */
+export async function* queryPages(
+  client: SqlClient,
+  link: string,
+  text: string,
+  partitionKey?: string,
+): AsyncGenerator<string[]> {
+  const headers: Record<string, string> = { ...QUERY_HEADERS, 'x-orrery-merge-ranges': 'true' };
+  if (partitionKey !== undefined)
+    headers['x-ms-documentdb-partitionkey'] = printable(partitionKey, /[^ -~]/g);
+  const body = JSON.stringify({ query: text });
+  for await (const page of client.pages({ method: 'POST', path: `${link}/docs`, headers, body })) {
+    const rows = rowsOfPage(page);
+    if (rows.length > 0) yield rows;
+  }
+}
+
+/** `widths` has the columns of earlier pages. The heading is repeated when a page changes them. */
+function tableLines(texts: readonly string[], widths: Map<string, number>): string[] {
+  const rows = texts.map(cellsOf);
+  let hasChanged = false;
+  for (const [name, cell] of rows.flatMap((row) => [...row])) {
+    const width = Math.max(name.length, Math.min(cell.length, COLUMN_CHARACTERS_MAX));
+    if (width <= (widths.get(name) ?? -1)) continue;
+    widths.set(name, width);
+    hasChanged = true;
+  }
+  const line = (cellOf: (name: string, width: number) => string) =>
+    Array.from(widths, ([name, width]) => cellOf(name, width).padEnd(width))
+      .join('  ')
+      .trimEnd();
+  const heading = hasChanged ? [line((name) => name), line((_, width) => '-'.repeat(width))] : [];
+  return [...heading, ...rows.map((row) => line((name) => row.get(name) ?? ''))];
+}
+
+function cellsOf(text: string): Map<string, string> {
+  const value: Json = JSON.parse(withoutSystemProperties(text));
+  const row: JsonObject = isJsonObject(value) ? value : { value };
+  const show = (cell: Json | undefined) => printable(typeof cell === 'string' ? cell : JSON.stringify(cell));
+  return new Map(Object.entries(row).map(([name, cell]) => [show(name), show(cell)]));
+}

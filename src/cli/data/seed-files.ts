@@ -1,0 +1,105 @@
+/** Reads what a seed file or folder declares; docs/data.md describes both. */
+import { readdirSync, statSync } from 'node:fs';
+import { basename, dirname, join, parse, resolve } from 'node:path';
+import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { CommandError, messageOf } from '../terminal.ts';
+import { formatOf } from './item-rows.ts';
+import { TextFile } from './text-file.ts';
+
+export interface SeedDatabase {
+  readonly id: string;
+  readonly throughput?: number;
+  readonly containers: readonly SeedContainer[];
+}
+
+/** Any other property belongs to the container's definition in the SQL API. */
+export interface SeedContainer {
+  readonly id: string;
+  readonly partitionKey?: Json;
+  readonly throughput?: number;
+  /** The items, or the path of their file. */
+  readonly items?: readonly Json[] | string;
+}
+
+type Named = JsonObject & { readonly id: string };
+
+const DEFINITION = '.container.json';
+const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
+
+/** A container may be listed more than once; its first entry defines it. */
+export function readSeed(path: string): SeedDatabase[] {
+  if (!isFolder(path)) return readManifest(path);
+  const entries = entriesOf(path);
+  const files = entries.filter((entry) => formatOf(entry) !== undefined && !isFolder(entry));
+  const manifests = files.filter(isManifest);
+  const declared = manifests.flatMap(readManifest);
+  const used = declared.flatMap(({ containers }) => containers.map(({ items }) => items));
+  const stray = files.find((file) => !manifests.includes(file) && !used.includes(resolve(file)));
+  if (stray !== undefined)
+    throw new CommandError(
+      `${stray} belongs to no database; move it to ${join(path, 'DATABASE', basename(stray))}`,
+    );
+  return [...declared, ...entries.filter(isFolder).map(readDatabaseFolder)];
+}
+
+function isFolder(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+}
+
+function entriesOf(folder: string): string[] {
+  const visible = readdirSync(folder).filter((name) => !name.startsWith('.'));
+  return visible.sort().map((name) => join(folder, name));
+}
+
+function isManifest(path: string): boolean {
+  const [start = ''] = new TextFile(path).chunks();
+  return formatOf(path) === 'json' && /^\s*\{.*"databases"\s*:/s.test(start);
+}
+
+function readDatabaseFolder(folder: string): SeedDatabase {
+  const entries = entriesOf(folder);
+  const nested = entries.find(isFolder);
+  if (nested !== undefined)
+    throw new CommandError(`${nested} is a folder; the items of a container belong in ${nested}.json`);
+  const definitions = entries.filter((path) => path.endsWith(DEFINITION));
+  const itemFiles = entries.filter((path) => formatOf(path) !== undefined && !definitions.includes(path));
+  const containers = [
+    ...definitions.map((path) => containerOf({ ...readObject(path), id: basename(path, DEFINITION) }, path)),
+    ...itemFiles.map((path) => ({ id: parse(path).name, items: path })),
+  ];
+  return { id: basename(folder), containers };
+}
+
+function readManifest(path: string): SeedDatabase[] {
+  return namedObjects(readObject(path).databases, path).map((database) => {
+    const unknown = Object.keys(database).find((name) => !['id', 'throughput', 'containers'].includes(name));
+    if (unknown !== undefined)
+      throw new CommandError(`${path}: a database has no '${unknown}'; write ${SHAPE}`);
+    const containers = namedObjects(database.containers ?? [], path).map((one) => containerOf(one, path));
+    return { ...database, containers };
+  });
+}
+
+function containerOf(container: Named, path: string): SeedContainer {
+  const { items = [] } = container;
+  if (typeof items === 'string') return { ...container, items: resolve(dirname(path), items) };
+  if (Array.isArray(items)) return { ...container, items };
+  throw new CommandError(`${path}: the items of '${container.id}' must be an array or the name of a file`);
+}
+
+function namedObjects(list: Json | undefined, path: string): Named[] {
+  if (Array.isArray(list) && list.every((one) => isJsonObject(one) && typeof one.id === 'string'))
+    return list as Named[];
+  throw new CommandError(`${path} must look like ${SHAPE}`);
+}
+
+function readObject(path: string): JsonObject {
+  const text = [...new TextFile(path).chunks()].join('');
+  try {
+    return Object(JSON.parse(text));
+  } catch (error) {
+    const offset = /position (\d+)/.exec(messageOf(error))?.[1];
+    const place = offset === undefined ? '' : ` in line ${text.slice(0, Number(offset)).split('\n').length}`;
+    throw new CommandError(`${path} is not valid JSON${place}: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,61 @@
+/** The public types of the package. This file is shipped as it is, so it imports nothing. */
+
+/** The flags of `orrery start` in camel case. Ports are free ones and data is ephemeral unless given. */
+export interface StartOptions {
+  regions?: readonly string[] | string;
+  write?: 'multi' | 'single';
+  consistency?: 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
+  apis?: readonly ('sql' | keyof Apis)[] | string;
+  /** A file or folder of databases, containers and items. */
+  seed?: string;
+  strict?: boolean;
+  data?: string;
+  port?: number;
+  host?: string;
+  key?: string;
+  latency?: 'none' | 'real' | number;
+  isolation?: 'none' | 'process';
+  logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent';
+  [flag: string]: string | number | boolean | readonly (string | number)[] | undefined;
+}
+
+/** What connects a client to each API that listens. */
+export interface Apis {
+  mongo?: string;
+  cassandra?: { contactPoint: string; localDataCenter: string; username: string; password: string };
+  gremlin?: string;
+  table?: string;
+}
+
+export type Fault =
+  | { kind: 'isolate' | 'pause'; region: string }
+  | { kind: 'skew'; region: string; ms: number }
+  | { kind: 'drift'; region: string; ppm: number }
+  | { kind: 'cut'; from: string; to: string; direction?: 'both' | 'one' }
+  | { kind: 'delay'; from: string; to: string; ms: number; jitterMs?: number }
+  | { kind: 'duplicate' | 'reorder'; from: string; to: string; probability: number }
+  | { kind: 'throttle'; from: string; to: string; entriesPerSecond: number };
+
+/** A running server. */
+export interface Orrery {
+  /** The global endpoint of the SQL API. */
+  readonly endpoint: string;
+  readonly key: string;
+  readonly connectionString: string;
+  readonly apis: Apis;
+  readonly regions: readonly { readonly name: string; readonly endpoint: string; readonly apis: Apis }[];
+  readonly management: string;
+  /** The path of the certificate that HTTPS clients have to trust. */
+  readonly certificate: string;
+  /** Injects a fault, which lasts until it is healed. */
+  fault(fault: Fault): Promise<{ readonly id: string; heal(): Promise<void> }>;
+  /** Heals all faults and waits until the regions have converged; rejects after 30 s unless told. */
+  quiesce(options?: { timeoutMs?: number }): Promise<void>;
+  /** Heals all faults, deletes all databases and loads the seed again. */
+  reset(): Promise<void>;
+  /** Stops the server and deletes ephemeral data. May be called more than once. */
+  stop(): Promise<void>;
+}
+
+/** Starts a server in a child process, which ends with this process. Rejects with the server's message. */
+export function start(options?: StartOptions): Promise<Orrery>;

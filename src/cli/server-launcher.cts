@@ -1,0 +1,34 @@
+/** Runs the server in a child process, with the settings that Node.js accepts only when it starts. */
+import type { ChildProcess } from 'node:child_process';
+
+const { spawn }: typeof import('node:child_process') = require('node:child_process');
+
+/** The same as in `npm start`; docs/operating.md gives the reasons. */
+const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=4'];
+
+/** The child stops when its standard input closes, so it never outlives this process. */
+function spawnServer(
+  flags: readonly string[],
+  env: NodeJS.ProcessEnv,
+  output: 'pipe' | 'inherit',
+  nodeFlags: readonly string[] = [],
+): ChildProcess {
+  const args = [...V8_FLAGS, ...nodeFlags, require.resolve('./launch.cjs'), 'supervised-start', ...flags];
+  const child = spawn(process.execPath, args, {
+    // On Windows, libuv sees this variable only if the process starts with it.
+    env: { UV_THREADPOOL_SIZE: '16', ...env },
+    stdio: ['pipe', output, output],
+  });
+  child.stdin?.on('error', () => undefined);
+  return child;
+}
+
+/** `orrery start` in a child process. The first signal stops it gracefully, the second kills it. */
+function supervise(flags: readonly string[]): void {
+  const child = spawnServer(flags, process.env, 'inherit', process.execArgv);
+  const stop = () => (child.stdin?.writableEnded ? child.kill('SIGKILL') : child.stdin?.end());
+  process.on('SIGINT', stop).on('SIGTERM', stop);
+  child.once('exit', (code) => process.exit(code ?? 1));
+}
+
+module.exports = { spawnServer, supervise };

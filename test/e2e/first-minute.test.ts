@@ -1,0 +1,148 @@
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream';
+import { connect as connectTls } from 'node:tls';
+import { start } from 'orrery';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { LAUNCH, manage, ServerProcess } from './kit/server-process.ts';
+import { SqlClient } from './kit/sql-client.ts';
+
+const folder = await mkdtemp(join(tmpdir(), 'orrery-first-'));
+const seed = join(folder, 'seed');
+let db: Awaited<ReturnType<typeof start>>;
+
+async function save(name, content) {
+  const path = join(folder, name);
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, content);
+  return path;
+}
+
+function orrery(server, ...words) {
+  return new Promise((resolve) => {
+    execFile(
+      process.execPath,
+      [LAUNCH, ...words, '--management', server.management],
+      (error, stdout, stderr) => resolve({ code: error?.code ?? 0, stdout, stderr }),
+    );
+  });
+}
+
+async function rows(server, container, query) {
+  const { stdout, stderr } = await orrery(server, 'query', container, query, '--json');
+  expect(stderr).toBe('');
+  return stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+}
+
+async function locations(endpoint) {
+  const client = new SqlClient(endpoint);
+  const { text } = await client.ask('GET', '/').finally(() => client.close());
+  return JSON.parse(text).readableLocations.map((one) => one.databaseAccountEndpoint);
+}
+
+async function expectHandshake(endpoint, ca) {
+  const socket = connectTls({
+    host: '127.0.0.1',
+    port: Number(new URL(endpoint).port),
+    servername: 'cosmos',
+    ca,
+  });
+  await once(socket, 'secureConnect');
+  expect(socket.authorized).toBe(true);
+  socket.destroy();
+}
+
+beforeAll(async () => {
+  await save('seed/shop/orders.container.json', '{"partitionKey":"/customer","throughput":30000}');
+  await save('seed/shop/orders.csv', 'id,customer,total\n1,ada,5\n');
+  db = await start({ regions: ['One', 'Two'], seed, tlsNames: ['cosmos'] });
+});
+
+afterAll(async () => {
+  await db?.stop();
+  await rm(folder, { recursive: true });
+});
+
+test('the probes need no signature, and the certificate is valid for --tls-names', async () => {
+  for (const path of ['ready', 'alive']) expect((await fetch(db.endpoint + path)).status).toBe(200);
+  await expectHandshake(db.endpoint, await (await fetch(`${db.endpoint}_explorer/emulator.pem`)).text());
+});
+
+test('behind a mapped port every region is announced at that port', async () => {
+  const tunnel = createServer((socket) => {
+    pipeline(socket, connect(Number(new URL(db.endpoint).port), '127.0.0.1'), socket, () => undefined);
+  });
+  await once(tunnel.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void tunnel.close());
+  const mapped = `http://127.0.0.1:${tunnel.address().port}/`;
+  expect(await locations(mapped)).toEqual([mapped, mapped]);
+  expect(await locations(db.endpoint)).toEqual(db.regions.map(({ endpoint }) => endpoint));
+});
+
+test('import, query over several ranges, export, status and reset', async () => {
+  const totals = Array.from({ length: 1100 }, (_, n) => n);
+  const lines = totals.map((n) => JSON.stringify({ id: `n${n}`, customer: `c${n % 50}`, total: n }));
+  const file = await save('more.jsonl', ['{"id":true,"customer":"x"}', '{', ...lines].join('\n'));
+  const imported = await orrery(db, 'import', 'shop/orders', file);
+  expect(imported).toMatchObject({ code: 1, stdout: 'imported 1100 items; 2 rows failed\n' });
+  for (const line of ['line 1: ', 'line 2: ']) expect(imported.stderr).toContain(line);
+  const sorted = 'SELECT VALUE c.total FROM c WHERE c.id != "1" ORDER BY c.total';
+  expect(await rows(db, 'shop/orders', sorted)).toEqual(totals);
+  const table = await orrery(db, 'query', 'shop/orders', 'SELECT COUNT(1) AS n FROM c');
+  expect(table.stdout).toBe('n\n----\n1101\n(1 row)\n');
+  await orrery(db, 'export', 'shop/orders', '--to', file);
+  const exported = (await readFile(file, 'utf8')).trim().split('\n');
+  expect(exported.sort()).toEqual(['{"id":"1","customer":"ada","total":5}', ...lines].sort());
+  expect((await orrery(db, 'status')).stdout).toMatch(/Regions\n {2}One.*shop\/orders {2}ranges [2-9]/s);
+  await db.reset();
+  expect(await rows(db, 'shop/orders', 'SELECT VALUE c.id FROM c')).toEqual(['1']);
+});
+
+test('a second start needs no flags, names ignored ones, and its seed changes nothing', async () => {
+  const data = join(folder, 'data');
+  const first = await start({ data, seed, regions: ['Solo'], write: 'single', consistency: 'Strong' });
+  onTestFinished(() => first.stop());
+  await orrery(first, 'import', 'shop/orders', await save('edit.csv', 'id,customer,total\n1,ada,6\n'));
+  await first.stop();
+  expect(await readFile(join(data, '.gitignore'), 'utf8')).toBe('*\n');
+  const { server, ready } = await ServerProcess.start('--data', data, '--seed', seed, '--topology', 'chain');
+  onTestFinished(() => server.stop());
+  expect(ready.regions.map(({ name }) => name)).toEqual(['Solo']);
+  expect(JSON.stringify(await manage(ready, 'GET', '/account'))).toContain('Strong');
+  expect(await rows(ready, 'shop/orders', 'SELECT VALUE c.total FROM c')).toEqual([6]);
+  expect(JSON.parse(server.stderr)).toMatchObject({
+    level: 'warn',
+    msg: expect.stringContaining('--topology is ignored'),
+  });
+});
+
+test("a certificate of one's own and a single endpoint, with process isolation", async () => {
+  const pem = (name) => readFile(join(dirname(db.certificate), name), 'utf8');
+  const both = await save('both.pem', (await pem('server-key.pem')) + (await pem('server.pem')));
+  const own = await start({
+    regions: ['One'],
+    isolation: 'process',
+    singleEndpoint: true,
+    tlsCert: both,
+    tlsKey: both,
+  });
+  onTestFinished(() => own.stop());
+  await expectHandshake(own.endpoint, await pem('ca.pem'));
+  expect(await (await fetch(`${own.endpoint}_explorer/emulator.pem`)).text()).toBe(await pem('server.pem'));
+  expect(await locations(own.endpoint)).toEqual([own.endpoint]);
+});
+
+test('start() rejects with what is wrong', async () => {
+  await expect(start({ region: 'One' })).rejects.toThrow('unknown flag --region');
+  await save('bad/shop/orders.jsonl', '{"id":"1"}\n{\n');
+  await expect(start({ regions: ['One'], seed: join(folder, 'bad') })).rejects.toThrow(
+    'orders.jsonl, line 2',
+  );
+});
