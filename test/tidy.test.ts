@@ -22,7 +22,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['server', 'config'],
   server: ORDER.slice(ORDER.indexOf('server') + 1),
   config: ['account'],
-  api: ['engine', 'account', 'replication', 'sql', 'scan', 'resource', 'causality', 'runtime'],
+  api: ['engine', 'account', 'replication', 'sql', 'scan', 'index', 'resource', 'causality', 'runtime'],
   engine: [
     'account',
     'partition',

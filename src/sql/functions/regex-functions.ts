@@ -1,5 +1,5 @@
 import { RE2JS, RE2JSException } from 're2js';
-import { detached, type Steps } from '../../base/index.ts';
+import { detached, finish, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { EFFORT_AT_ONCE } from '../eval/long-work.ts';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
@@ -120,8 +120,7 @@ function ofRegex(
       const regex = prepare(pattern);
       if (regex === undefined || !isWholeNumber(group) || group < 0 || group > groupCountOf(regex))
         return undefined;
-      if (isAutomaton(regex) && worstOf(regex, text, group) > STEPS_MAX)
-        throw refusePattern(pattern, 'it is too large for a text that long');
+      checkCost(pattern, regex, text, group);
       return { regex, text, group };
     };
     // One that is given and undefined is not the same as one that is left out.
@@ -259,3 +258,45 @@ export const REGEX_FUNCTIONS: FunctionFamily = {
     ),
   ],
 };
+
+/** A PCRE pattern for the other query languages. Each search is bounded as it is in SQL. */
+export interface CompiledPattern {
+  test(text: string): boolean;
+  /** Each match in turn: where it starts, and its groups, the whole match first. */
+  matches(text: string): Generator<{ start: number; groups: (string | undefined)[] }>;
+}
+
+/**
+ * Undefined when pattern or modifiers are not valid. With `isTest`, only `test` may be called.
+ * @throws DatabaseError `BadRequest` when the pattern, or later a search, is too costly.
+ */
+export function compilePattern(
+  pattern: string,
+  modifiers: string,
+  isTest: boolean,
+): CompiledPattern | undefined {
+  const regex = compileRegex(pattern, modifiers, isTest);
+  if (regex === undefined) return undefined;
+  const groupCount = groupCountOf(regex);
+  return {
+    test(text) {
+      checkCost(pattern, regex, text, 0);
+      return isShort(regex, text) ? regex.test(text) : finish(searchFor(regex, text).test());
+    },
+    *matches(text) {
+      checkCost(pattern, regex, text, groupCount);
+      const search = searchFor(regex, text, groupCount);
+      for (let match = finish(search.find(0)); match; match = finish(search.find(search.behind(match)))) {
+        yield {
+          start: match[0],
+          groups: Array.from({ length: groupCount + 1 }, (_, group) => search.group(group)),
+        };
+      }
+    },
+  };
+}
+
+function checkCost(pattern: string, regex: Regex, text: string, group: number): void {
+  if (isAutomaton(regex) && worstOf(regex, text, group) > STEPS_MAX)
+    throw refusePattern(pattern, 'it is too large for a text that long');
+}

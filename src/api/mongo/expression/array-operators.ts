@@ -1,0 +1,246 @@
+import {
+  type Collation,
+  compareValues,
+  type Doc,
+  fail,
+  heapSize,
+  isDoc,
+  isIndex,
+  isNullish,
+  isTruthy,
+  keyOf,
+  type MaybeValue,
+  toNumber,
+  type Value,
+} from '../bson/index.ts';
+import {
+  type Cell,
+  checkValueSize,
+  listed,
+  type Named,
+  needArray,
+  needBoolean,
+  needInteger,
+  nullable,
+  type Operator,
+  type Operators,
+  optionsOf,
+  type Scope,
+  splitPath,
+} from './operator.ts';
+
+/** The order of array elements that `$sortArray` and `$push` take: 1, -1, or paths with either. */
+export function compileElementOrder(spec: MaybeValue, collation?: Collation): (a: Value, b: Value) => number {
+  const keys = isDoc(spec)
+    ? [...spec].map(([path, sign]) => ({ parts: splitPath(path), sign: toNumber(sign) }))
+    : [{ parts: [] as string[], sign: toNumber(spec) }];
+  if (keys.length === 0 || keys.some(({ parts, sign }) => Math.abs(sign) !== 1 || parts.includes('')))
+    fail('BadValue', 'A sort of array elements must be 1, -1, or an object of fields with 1 or -1');
+  return (a, b) => {
+    for (const { parts, sign } of keys) {
+      const order = compareValues(
+        parts.reduce(childOf, a) ?? null,
+        parts.reduce(childOf, b) ?? null,
+        collation,
+      );
+      if (order !== 0) return sign * order;
+    }
+    return 0;
+  };
+}
+
+/** A field of a document, or an element of an array by its index. */
+export function childOf(parent: MaybeValue, name: string): MaybeValue {
+  if (isDoc(parent)) return parent.get(name);
+  return Array.isArray(parent) && isIndex(name) ? parent[Number(name)] : undefined;
+}
+
+/** The first or last `count` elements or, with `skip`, those from a position that may count from the end. */
+export function sliceOf(array: Value[], count: number, skip?: number): Value[] {
+  if (skip !== undefined) return array.slice(skip).slice(0, count);
+  return count < 0 ? array.slice(count) : array.slice(0, count);
+}
+
+/** An operator that evaluates an expression for each element of `input`, which `cell` holds meanwhile. */
+function iterating(
+  signature: string,
+  code: number,
+  build: (
+    options: Named,
+    inner: Scope,
+    cell: Cell,
+    outer: Scope,
+  ) => (array: Value[], root: Doc) => MaybeValue,
+): Operator {
+  return (spec, scope, name) => {
+    const options = optionsOf(spec, name, signature);
+    const cell: Cell = { value: undefined };
+    const input = scope.compile(options.input);
+    const run = build(options, scope.bind(options.as ?? 'this', cell), cell, scope);
+    return (root) => {
+      const array = input(root);
+      return isNullish(array) ? null : run(needArray(array, name, code), root);
+    };
+  };
+}
+
+function setOf(values: Value[], scope: Scope): Map<string, Value> {
+  scope.charge(values);
+  const members = new Map<string, Value>();
+  for (const value of values) {
+    const key = keyOf(value, scope.context.collation);
+    if (!members.has(key)) members.set(key, value);
+  }
+  return members;
+}
+
+function filterSet(values: Value[], others: Value[], isShared: boolean, scope: Scope): Value[] {
+  const members = setOf(others, scope);
+  return [...setOf(values, scope)].filter(([key]) => members.has(key) === isShared).map(([, value]) => value);
+}
+
+const isSubset = (a: Value[], b: Value[], scope: Scope): boolean =>
+  filterSet(a, b, false, scope).length === 0;
+const ascending = (values: Value[], scope: Scope): Value[] =>
+  values.sort((a, b) => compareValues(a, b, scope.context.collation));
+
+function ofArrays(code: number, evaluate: (arrays: Value[][], scope: Scope) => Value): Operator {
+  return listed(0, Infinity, (values, name, scope) => {
+    const arrays: Value[][] = [];
+    for (const value of values) {
+      if (isNullish(value)) return null;
+      arrays.push(needArray(value, name, code));
+    }
+    scope.charge(arrays);
+    return evaluate(arrays, scope);
+  });
+}
+
+const zip: Operator = (spec, scope, name) => {
+  const {
+    inputs,
+    useLongestLength = false,
+    defaults = [],
+  } = optionsOf(spec, name, 'inputs useLongestLength? defaults?');
+  const width =
+    needArray(inputs, name, 34461).length || fail(34465, '$zip requires at least one input array');
+  const pick = needBoolean(useLongestLength, name, 34463) ? Math.max : Math.min;
+  const fillers = needArray(defaults, name, 34462).map((filler) => scope.compile(filler));
+  if (fillers.length > 0 && !useLongestLength)
+    fail(34466, 'cannot specify defaults unless useLongestLength is true');
+  if (fillers.length > 0 && fillers.length !== width)
+    fail(34467, 'defaults and inputs must have the same length');
+  const columns = ofArrays(34468, (arrays) => arrays)(inputs as Value, scope, name);
+  return (root) => {
+    const arrays = columns(root) as Value[][] | null;
+    if (arrays === null) return null;
+    const length = arrays.map((array) => array.length).reduce((a, b) => pick(a, b));
+    const filling = arrays.map((_, column) => fillers[column]?.(root) ?? null);
+    checkValueSize(length * scope.charge(filling));
+    return Array.from({ length }, (_, row) =>
+      arrays.map((array, column) => (row < array.length ? array[row] : filling[column]) as Value),
+    );
+  };
+};
+
+export const ARRAY_OPERATORS: Operators = {
+  $size: listed(1, 1, ([array], name) => needArray(array, name, 17124).length),
+  $arrayElemAt: nullable(2, 2, ([array, index], name) =>
+    needArray(array, name, 28689).at(needInteger(index, name, 28690)),
+  ),
+  $first: nullable(1, 1, ([array], name) => needArray(array, name, 28689)[0]),
+  $last: nullable(1, 1, ([array], name) => needArray(array, name, 28689).at(-1)),
+  $concatArrays: ofArrays(28664, (arrays) => arrays.flat()),
+  $reverseArray: nullable(1, 1, ([array], name) => needArray(array, name, 34435).toReversed()),
+  $in: listed(2, 2, ([value, array], name, { context }) =>
+    needArray(array, name, 40081).some((element) => compareValues(element, value, context.collation) === 0),
+  ),
+  $indexOfArray: listed(2, 4, ([array, value, ...bounds], name, { context }) => {
+    if (isNullish(array)) return null;
+    const elements = needArray(array, name, 40090);
+    const [start = 0, end = Infinity] = bounds.map((bound) => needInteger(bound, name, 40096, 0));
+    return elements.findIndex(
+      (element, at) => at >= start && at < end && compareValues(element, value, context.collation) === 0,
+    );
+  }),
+  $slice: nullable(2, 3, ([array, second, third], name) => {
+    const [elements, number] = [needArray(array, name, 28724), needInteger(second, name, 28725)];
+    return third === undefined
+      ? sliceOf(elements, number)
+      : sliceOf(elements, needInteger(third, name, 28729, 1), number);
+  }),
+  $range: listed(2, 3, (values, name, scope) => {
+    const [start = 0, end = 0, step = 1] = values.map((value, at) =>
+      needInteger(value, name, 34443 + 2 * at),
+    );
+    if (step === 0) fail(34449, '$range requires a non-zero step value');
+    const length = Math.ceil((end - start) / step);
+    checkValueSize(length * heapSize(0));
+    const numbers: number[] = [];
+    for (let at = 0; at < length; at++) numbers.push(start + at * step);
+    scope.charge(numbers);
+    return numbers;
+  }),
+  $zip: zip,
+  $sortArray: iterating('input sortBy', 2942504, ({ sortBy }, scope) => {
+    const order = compileElementOrder(sortBy, scope.context.collation);
+    return (array) => array.toSorted(order);
+  }),
+  $map: iterating('input as? in', 16883, (options, scope, cell) => {
+    const body = scope.compile(options.in);
+    return (array, root) => {
+      let bytes = 0;
+      return array.map((element) => {
+        cell.value = element;
+        const result = body(root) ?? null;
+        bytes = checkValueSize(bytes + scope.charge(result));
+        return result;
+      });
+    };
+  }),
+  $filter: iterating('input as? cond limit?', 28651, (options, scope, cell, outer) => {
+    const [condition, limit] = [scope.compile(options.cond), outer.compile(options.limit)];
+    return (array, root) => {
+      let room = needInteger(limit(root) ?? array.length + 1, '$filter: limit', 327392, 1);
+      return array.filter((element) => {
+        cell.value = element;
+        scope.charge(null);
+        return room > 0 && isTruthy(condition(root)) && room-- > 0;
+      });
+    };
+  }),
+  $reduce: iterating('input initialValue in', 40080, (options, scope, cell, outer) => {
+    const total: Cell = { value: undefined };
+    const [initial, body] = [
+      outer.compile(options.initialValue),
+      scope.bind('value', total).compile(options.in),
+    ];
+    return (array, root) => {
+      total.value = initial(root);
+      for (cell.value of array) {
+        scope.charge(null);
+        total.value = body(root);
+      }
+      return total.value;
+    };
+  }),
+  $setUnion: ofArrays(17043, (arrays, scope) => ascending([...setOf(arrays.flat(), scope).values()], scope)),
+  $setIntersection: ofArrays(17047, (arrays, scope) =>
+    ascending(
+      arrays.reduce((a, b) => filterSet(a, b, true, scope), arrays[0] ?? []),
+      scope,
+    ),
+  ),
+  $setDifference: nullable(2, 2, ([a, b], name, scope) =>
+    filterSet(needArray(a, name, 17048), needArray(b, name, 17049), false, scope),
+  ),
+  $setIsSubset: listed(2, 2, ([a, b], name, scope) =>
+    isSubset(needArray(a, name, 17046), needArray(b, name, 17042), scope),
+  ),
+  $setEquals: listed(2, Infinity, (values, name, scope) => {
+    const [first = [], ...others] = values.map((value) => needArray(value, name, 17044));
+    return others.every((other) => isSubset(first, other, scope) && isSubset(other, first, scope));
+  }),
+  $anyElementTrue: listed(1, 1, ([array], name) => needArray(array, name, 17041).some(isTruthy)),
+  $allElementsTrue: listed(1, 1, ([array], name) => needArray(array, name, 17040).every(isTruthy)),
+};

@@ -1,0 +1,34 @@
+/** Aggregation expressions and accumulators, compiled to closures. */
+export {
+  ACCUMULATORS,
+  type Accumulation,
+  type Accumulator,
+  COUNTED_ACCUMULATORS,
+  keepingBest,
+  needCount,
+  percentiles,
+} from './accumulators.ts';
+export { add, bitwise, isDecimal, isInteger, multiply, remainder, toDecimal, toInt64 } from './arithmetic.ts';
+export { childOf, compileElementOrder, sliceOf } from './array-operators.ts';
+export { compileExpression, compileLet, evaluateLet } from './compile-expression.ts';
+export {
+  type Cell,
+  type Context,
+  checkValueSize,
+  type Expression,
+  entryOf,
+  fieldPath,
+  MEMORY_BYTES_MAX,
+  mismatch,
+  type Named,
+  needArray,
+  needBoolean,
+  needDoc,
+  needInteger,
+  needNumber,
+  needString,
+  optionsOf,
+  splitPath,
+} from './operator.ts';
+export { compileRegexTest } from './regex.ts';
+export { inheritScore, TEXT_SCORES } from './text-score.ts';

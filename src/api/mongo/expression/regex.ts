@@ -1,0 +1,82 @@
+import { DatabaseError } from '../../../errors/index.ts';
+import { type CompiledPattern, compilePattern } from '../../../sql/index.ts';
+import {
+  type Doc,
+  doc,
+  fail,
+  heapSize,
+  isNullish,
+  MongoError,
+  Regex,
+  show,
+  type Value,
+} from '../bson/index.ts';
+import { checkValueSize, type Named, named, needString, type Operator, type Operators } from './operator.ts';
+
+/** Reports a pattern that is too costly in MongoDB's form. */
+function bounded<T>(search: () => T): T {
+  try {
+    return search();
+  } catch (error) {
+    throw error instanceof DatabaseError ? new MongoError(51156, error.message) : error;
+  }
+}
+
+function prepare({ pattern, flags }: Regex, isTest: boolean, code: number): CompiledPattern {
+  if (pattern.includes('\0')) fail('BadValue', 'Regular expression cannot contain an embedded null byte');
+  if (/[^imsxu]/.test(flags)) fail(51108, `invalid flag in regex options: ${flags}`);
+  const source = pattern.replace(/^\(\*UTF8?\)/, '');
+  return (
+    bounded(() => compilePattern(source, flags.replaceAll('u', ''), isTest)) ??
+    fail(code, `Regular expression is invalid: ${show(pattern)}`)
+  );
+}
+
+/** Compiles a test whose running time is bounded. */
+export function compileRegexTest(regex: Regex): (text: string) => boolean {
+  const pattern = prepare(regex, true, 51091);
+  return (text) => bounded(() => pattern.test(text));
+}
+
+function regexOf({ regex, options }: Named, name: string): Regex | undefined {
+  const flags = isNullish(options) ? undefined : needString(options, name, 51106);
+  if (isNullish(regex)) return undefined;
+  if (!(regex instanceof Regex)) return new Regex(needString(regex, name, 51105), flags);
+  if (flags !== undefined && regex.flags) fail(51107, `${name} found options in both 'regex' and 'options'`);
+  return new Regex(regex.pattern, flags ?? regex.flags);
+}
+
+function searching(withoutInput: Value, search: (pattern: CompiledPattern, text: string) => Value): Operator {
+  return (spec, scope, name) => {
+    let last: { regex: Regex; pattern: CompiledPattern } | undefined;
+    return named('input regex options?', (values) => {
+      const regex = regexOf(values, name);
+      if (regex && (last?.regex.pattern !== regex.pattern || last.regex.flags !== regex.flags))
+        last = { regex, pattern: prepare(regex, name === '$regexMatch', 51111) };
+      if (isNullish(values.input)) return withoutInput;
+      const text = needString(values.input, name, 51104);
+      const pattern = regex && last?.pattern;
+      return pattern ? bounded(() => search(pattern, text)) : withoutInput;
+    })(spec, scope, name);
+  };
+}
+
+function findMatches(pattern: CompiledPattern, text: string, most: number): Doc[] {
+  const found: Doc[] = [];
+  let [idx, counted, bytes] = [0, 0, 0];
+  for (const { start, groups } of pattern.matches(text)) {
+    if (start === text.length && found.length > 0) break;
+    idx += [...text.slice(counted, start)].length;
+    counted = start;
+    const match = doc({ match: groups[0], idx, captures: groups.slice(1) });
+    bytes = checkValueSize(bytes + heapSize(match));
+    if (found.push(match) === most) break;
+  }
+  return found;
+}
+
+export const REGEX_OPERATORS: Operators = {
+  $regexMatch: searching(false, (pattern, text) => pattern.test(text)),
+  $regexFind: searching(null, (pattern, text) => findMatches(pattern, text, 1)[0] ?? null),
+  $regexFindAll: searching([], (pattern, text) => findMatches(pattern, text, Infinity)),
+};

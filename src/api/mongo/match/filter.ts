@@ -1,0 +1,232 @@
+import {
+  type Doc,
+  fail,
+  firstName,
+  isDoc,
+  isTruthy,
+  Regex,
+  toNumber,
+  unsupported,
+  type Value,
+} from '../bson/index.ts';
+import {
+  type Context,
+  compileExpression,
+  entryOf,
+  mismatch,
+  needArray,
+  needDoc,
+  needInteger,
+  needString,
+  splitPath,
+} from '../expression/index.ts';
+import { geoTest, type Nearness, nearOperator } from './geo-tests.ts';
+import { compileSchema } from './json-schema.ts';
+import { alongPath, type Predicate, someElement, type Trace, type ValueTest } from './path-walk.ts';
+import { textTest } from './text-search.ts';
+import { implicitTest, isOperatorDoc, VALUE_TESTS } from './value-tests.ts';
+
+/** A compiled filter. */
+export interface Matcher {
+  test(root: Doc): boolean;
+  /** The index of the array element that made the document match. */
+  position(root: Doc): number | undefined;
+  /** Set if the filter has `$near`: results are to be sorted by distance. */
+  readonly near?: Nearness | undefined;
+}
+
+const PATHLESS = new Set([
+  '$and',
+  '$or',
+  '$nor',
+  '$expr',
+  '$text',
+  '$where',
+  '$jsonSchema',
+  '$comment',
+  '$sampleRate',
+  '$alwaysTrue',
+  '$alwaysFalse',
+]);
+const NEAR = ['$near', '$nearSphere', '$geoNear'];
+
+/** Compiles a query filter. With `isNested`, operators that need a whole document are refused. */
+export function compileFilter(filter: Doc, context: Context, isNested = false): Matcher {
+  const compiler = new FilterCompiler(context, isNested);
+  const predicate = compiler.filter(filter);
+  return {
+    test: (root) => predicate(root),
+    position(root) {
+      const trace: Trace = {};
+      return predicate(root, trace) ? trace.position : undefined;
+    },
+    near: compiler.near,
+  };
+}
+
+/** Whether a condition holds operators on a value, rather than a filter on its fields. */
+export const isValueCondition = (condition: Doc): boolean =>
+  isOperatorDoc(condition) && !PATHLESS.has(firstName(condition));
+
+/** Compiles the operand of `$elemMatch` into a test of one element. */
+export function compileElementTest(condition: Doc, context: Context): ValueTest {
+  const compiler = new FilterCompiler(context, true);
+  const isOfValue = isValueCondition(condition);
+  const predicate = isOfValue ? compiler.operators([], condition) : compiler.filter(condition);
+  return (element) => {
+    if (isOfValue || isDoc(element)) return predicate(element);
+    return Array.isArray(element) && predicate(new Map(element.map((member, index) => [`${index}`, member])));
+  };
+}
+
+function allOf(predicates: Predicate[]): Predicate {
+  if (predicates.length === 1) return predicates[0] as Predicate;
+  return (value, trace) => predicates.every((predicate) => predicate(value, trace));
+}
+
+const negation =
+  (predicate: Predicate): Predicate =>
+  (value) =>
+    !predicate(value);
+
+function regexOperand(operators: Doc): Regex {
+  const pattern = operators.get('$regex');
+  const flags = operators.has('$options') ? needString(operators.get('$options'), '$options', 2) : '';
+  if (!(pattern instanceof Regex)) return new Regex(needString(pattern, '$regex', 2), flags);
+  if (flags && pattern.flags) fail(51075, 'options set in both $regex and $options');
+  return new Regex(pattern.pattern, flags || pattern.flags);
+}
+
+class FilterCompiler {
+  near: Nearness | undefined;
+  readonly #context: Context;
+  readonly #isNested: boolean;
+
+  constructor(context: Context, isNested: boolean) {
+    this.#context = context;
+    this.#isNested = isNested;
+  }
+
+  filter(filter: Doc): Predicate {
+    return allOf(
+      [...filter].map(([name, operand]) =>
+        /^\$(?!(ref|id|db)$)/.test(name)
+          ? this.#pathless(name, operand)
+          : this.#field(splitPath(name), operand),
+      ),
+    );
+  }
+
+  operators(parts: string[], operators: Doc): Predicate {
+    const nearName = NEAR.find((name) => operators.has(name));
+    if (nearName === undefined)
+      return allOf([...operators].map(([name, operand]) => this.#operator(parts, name, operand, operators)));
+    if (this.near || this.#isNested)
+      fail('BadValue', `${nearName} is allowed once, at the top level of a filter`);
+    const near = nearOperator(parts, nearName, operators);
+    this.near = near;
+    return (root) => near.nearest(root as Doc) !== undefined;
+  }
+
+  #field(parts: string[], operand: Value): Predicate {
+    return isOperatorDoc(operand)
+      ? this.operators(parts, operand as Doc)
+      : alongPath(parts, implicitTest(operand, this.#context.collation), true);
+  }
+
+  #logical(name: string, operand: Value): Predicate {
+    const nearBefore = this.near;
+    const branches = needArray(operand, name, 2).map((branch) => this.filter(needDoc(branch, name, 2)));
+    if (branches.length === 0) fail('BadValue', '$and/$or/$nor must be a nonempty array');
+    if (name === '$and' || (name === '$or' && branches.length === 1)) return allOf(branches);
+    if (this.near !== nearBefore) fail('BadValue', `$near is not allowed inside ${name}`);
+    const any: Predicate = (root, trace) =>
+      branches.some((branch) => branch(root) && (!trace || branch(root, trace)));
+    return name === '$or' ? any : negation(any);
+  }
+
+  #pathless(name: string, operand: Value): Predicate {
+    if (this.#isNested && (name === '$expr' || name === '$text'))
+      fail('BadValue', `${name} can only be applied to the top-level document`);
+    switch (name) {
+      case '$and':
+      case '$or':
+      case '$nor':
+        return this.#logical(name, operand);
+      case '$expr': {
+        const expression = compileExpression(operand, this.#context);
+        return (root) => isTruthy(expression(root as Doc));
+      }
+      case '$text':
+        return textTest(operand, this.#context);
+      case '$jsonSchema':
+        return compileSchema(operand);
+      case '$comment':
+        return () => true;
+      case '$alwaysTrue':
+      case '$alwaysFalse':
+        needInteger(operand, name, 9, 1, 1);
+        return () => name === '$alwaysTrue';
+      case '$sampleRate': {
+        const rate = toNumber(operand);
+        if (!(rate >= 0 && rate <= 1)) mismatch(2, name, 'a number from 0 to 1', operand);
+        return () => this.#context.random() < rate;
+      }
+      case '$where':
+        throw unsupported(name);
+      default:
+        return fail('BadValue', `unknown top level operator: ${name}`);
+    }
+  }
+
+  #operator(parts: string[], name: string, operand: Value, siblings: Doc): Predicate {
+    switch (name) {
+      case '$ne':
+        if (operand instanceof Regex) fail('BadValue', "Can't have regex as arg to $ne.");
+        return negation(this.#operator(parts, '$eq', operand, siblings));
+      case '$nin':
+        return negation(this.#operator(parts, '$in', needArray(operand, name, 2), siblings));
+      case '$not':
+        if (!(operand instanceof Regex) && !isOperatorDoc(operand))
+          fail('BadValue', '$not needs a regex or a document of operators');
+        return negation(new FilterCompiler(this.#context, true).#field(parts, operand));
+      case '$exists': {
+        const exists = alongPath(parts, (value) => value !== undefined, true);
+        return isTruthy(operand) ? exists : negation(exists);
+      }
+      case '$regex':
+        return this.#field(parts, regexOperand(siblings));
+      case '$options':
+        return siblings.has('$regex') ? () => true : fail('BadValue', '$options needs a $regex');
+      case '$size': {
+        const length = needInteger(operand, name, 2, 0);
+        return alongPath(parts, (value) => Array.isArray(value) && value.length === length, false);
+      }
+      case '$elemMatch': {
+        const test = compileElementTest(needDoc(operand, name, 2), this.#context);
+        return alongPath(
+          parts,
+          (value, trace) => Array.isArray(value) && someElement(value, test, trace),
+          false,
+        );
+      }
+      case '$all': {
+        const members = needArray(operand, name, 2);
+        if (
+          members.some(isOperatorDoc) &&
+          !members.every((member) => isDoc(member) && firstName(member) === '$elemMatch')
+        )
+          fail('BadValue', '$all takes only values, or only $elemMatch conditions');
+        return members.length === 0
+          ? () => false
+          : allOf(members.map((member) => this.#field(parts, member)));
+      }
+      case '$geoWithin':
+      case '$within':
+      case '$geoIntersects':
+        return alongPath(parts, geoTest(name, operand), true);
+    }
+    const build = entryOf(VALUE_TESTS, name) ?? fail('BadValue', `unknown operator: ${name}`);
+    return alongPath(parts, build(operand, this.#context.collation, name), true);
+  }
+}

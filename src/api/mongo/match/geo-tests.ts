@@ -1,0 +1,151 @@
+import { isShapeWithin, PLANE, type Shape, shapesIntersect } from '../../../index/index.ts';
+import {
+  compareValues,
+  type Doc,
+  doc,
+  fail,
+  isDoc,
+  isTruthy,
+  type MaybeValue,
+  toNumber,
+  type Value,
+  valueAtPath,
+} from '../bson/index.ts';
+import { mismatch, type Named, needDoc, optionsOf } from '../expression/index.ts';
+import {
+  angleBetween,
+  angleTo,
+  EARTH_RADIUS,
+  isOnEarth,
+  membersOf,
+  type Pair,
+  pairIn,
+  pointIn,
+  shapeOf,
+  shapesIn,
+  storedShapes,
+} from './geometry.ts';
+import { type ValueTest, valuesAlong } from './path-walk.ts';
+
+/** The order that `$near` asks for. */
+export interface Nearness {
+  /** The nearest geometry of a document, if it is within the bounds. */
+  nearest(root: Doc): { distance: number; location: Value } | undefined;
+  distance(root: Doc): number;
+}
+
+const flatDistance = (a: Pair, b: Pair | undefined): number =>
+  b ? Math.hypot(a[0] - b[0], a[1] - b[1]) : Infinity;
+const needPair = (value: MaybeValue): Pair =>
+  (membersOf(value).length === 2 && pairIn(value)) || mismatch(2, 'A point', 'two finite numbers', value);
+const needShape = (shape: Shape | string): Shape =>
+  typeof shape === 'string' ? fail('BadValue', `Invalid geometry: ${shape}`) : shape;
+const needDistance = (value: MaybeValue, name: string): number =>
+  toNumber(value) >= 0 ? toNumber(value) : mismatch(2, name, 'a non-negative number', value);
+const needOnEarth = (pair: Pair): Pair =>
+  isOnEarth(pair) ? pair : fail('BadValue', `longitude/latitude is out of bounds: ${pair}`);
+
+const ofPoint =
+  (test: (point: Pair) => boolean): ValueTest =>
+  (value) => {
+    const point = pointIn(value);
+    return point !== undefined && test(point);
+  };
+
+function withinCircle(kind: string, members: Value[]): ValueTest {
+  if (members.length !== 2) fail('BadValue', `${kind} takes a centre and a radius`);
+  const [centre, radius] = [needPair(members[0]), needDistance(members[1], kind)];
+  if (kind === '$center') return ofPoint((point) => flatDistance(centre, point) <= radius);
+  const [x, y] = needOnEarth(centre);
+  const antipode: Pair = [x > 0 ? x - 180 : x + 180, -y];
+  return (value) => {
+    if (pointIn(value)) return angleTo(centre, value) <= Math.min(radius, Math.PI);
+    if (storedShapes(value).length === 0) return false;
+    // A cap up to a hemisphere is convex: it holds a shape if it holds its corners.
+    return radius <= Math.PI / 2
+      ? cornersOf(value).every((corner) => angleBetween(centre, corner) <= radius)
+      : angleTo(antipode, value) >= Math.PI - radius;
+  };
+}
+
+function cornersOf(value: MaybeValue): Pair[] {
+  const pair = pairIn(value);
+  return pair ? [pair] : membersOf(valueAtPath(value, ['coordinates']) ?? value).flatMap(cornersOf);
+}
+
+function withinLegacy(kind: string, members: Value[]): ValueTest {
+  if (kind === '$center' || kind === '$centerSphere') return withinCircle(kind, members);
+  if (kind === '$box') {
+    const [a, b] = [needPair(members[0]), needPair(members[1])];
+    return ofPoint(([x, y]) => (x - a[0]) * (x - b[0]) <= 0 && (y - a[1]) * (y - b[1]) <= 0);
+  }
+  if (kind !== '$polygon') fail('BadValue', `unknown geo specifier: ${kind}`);
+  const ring = compareValues(members[0], members.at(-1)) === 0 ? members : [...members, members[0]];
+  const area = needShape(shapeOf('Polygon', [ring.map(needPair)], PLANE));
+  return ofPoint((point) => shapesIntersect(needShape(shapeOf('Point', point, PLANE)), area));
+}
+
+/** Compiles `$geoWithin` or `$geoIntersects`. */
+export function geoTest(name: string, operand: Value): ValueTest {
+  const [kind = '', region] =
+    [...needDoc(operand, name, 2)].findLast(([field]) => field !== '$uniqueDocs') ?? [];
+  const isWithin = name !== '$geoIntersects';
+  if (kind !== '$geometry')
+    return isWithin ? withinLegacy(kind, membersOf(region)) : fail('BadValue', `${name} requires $geometry`);
+  const regions = shapesIn(region).map(needShape);
+  const meets = (shape: Shape): boolean => regions.some((other) => shapesIntersect(shape, other));
+  if (!isWithin) return (value) => storedShapes(value).some(meets);
+  if (regions.every((shape) => shape.areas.length === 0))
+    fail('BadValue', `${name} requires a geometry with an area`);
+  return (value) => {
+    const shapes = storedShapes(value);
+    return (
+      shapes.length > 0 &&
+      shapes.every((shape) =>
+        shape.points.length > 0 ? meets(shape) : regions.some((other) => isShapeWithin(shape, other)),
+      )
+    );
+  };
+}
+
+/** Distances are metres from a GeoJSON point; from a legacy pair, radians or units of the plane. */
+export function compileNearness(
+  parts: readonly string[],
+  { near, spherical, minDistance = 0, maxDistance = Infinity }: Named,
+): Nearness {
+  const coordinates = valueAtPath(near, ['coordinates']);
+  const centre = pairIn(coordinates) ?? needPair(near);
+  const isSpherical = coordinates !== undefined || isTruthy(spherical);
+  if (isSpherical) needOnEarth(centre);
+  const scale = coordinates === undefined ? 1 : EARTH_RADIUS;
+  const [least, most] = [needDistance(minDistance, 'minDistance'), needDistance(maxDistance, 'maxDistance')];
+  const nearest: Nearness['nearest'] = (root) => {
+    let best = { distance: Infinity, location: null as Value };
+    for (const location of valuesAlong(root, parts).flatMap((value) => (pairIn(value) ? [value] : value))) {
+      const distance = isSpherical
+        ? scale * angleTo(centre, location)
+        : flatDistance(centre, pointIn(location));
+      if (distance < best.distance) best = { distance, location };
+    }
+    return best.location !== null && best.distance >= least && best.distance <= most ? best : undefined;
+  };
+  return { nearest, distance: (root) => nearest(root)?.distance ?? Infinity };
+}
+
+/** Compiles `$near` or `$nearSphere`, whose bounds stand inside it or beside it. */
+export function nearOperator(parts: readonly string[], name: string, operators: Doc): Nearness {
+  const operand = operators.get(name);
+  const all = isDoc(operand) && operand.has('$geometry') ? new Map([...operators, ...operand]) : operators;
+  const { $geometry, $minDistance, $maxDistance } = optionsOf(
+    all,
+    name,
+    `${name} $geometry? $minDistance? $maxDistance?`,
+  );
+  const near = pairIn($geometry) ? doc({ coordinates: $geometry }) : ($geometry ?? operand);
+  return compileNearness(parts, {
+    near,
+    spherical: name === '$nearSphere',
+    minDistance: $minDistance,
+    maxDistance: $maxDistance,
+  });
+}

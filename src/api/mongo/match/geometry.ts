@@ -1,0 +1,99 @@
+/** Reads GeoJSON and legacy coordinate pairs into the shapes of the spatial index. */
+
+import type { Json } from '../../../base/index.ts';
+import { EARTH, parseShape, type Shape, shapeDistance } from '../../../index/index.ts';
+import { compareValues, isDoc, type MaybeValue, toNumber, type Value, valueAtPath } from '../bson/index.ts';
+
+export type Pair = [number, number];
+
+/** The radius of MongoDB's spherical earth, in metres. */
+export const EARTH_RADIUS = 6_378_100;
+const RADIANS = Math.PI / 180;
+const STRICT_WINDING = 'urn:x-mongodb:crs:strictwinding:EPSG:4326';
+const SYSTEMS: MaybeValue[] = ['EPSG:4326', 'urn:ogc:def:crs:OGC:1.3:CRS84', STRICT_WINDING];
+
+/** The elements of an array or the values of a document. */
+export const membersOf = (value: MaybeValue): Value[] =>
+  isDoc(value) || Array.isArray(value) ? [...value.values()] : [];
+export const isOnEarth = ([x, y]: Pair): boolean => Math.abs(x) <= 180 && Math.abs(y) <= 90;
+
+/** A legacy pair: the first two members of an array or a document. */
+export function pairIn(value: MaybeValue): Pair | undefined {
+  const [x, y] = membersOf(value);
+  const pair: Pair = [toNumber(x), toNumber(y)];
+  return pair.every(Number.isFinite) ? pair : undefined;
+}
+
+/** A legacy pair or a GeoJSON point. */
+export function pointIn(value: MaybeValue): Pair | undefined {
+  return pairIn(valueAtPath(value, ['type']) === 'Point' ? valueAtPath(value, ['coordinates']) : value);
+}
+
+/** The angle between two places on the sphere, in radians. */
+export function angleBetween(a: Pair, b: Pair): number {
+  const haversine = (degrees: number): number => Math.sin((degrees * RADIANS) / 2) ** 2;
+  const sum =
+    haversine(a[1] - b[1]) + Math.cos(a[1] * RADIANS) * Math.cos(b[1] * RADIANS) * haversine(a[0] - b[0]);
+  return 2 * Math.asin(Math.min(1, Math.sqrt(sum)));
+}
+
+function coordinatesOf(value: MaybeValue): Json {
+  if (!Array.isArray(value)) return pairIn(value) ?? null;
+  const withoutRepeats = value.filter(
+    (member, at) => !pairIn(member) || compareValues(member, value[at - 1]) !== 0,
+  );
+  return pairIn(value) ?? withoutRepeats.map(coordinatesOf);
+}
+
+/** A shape, or the reason why there is none. */
+export function shapeOf(type: string, coordinates: Json, surface = EARTH): Shape | string {
+  const parsed = parseShape({ type, coordinates }, surface);
+  return parsed.kind === 'shape' ? parsed.shape : parsed.reason;
+}
+
+/** MongoDB takes the smaller side of a ring, unless the geometry asks for strict winding. */
+function polygonOf(rings: Json, isStrict: boolean): Shape | string {
+  if (isStrict || !Array.isArray(rings) || !Array.isArray(rings[0])) return shapeOf('Polygon', rings);
+  const outer = shapeOf('Polygon', [rings[0]]);
+  if (typeof outer === 'string') return outer;
+  return shapeOf('Polygon', outer.areas[0]?.isInverse ? rings.with(0, rings[0].toReversed()) : rings);
+}
+
+/** The simple shapes of a geometry; an invalid one is replaced by the reason. */
+export function shapesIn(value: MaybeValue): (Shape | string)[] {
+  const pair = pairIn(value);
+  if (pair) return [shapeOf('Point', pair)];
+  const type = valueAtPath(value, ['type']);
+  if (!isDoc(value) || typeof type !== 'string') return ['it has no GeoJSON type'];
+  const system = valueAtPath(value, ['crs', 'properties', 'name']);
+  if (value.has('crs') && (!SYSTEMS.includes(system) || valueAtPath(value, ['crs', 'type']) !== 'name'))
+    return ['its crs is unknown'];
+  if (system === STRICT_WINDING && type !== 'Polygon') return ['only a polygon can have strict winding'];
+  const simple = type.replace(/^Multi/, '');
+  const parts = simple === type ? [value.get('coordinates')] : membersOf(value.get('coordinates'));
+  const shapes =
+    type === 'GeometryCollection'
+      ? membersOf(value.get('geometries')).flatMap(shapesIn)
+      : parts
+          .map(coordinatesOf)
+          .map((part) =>
+            simple === 'Polygon' ? polygonOf(part, system === STRICT_WINDING) : shapeOf(simple, part),
+          );
+  return shapes.length > 0 ? shapes : ['it is empty'];
+}
+
+/** The shapes of a stored value; none unless it is a valid geometry. */
+export function storedShapes(value: MaybeValue): Shape[] {
+  const shapes = shapesIn(value);
+  return shapes.every((shape) => typeof shape !== 'string') ? shapes : [];
+}
+
+/** The smallest angle from a place to a stored geometry; Infinity if the value is not one. */
+export function angleTo(centre: Pair, value: MaybeValue): number {
+  const point = pointIn(value);
+  if (point) return isOnEarth(point) ? angleBetween(centre, point) : Infinity;
+  return storedShapes(value).reduce(
+    (least, shape) => Math.min(least, shapeDistance(shapeOf('Point', centre) as Shape, shape) / EARTH_RADIUS),
+    Infinity,
+  );
+}

@@ -1,0 +1,6 @@
+/** Query filters and sort orders. */
+export { compileElementTest, compileFilter, isValueCondition, type Matcher } from './filter.ts';
+export { compileNearness } from './geo-tests.ts';
+export { distinctValues, type ValueTest } from './path-walk.ts';
+export { compileSort, type SortOrder } from './sort-order.ts';
+export { countWhile, isOperatorDoc, memberOf } from './value-tests.ts';

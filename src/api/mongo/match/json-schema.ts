@@ -1,0 +1,206 @@
+/** `$jsonSchema`: draft 4 of JSON Schema with `bsonType`, and without references and formats. */
+import {
+  compareValues,
+  type Doc,
+  doc,
+  fail,
+  isDoc,
+  isNumeric,
+  isTruthy,
+  keyOf,
+  type MaybeValue,
+  Regex,
+  toNumber,
+  type Value,
+} from '../bson/index.ts';
+import {
+  compileRegexTest,
+  entryOf,
+  needArray,
+  needBoolean,
+  needDoc,
+  needInteger,
+  needNumber,
+  needString,
+  remainder,
+  toDecimal,
+} from '../expression/index.ts';
+import type { ValueTest } from './path-walk.ts';
+import { memberOf, typeTest } from './value-tests.ts';
+
+/** Undefined for a keyword that tests nothing by itself. */
+type Keyword = (operand: Value, name: string, schema: Doc) => ValueTest | undefined;
+
+const JSON_TYPES: Readonly<Record<string, string>> = {
+  object: 'object',
+  array: 'array',
+  number: 'number',
+  boolean: 'bool',
+  string: 'string',
+  null: 'null',
+};
+
+/** Compiles a schema into a test. */
+export function compileSchema(spec: MaybeValue): ValueTest {
+  const schema = needDoc(spec, '$jsonSchema', 14);
+  if (schema.has('type') && schema.has('bsonType'))
+    fail('FailedToParse', "Cannot specify both $jsonSchema keywords 'type' and 'bsonType'");
+  const tests = [...schema].flatMap(([name, operand]) => {
+    const keyword =
+      entryOf(KEYWORDS, name) ?? fail('FailedToParse', `Unknown or unsupported $jsonSchema keyword: ${name}`);
+    return keyword(operand, `$jsonSchema keyword '${name}'`, schema) ?? [];
+  });
+  return (value) => tests.every((test) => test(value));
+}
+
+/** In a schema, documents are equal whatever the order of their fields. */
+function withSortedFields(value: Value): Value {
+  if (Array.isArray(value)) return value.map(withSortedFields);
+  if (!isDoc(value)) return value;
+  return new Map([...value.keys()].sort().map((name) => [name, withSortedFields(value.get(name) as Value)]));
+}
+
+const isUnique = (values: Value[]): boolean =>
+  new Set(values.map((value) => keyOf(withSortedFields(value)))).size === values.length;
+const ofDocs =
+  (test: (value: Doc) => boolean): ValueTest =>
+  (value) =>
+    !isDoc(value) || test(value);
+const ofArrays =
+  (test: (value: Value[]) => boolean): ValueTest =>
+  (value) =>
+    !Array.isArray(value) || test(value);
+const schemaOrFlag = (operand: Value): ValueTest =>
+  typeof operand === 'boolean' ? () => operand : compileSchema(operand);
+
+function distinctList(operand: Value, name: string): Value[] {
+  const values = needArray(operand, name, 14);
+  return values.length > 0 && isUnique(values)
+    ? values
+    : fail('FailedToParse', `${name} must not be empty or hold duplicates`);
+}
+
+const namesIn = (operand: Value, name: string): string[] =>
+  distinctList(operand, name).map((value) => needString(value, name, 14));
+
+function required(operand: Value, name: string): ValueTest {
+  const names = namesIn(operand, name);
+  return ofDocs((value) => names.every((field) => value.has(field)));
+}
+
+function sizeBounds(
+  noun: string,
+  sizeOf: (value: MaybeValue) => number | undefined,
+): Record<string, Keyword> {
+  const bound =
+    (sign: number): Keyword =>
+    (operand, name) => {
+      const limit = needInteger(operand, name, 9, 0, Infinity);
+      return (value) => sign * ((sizeOf(value) ?? limit) - limit) >= 0;
+    };
+  return { [`min${noun}`]: bound(1), [`max${noun}`]: bound(-1) };
+}
+
+function numberBound(keyword: string, flag: string, sign: number): Record<string, Keyword> {
+  return {
+    [keyword]: (operand, name, schema) => {
+      const limit = needNumber(operand, name, 14);
+      const least = schema.get(flag) === true ? 1 : 0;
+      return (value) =>
+        !isNumeric(value) || (!Number.isNaN(toNumber(value)) && sign * compareValues(value, limit) >= least);
+    },
+    [flag]: (operand, name, schema) => {
+      needBoolean(operand, name, 14);
+      return schema.has(keyword) ? undefined : fail('FailedToParse', `${name} requires '${keyword}'`);
+    },
+  };
+}
+
+const combining =
+  (accepts: (passed: number, all: number) => boolean): Keyword =>
+  (operand, name) => {
+    const tests = needArray(operand, name, 14).map(compileSchema);
+    if (tests.length === 0) fail('BadValue', `${name} must be a nonempty array`);
+    return (value) => accepts(tests.filter((test) => test(value)).length, tests.length);
+  };
+
+const byField =
+  (compile: (field: string, spec: Value, name: string) => (value: Doc) => boolean): Keyword =>
+  (operand, name) => {
+    const tests = [...needDoc(operand, name, 14)].map(([field, spec]) => compile(field, spec, name));
+    return ofDocs((value) => tests.every((test) => test(value)));
+  };
+
+const remark: Keyword = (operand, name) => void needString(operand, name, 14);
+
+const KEYWORDS: Readonly<Record<string, Keyword>> = {
+  title: remark,
+  description: remark,
+  required,
+  bsonType: (operand, name) => typeTest(namesIn([operand].flat(), name)),
+  type: (operand, name) =>
+    typeTest(
+      namesIn([operand].flat(), name).map(
+        (type) =>
+          entryOf(JSON_TYPES, type) ?? fail('BadValue', `$jsonSchema type '${type}' is not supported`),
+      ),
+    ),
+  enum: (operand, name) => {
+    const isMember = memberOf(distinctList(operand, name).map(withSortedFields));
+    return (value) => isMember(withSortedFields(value as Value));
+  },
+  allOf: combining((passed, all) => passed === all),
+  anyOf: combining((passed) => passed > 0),
+  oneOf: combining((passed) => passed === 1),
+  not: (operand, name, schema) => combining((passed) => passed === 0)([operand], name, schema),
+  ...numberBound('minimum', 'exclusiveMinimum', 1),
+  ...numberBound('maximum', 'exclusiveMaximum', -1),
+  ...sizeBounds('Length', (value) => (typeof value === 'string' ? [...value].length : undefined)),
+  ...sizeBounds('Items', (value) => (Array.isArray(value) ? value.length : undefined)),
+  ...sizeBounds('Properties', (value) => (isDoc(value) ? value.size : undefined)),
+  multipleOf: (operand, name) => {
+    const divisor = toDecimal(needNumber(operand, name, 14));
+    if (compareValues(divisor, 0) <= 0) fail('FailedToParse', `${name} must have a positive value`);
+    return (value) => !isNumeric(value) || !isTruthy(remainder(value, divisor));
+  },
+  pattern: (operand, name) => {
+    const search = compileRegexTest(new Regex(needString(operand, name, 14)));
+    return (value) => typeof value !== 'string' || search(value);
+  },
+  properties: byField((field, spec) => {
+    const test = compileSchema(spec);
+    return (value) => !value.has(field) || test(value.get(field));
+  }),
+  patternProperties: byField((pattern, spec) => {
+    const [applies, test] = [compileRegexTest(new Regex(pattern)), compileSchema(spec)];
+    return (value) => [...value].every(([field, member]) => !applies(field) || test(member));
+  }),
+  dependencies: byField((field, spec, name) => {
+    const test = isDoc(spec) ? compileSchema(spec) : required(spec, name);
+    return (value) => !value.has(field) || test(value);
+  }),
+  additionalProperties: (operand, name, schema) => {
+    const test = schemaOrFlag(operand);
+    const declared = needDoc(schema.get('properties') ?? doc(), name, 14);
+    const patterns = [...needDoc(schema.get('patternProperties') ?? doc(), name, 14).keys()].map((pattern) =>
+      compileRegexTest(new Regex(pattern)),
+    );
+    return ofDocs((value) =>
+      [...value].every(
+        ([field, member]) =>
+          declared.has(field) || patterns.some((applies) => applies(field)) || test(member),
+      ),
+    );
+  },
+  items: (operand) => {
+    const tests = [operand].flat().map(compileSchema);
+    return ofArrays((value) =>
+      value.every((element, at) => tests[Array.isArray(operand) ? at : 0]?.(element) ?? true),
+    );
+  },
+  additionalItems: (operand, _, schema) => {
+    const [test, items] = [schemaOrFlag(operand), schema.get('items')];
+    return Array.isArray(items) ? ofArrays((value) => value.slice(items.length).every(test)) : undefined;
+  },
+  uniqueItems: (operand, name) => (needBoolean(operand, name, 14) ? ofArrays(isUnique) : undefined),
+};

@@ -1,0 +1,48 @@
+import { isDoc, type Value } from '../bson/index.ts';
+import { stageParts } from '../projection/index.ts';
+
+/** Operators that read the document without naming a path. */
+const OPAQUE = new Set(['$text', '$jsonSchema', '$getField']);
+/** Stages after which no field of the input is left. */
+const CLOSING = new Set([
+  '$group',
+  '$count',
+  '$sortByCount',
+  '$bucket',
+  '$bucketAuto',
+  '$replaceRoot',
+  '$replaceWith',
+]);
+const PASSING = new Set([
+  '$match',
+  '$sort',
+  '$limit',
+  '$skip',
+  '$unwind',
+  '$addFields',
+  '$set',
+  '$project',
+  '$unset',
+]);
+
+/** Notes every name that could be a field; false if the whole document may be read. */
+function noteNames(spec: Value, names: Set<string>): boolean {
+  if (Array.isArray(spec)) return spec.every((element) => noteNames(element, names));
+  if (isDoc(spec))
+    return [...spec].every(([name, value]) => !OPAQUE.has(name) && noteNames([name, value], names));
+  if (typeof spec !== 'string') return true;
+  const [first = ''] = spec.split('.', 1);
+  names.add(first).add(first.replace(/^\$/, ''));
+  return first !== '$$ROOT' && first !== '$$CURRENT';
+}
+
+/** A superset of the top-level fields that a pipeline reads; undefined if it may need them all. */
+export function fieldsNeeded(stages: readonly Value[]): Set<string> | undefined {
+  const names = new Set<string>();
+  for (const [name, spec] of stages.map(stageParts)) {
+    if (!noteNames(name === '$group' && isDoc(spec) ? [...spec.values()] : spec, names)) break;
+    if (CLOSING.has(name)) return names;
+    if (!PASSING.has(name)) break;
+  }
+  return undefined;
+}

@@ -1,0 +1,4 @@
+/** Aggregation pipelines over asynchronous batches. */
+export { fieldsNeeded } from './fields-needed.ts';
+export { runPipeline } from './run-pipeline.ts';
+export type { Batches, PipelineContext } from './stage.ts';

@@ -1,0 +1,81 @@
+import { fail, unsupported, type Value } from '../bson/index.ts';
+import { entryOf, needArray } from '../expression/index.ts';
+import { stageParts } from '../projection/index.ts';
+import { GROUPING_STAGES } from './grouping-stages.ts';
+import { JOINING_STAGES } from './joining-stages.ts';
+import { SORTING_STAGES } from './sorting-stages.ts';
+import {
+  type Batches,
+  inBatches,
+  type PipelineContext,
+  type Stage,
+  type StageBuilders,
+  type Surroundings,
+} from './stage.ts';
+import { STREAMING_STAGES } from './streaming-stages.ts';
+import { WRITING_STAGES } from './writing-stages.ts';
+
+const STAGES: StageBuilders = {
+  ...STREAMING_STAGES,
+  ...SORTING_STAGES,
+  ...GROUPING_STAGES,
+  ...JOINING_STAGES,
+  ...WRITING_STAGES,
+};
+const FIRST_ONLY = new Set([
+  '$geoNear',
+  '$documents',
+  '$changeStream',
+  '$collStats',
+  '$indexStats',
+  '$currentOp',
+]);
+const REFUSED = new Set([
+  '$densify',
+  '$search',
+  '$searchMeta',
+  '$vectorSearch',
+  '$listSessions',
+  '$listLocalSessions',
+  '$listSearchIndexes',
+  '$planCacheStats',
+  '$changeStreamSplitLargeEvent',
+]);
+const STAGES_MAX = 1000;
+const NESTING_MAX = 20;
+
+function checkPlace(name: string, at: number, count: number, parent: string | undefined): void {
+  const isWriting = Object.hasOwn(WRITING_STAGES, name);
+  if (parent === '$facet' && (isWriting || name === parent || FIRST_ONLY.has(name)))
+    fail(40600, `${name} is not allowed to be used within a $facet stage`);
+  if (isWriting && parent) fail(51047, `${name} is not allowed within the pipeline of ${parent}`);
+  if (isWriting && at < count - 1) fail(40601, `${name} can only be the final stage in the pipeline`);
+  if (FIRST_ONLY.has(name) && at > 0) fail(40602, `${name} is only valid as the first stage in a pipeline`);
+}
+
+function compilePipeline(
+  specs: readonly Value[],
+  context: PipelineContext,
+  parents: readonly string[],
+): Stage {
+  if (specs.length > STAGES_MAX) fail(7749501, `A pipeline can have at most ${STAGES_MAX} stages`);
+  if (parents.length > NESTING_MAX) fail(232, `Pipelines can be nested at most ${NESTING_MAX} deep`);
+  const stages = specs.map(stageParts).map(([name, spec], at) => {
+    checkPlace(name, at, specs.length, parents.at(-1));
+    const build = entryOf(STAGES, name);
+    if (!build && (REFUSED.has(name) || FIRST_ONLY.has(name))) throw unsupported(`The stage ${name}`);
+    if (!build) fail(40324, `Unrecognized pipeline stage name: '${name}'`);
+    const nested: Surroundings['nested'] = (inner, innerContext) =>
+      compilePipeline(needArray(inner, name, 14), innerContext, [...parents, name]);
+    return build(spec, context, { name, following: specs.slice(at + 1), nested });
+  });
+  async function* paced(input: Batches): Batches {
+    for await (const batch of input) yield* inBatches(batch, context);
+  }
+  return (input) => stages.reduce((batches, stage) => stage(batches), paced(input));
+}
+
+/** Checks a pipeline at once, and runs it as its result is read. */
+export function runPipeline(stages: readonly Value[], input: Batches, context: PipelineContext): Batches {
+  return compilePipeline(stages, context, [])(input);
+}

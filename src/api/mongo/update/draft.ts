@@ -1,0 +1,70 @@
+import {
+  type Doc,
+  fail,
+  heapSize,
+  isDoc,
+  isIndex,
+  type MaybeValue,
+  show,
+  type Value,
+} from '../bson/index.ts';
+import { childOf, MEMORY_BYTES_MAX } from '../expression/index.ts';
+
+/** Nulls that one update may add to arrays to reach the indexes that it sets. */
+const PADDING_MAX = 1_500_000;
+
+/** A document being updated. It copies what it changes, once, and leaves the original as it was. */
+export class Draft {
+  readonly root: Doc;
+  readonly #copies = new Set<Value>();
+  #padding = 0;
+  #bytes = 0;
+
+  constructor(original: Doc) {
+    this.root = new Map(original);
+  }
+
+  get(parts: readonly string[]): MaybeValue {
+    return parts.reduce<MaybeValue>(childOf, this.root);
+  }
+
+  /** Refuses a path that leads through a scalar, or through an array by a name. */
+  checkViable(parts: readonly string[]): void {
+    let value: MaybeValue = this.root;
+    for (const [at, part] of parts.entries()) {
+      if (value === undefined) return;
+      if (!isDoc(value) && !(Array.isArray(value) && isIndex(part)))
+        fail('PathNotViable', `Cannot create field '${part}' in element {${parts[at - 1]}: ${show(value)}}`);
+      value = childOf(value, part);
+    }
+  }
+
+  /** Sets a value; undefined removes a field and turns an array element into null. */
+  set(parts: readonly string[], value: MaybeValue): void {
+    this.checkViable(parts);
+    this.#bytes += heapSize(value);
+    if (this.#bytes > MEMORY_BYTES_MAX) fail(17419, 'Resulting document after update is too large');
+    let parent: Doc | Value[] = this.root;
+    for (const part of parts.slice(0, -1)) {
+      let child = childOf(parent, part) as Doc | Value[] | undefined;
+      if (child === undefined || !this.#copies.has(child)) {
+        child = Array.isArray(child) ? [...child] : new Map(child);
+        this.#copies.add(child);
+        this.#put(parent, part, child);
+      }
+      parent = child;
+    }
+    this.#put(parent, parts.at(-1) as string, value);
+  }
+
+  #put(parent: Doc | Value[], name: string, value: MaybeValue): void {
+    if (Array.isArray(parent)) {
+      const index = Number(name);
+      this.#padding += Math.max(0, index - parent.length);
+      if (this.#padding > PADDING_MAX) fail(34, `can't backfill more than ${PADDING_MAX} elements`);
+      while (parent.length < index) parent.push(null);
+      parent[index] = value ?? null;
+    } else if (value === undefined) parent.delete(name);
+    else parent.set(name, value);
+  }
+}

@@ -1,0 +1,104 @@
+import { type Doc, fail, isIdentical, type MaybeValue, type Value } from '../bson/index.ts';
+import { type Context, entryOf, needDoc, needString } from '../expression/index.ts';
+import type { Matcher } from '../match/index.ts';
+import { Draft } from './draft.ts';
+import { outsideArrays, type Touch } from './edits.ts';
+import { MODIFIERS } from './modifiers.ts';
+import { type ArrayFilters, expandPath, inPathOrder, isPositional, updatePath } from './update-paths.ts';
+
+interface Step extends Touch {
+  readonly operator: string;
+  modify(old: MaybeValue, original: Doc): MaybeValue;
+}
+
+/** Operators that refuse a path through a scalar even though they would create nothing. */
+const NEEDS_VIABLE_PATH = new Set(['$pop', '$pull', '$pullAll']);
+
+function renameSteps(from: string[], target: Value): Step[] {
+  const to = updatePath(needString(target, '$rename', 2), new Map());
+  if ([...from, ...to].some((part) => isPositional(part) || part.includes('\0')))
+    fail('BadValue', 'The paths of $rename may not be positional or contain a null byte');
+  const move: Step['modify'] = (old, original) => {
+    const source = new Draft(original);
+    source.checkViable(from);
+    const value = source.get(from);
+    if (value === undefined) return old;
+    if ([from, to].some((parts) => outsideArrays(original, parts) !== parts))
+      fail('BadValue', 'The source and the destination of $rename cannot be array elements');
+    return value;
+  };
+  return inPathOrder(
+    [
+      { operator: '$rename', parts: to, modify: move },
+      { operator: '$unset', parts: from, modify: () => undefined },
+    ],
+    'BadValue',
+  );
+}
+
+function stepsOf(update: Doc, filters: ArrayFilters, context: Context): Step[] {
+  const steps: Step[] = [];
+  for (const [operator, fields] of update) {
+    const build = entryOf(MODIFIERS, operator);
+    if (!build && operator !== '$rename') fail('FailedToParse', `Unknown modifier: ${operator}`);
+    for (const [path, operand] of needDoc(fields, operator, 9)) {
+      const parts = updatePath(path, filters);
+      if (build)
+        steps.push({
+          operator,
+          parts,
+          modify: build(operand, path, context),
+          by: operator === '$inc' ? operand : undefined,
+        });
+      else steps.push(...renameSteps(parts, operand));
+    }
+  }
+  for (const name of filters.keys()) {
+    if (!steps.some(({ parts }) => parts.includes(name)))
+      fail(
+        'FailedToParse',
+        `The array filter for identifier '${name.slice(2, -1)}' was not used in the update`,
+      );
+  }
+  return inPathOrder(steps);
+}
+
+/** Compiles an update made of operators. */
+export function compileOperators(
+  update: Doc,
+  filters: ArrayFilters,
+  context: Context,
+  matcher?: Matcher,
+): (original: Doc, isInsert: boolean) => { result: Doc; touches: Touch[] } {
+  const steps = stepsOf(update, filters, context);
+  const isPlain = !steps.some(({ parts }) => parts.some(isPositional));
+  const expand = (original: Doc, position: number | undefined): Step[] =>
+    inPathOrder(
+      steps.flatMap((step) =>
+        expandPath(original, step.parts, filters, position).map((parts) => ({ ...step, parts })),
+      ),
+    );
+  return (original, isInsert) => {
+    const draft = new Draft(original);
+    const touches: Touch[] = [];
+    for (const step of isPlain
+      ? steps
+      : expand(original, isInsert ? undefined : matcher?.position(original))) {
+      if (step.operator === '$setOnInsert' && !isInsert) continue;
+      if (NEEDS_VIABLE_PATH.has(step.operator)) draft.checkViable(step.parts);
+      const old = draft.get(step.parts);
+      const value = step.modify(old, original);
+      if (isIdentical(old, value)) continue;
+      if (value !== undefined) checkTopLevelName(step.parts[0] as string);
+      draft.set(step.parts, value);
+      touches.push(step);
+    }
+    return { result: draft.root, touches };
+  };
+}
+
+/** Refuses a top-level field that would pass for an operator. */
+export function checkTopLevelName(name: string): void {
+  if (/^\$(?!(ref|id|db)$)/.test(name))
+    fail('DollarPrefixedFieldName', `The dollar ($) prefixed field '${name}' is not allowed in an update`);
+}

@@ -1,0 +1,121 @@
+import type { PathEdit } from '../../../resource/index.ts';
+import {
+  checkStorable,
+  compareValues,
+  type Doc,
+  doc,
+  fail,
+  isDoc,
+  isIdentical,
+  type MaybeValue,
+  Regex,
+  type Value,
+} from '../bson/index.ts';
+import { type Context, splitPath } from '../expression/index.ts';
+import { isOperatorDoc, type Matcher } from '../match/index.ts';
+import { compileReshapes, type Reshape } from '../projection/index.ts';
+import { Draft } from './draft.ts';
+import { editsOf } from './edits.ts';
+import { checkTopLevelName, compileOperators } from './operator-update.ts';
+import { compileArrayFilters, inPathOrder } from './update-paths.ts';
+
+/** A compiled update. Its methods change nothing that they are given. */
+export interface Updater {
+  readonly kind: 'operators' | 'replacement' | 'pipeline';
+  /** `edits` is undefined if the document is written whole. */
+  apply(original: Doc): { doc: Doc; isModified: boolean; edits: PathEdit[] | undefined };
+  /** The document to insert when nothing matches the filter. */
+  upsert(filter: Doc, newId: () => Value): Doc;
+}
+
+interface UpdateOptions {
+  readonly arrayFilters?: readonly Value[] | undefined;
+  /** The filter's matcher, for the positional `$`. */
+  readonly matcher?: Matcher | undefined;
+}
+
+/** The values that a filter fixes by equality. */
+function equalitiesOf(filter: Doc): { parts: string[]; value: Value }[] {
+  return [...filter].flatMap(([path, condition]) => {
+    if (Array.isArray(condition) && (path === '$and' || (path === '$or' && condition.length === 1)))
+      return condition.filter(isDoc).flatMap(equalitiesOf);
+    if (path.startsWith('$') || condition instanceof Regex) return [];
+    const values = isOperatorDoc(condition) ? [...(condition as Doc)].flatMap(fixedValues) : [condition];
+    return values.map((value) => ({ parts: splitPath(path), value }));
+  });
+}
+
+function fixedValues([operator, operand]: [string, Value]): Value[] {
+  if (operator === '$eq') return [operand];
+  if (!Array.isArray(operand) || !(operator === '$all' || (operator === '$in' && operand.length === 1)))
+    return [];
+  return operand.filter((value) => !(value instanceof Regex) && !isOperatorDoc(value));
+}
+
+function seedOf(filter: Doc, isIdOnly: boolean): Doc {
+  const draft = new Draft(doc());
+  const equalities = equalitiesOf(filter).filter(({ parts }) => !isIdOnly || parts[0] === '_id');
+  for (const { parts, value } of inPathOrder(equalities, 'NotSingleValueField')) draft.set(parts, value);
+  return draft.root;
+}
+
+function checked(original: Doc, result: Doc): Doc {
+  if (original.has('_id') && compareValues(original.get('_id'), result.get('_id')) !== 0)
+    fail('ImmutableField', "Performing an update on the path '_id' would modify the immutable field '_id'");
+  return checkStorable(result);
+}
+
+function withId(document: Doc, idOf: () => MaybeValue): Doc {
+  const id = document.has('_id') ? undefined : idOf();
+  return id === undefined ? document : new Map([['_id', id], ...document]);
+}
+
+function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
+  const run = (original: Doc): Doc =>
+    checked(
+      original,
+      withId(reshape(original), () => original.get('_id')),
+    );
+  return {
+    kind,
+    apply(original) {
+      const result = run(original);
+      return { doc: result, isModified: !isIdentical(original, result), edits: undefined };
+    },
+    upsert: (filter, newId) => withId(run(seedOf(filter, kind === 'replacement')), newId),
+  };
+}
+
+/** Compiles a document of operators, a replacement or a pipeline. */
+export function compileUpdate(
+  update: Doc | Value[],
+  context: Context,
+  { arrayFilters = [], matcher }: UpdateOptions = {},
+): Updater {
+  const filters = compileArrayFilters(arrayFilters, context);
+  if (Array.isArray(update)) {
+    if (filters.size > 0)
+      fail('FailedToParse', 'arrayFilters may not be specified for pipeline-style updates');
+    return wholeUpdater('pipeline', compileReshapes(update, context));
+  }
+  if (!isOperatorDoc(update)) {
+    for (const name of update.keys()) checkTopLevelName(name);
+    return wholeUpdater('replacement', () => update);
+  }
+  const run = compileOperators(update, filters, context, matcher);
+  return {
+    kind: 'operators',
+    apply(original) {
+      const { result, touches } = run(original, false);
+      return {
+        doc: checked(original, result),
+        isModified: touches.length > 0,
+        edits: editsOf(original, result, touches),
+      };
+    },
+    upsert(filter, newId) {
+      const seed = seedOf(filter, false);
+      return withId(checked(seed, run(seed, true).result), newId);
+    },
+  };
+}
