@@ -1,4 +1,5 @@
 /** Reads a CSV file in two passes: the first decides how columns are typed, the second yields the rows. */
+
 import type { Json } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
@@ -6,6 +7,7 @@ import { type Cell, type CsvRecord, csvRecords } from './csv-records.ts';
 import {
   type DecimalMark,
   decimalMarkIn,
+  groupedNumberIn,
   isCode,
   numberIn,
   textOrNested,
@@ -13,6 +15,7 @@ import {
   unescapeFormula,
 } from './csv-values.ts';
 import type { BadRow } from './item-rows.ts';
+import { counted } from './output.ts';
 import type { Located, TextFile } from './text-file.ts';
 
 export interface CsvOptions extends LayoutOptions {
@@ -27,6 +30,7 @@ interface Column {
   readonly name: string;
   isText: boolean;
   mark?: DecimalMark | undefined;
+  hasNumbers?: boolean;
   hasNote?: boolean;
 }
 
@@ -45,7 +49,11 @@ export function* csvRows(file: TextFile, options: CsvOptions): Generator<Located
   for (const { line, cells } of dataRecords(file, layout)) {
     if (cells === undefined) yield { line, problem: 'its quotes do not match' };
     else if (table.fits(cells)) yield { line, text: table.jsonOf(cells, line) };
-    else yield { line, problem: `it has ${cells.length} cells, and the header has ${layout.names.length}` };
+    else
+      yield {
+        line,
+        problem: `it has ${counted(cells.length, 'cell')}, and the header has ${layout.names.length}`,
+      };
   }
 }
 
@@ -92,6 +100,7 @@ class Table {
       if (column.isText || (isQuoted && !this.#isAllQuoted)) continue;
       // One postal code with a leading zero makes text of all postal codes.
       column.isText = isCode(text);
+      column.hasNumbers ||= numberIn(text, 'point') !== undefined;
       if (this.#mayHaveDecimalComma) column.mark ??= decimalMarkIn(text);
       this.#mark ??= column.mark;
     }
@@ -113,6 +122,8 @@ class Table {
   #valueOf(text: string, column: Column, isMarkedText: boolean): Json {
     if (column.isText) return unescapeFormula(text);
     const mark = column.mark ?? this.#mark ?? 'point';
+    const grouped = this.#options.decimal && groupedNumberIn(text, mark);
+    if (grouped !== undefined) return grouped;
     if (!isMarkedText) return typedValue(text, mark);
     // A decimal comma needs its quotes in a comma-separated file.
     return (text.includes(',') ? numberIn(text, mark) : undefined) ?? textOrNested(text);
@@ -124,7 +135,9 @@ class Table {
       this.#mayHaveDecimalComma &&
       column.mark === undefined &&
       /[.,]/.test(text);
-    column.hasNote = isGuess || (typeof value === 'string' && FORMATTED_NUMBER.test(text) && /\D/.test(text));
+    column.hasNote =
+      isGuess ||
+      (typeof value === 'string' && (column.hasNumbers || FORMATTED_NUMBER.test(text)) && /\D/.test(text));
     if (!column.hasNote) return;
     const outcome = isGuess ? `is read as ${value}` : 'stays text';
     this.#options.note(

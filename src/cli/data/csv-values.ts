@@ -31,6 +31,17 @@ export function numberIn(text: string, mark: DecimalMark): number | undefined {
   return plain.replace(/\D/g, '').length <= EXACT_DIGITS || String(number) === plain ? number : undefined;
 }
 
+/** A number with thousands separators, which only a known decimal mark makes unambiguous. */
+export function groupedNumberIn(text: string, mark: DecimalMark): number | undefined {
+  const whole =
+    mark === 'point' ? /^-?[1-9]\d{0,2}([,'’\s]\d{3})+(?!\d)/ : /^-?[1-9]\d{0,2}([.'’\s]\d{3})+(?!\d)/;
+  if (!whole.test(text)) return undefined;
+  return numberIn(
+    text.replace(whole, (digits) => digits.replace(/[^-\d]/g, '')),
+    mark,
+  );
+}
+
 /** Whether the text is made of digits that a number would lose, like `007`. */
 export function isCode(text: string): boolean {
   return /^\d+$/.test(text) && numberIn(text, 'point') === undefined;
@@ -47,7 +58,7 @@ export function decimalMarkIn(text: string): DecimalMark | undefined {
 /** The value of a cell that is not marked as text. */
 export function typedValue(text: string, mark: DecimalMark): Json {
   if (/^(true|false)$/i.test(text)) return text.toLowerCase() === 'true';
-  return text === 'null' ? null : (numberIn(text, mark) ?? textOrNested(text));
+  return text === 'null' ? null : (numberIn(text.replace('−', '-'), mark) ?? textOrNested(text));
 }
 
 /** The array or object that a cell holds as JSON, or else its text. */

@@ -58,6 +58,9 @@ test('an ambiguous number is reported, and options decide it', () => {
   expect(read('csv', csv, { note: (note) => notes.push(note) })[0].v).toBe('1,234');
   expect(notes).toEqual([expect.stringMatching(/line 2: '1,234'.*--decimal/)]);
   expect(read('csv', csv, { decimal: 'comma' })[0].v).toBe(1.234);
+  expect(read('csv', csv, { decimal: 'point' })[0].v).toBe(1234);
+  read('csv', 'id,v\na,n/a\nb,1\n', { note: (note) => notes.push(note) });
+  expect(notes[1]).toContain("line 2: 'n/a' in column 'v' stays text");
   expect(read('csv', CSV, { text: 'price' })[0].price).toBe('1.5');
 });
 

@@ -43,6 +43,7 @@ export function openItems(
   options: ReadOptions,
 ): { file: TextFile; rows: Iterable<ItemRow | BadRow> } {
   const file = new TextFile(path, options.encoding);
+  if (file.size === 0) options.note('the file is empty');
   if (options.encoding === undefined && file.encoding === 'windows-1252')
     options.note('the file is not UTF-8 and is read as Windows-1252; see --encoding');
   return { file, rows: itemRows(decodable(file, textsOf(file, options)), options.note) };
