@@ -180,6 +180,8 @@ export interface ChangeRequest extends FeedScope {
   /** `latest`: the newest version of each item. `all`: every version and every deletion. */
   readonly mode: 'latest' | 'all';
   readonly start: ChangeStart;
+  /** In mode `all`: rows get `previous`, `metadata.isPatch` and `metadata.timeMs`; `start` may be a time. */
+  readonly withDetails?: boolean;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;
 }

@@ -1,5 +1,5 @@
 /** Decoders for as much of LevelDB's file formats as it takes to find and verify every table block. */
-import { maskedCrc32c } from './crc32c.ts';
+import { maskedCrc32c } from '../base/index.ts';
 import { StoreDamagedError } from './store.ts';
 
 export const FOOTER_BYTES = 48;

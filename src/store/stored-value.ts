@@ -5,7 +5,7 @@
  * value that is put.
  */
 import { crc32 } from 'node:zlib';
-import { crc32c } from './crc32c.ts';
+import { crc32c } from '../base/index.ts';
 import { StoreDamagedError } from './store.ts';
 
 const CHECKSUM_BYTES = 4;

@@ -163,13 +163,14 @@ export class ChangeFeed {
   async #steps(
     handle: ContainerHandle,
     records: readonly PartitionRecord[],
-    { path, start }: ChangeRequest,
+    { path, start, withDetails }: ChangeRequest,
     identity: ChangeIdentity,
   ): Promise<Step[]> {
     const { containers, gate, runtime } = this.#options;
     const token =
       start.kind === 'etag' ? await this.#decode(handle, records, identity, start.etag) : undefined;
-    if (identity.mode === 'all') checkRetention(handle, start, token, runtime.nowMs());
+    const startMs = withDetails && start.kind === 'time' ? start.ms : token?.madeMs;
+    if (identity.mode === 'all') checkRetention(handle, start, startMs, runtime.nowMs());
     const known = token?.places ?? [];
     await this.#hearOf(path, known);
     const steps: (Step & { readonly turn: number })[] = [];
@@ -294,6 +295,7 @@ export class ChangeFeed {
       // What came from a split has the whole log of what it was a part of.
       range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
       since: place.since,
+      withPrevious: page.request.withDetails === true,
       itemCountMax: page.itemCountMax - page.rows.length,
       bytesMax: PAGE_BYTES_MAX - page.bytes,
       turn: page.turn,
@@ -304,7 +306,10 @@ export class ChangeFeed {
       return { ...scanned, rows: items.map(({ put, lsn }) => withLsn(put.body, lsn)) };
     }
     const { versions, ...scanned } = await host.readVersions(partition, request);
-    return { ...scanned, rows: versions.map((version) => versionRow(handle, version)) };
+    return {
+      ...scanned,
+      rows: versions.map((version) => versionRow(handle, version, page.request.withDetails)),
+    };
   }
 
   /** The log of a partition that is gone may look damaged. */
@@ -369,11 +374,11 @@ async function beginning(
 function checkRetention(
   { record }: ContainerHandle,
   start: ChangeStart,
-  token: ChangeToken | undefined,
+  startMs: number | undefined,
   nowMs: number,
 ): void {
   const minutes = historyMinutes(record.definition);
-  const isKept = start.kind === 'now' || (token !== undefined && nowMs - token.madeMs <= minutes * 60_000);
+  const isKept = start.kind === 'now' || (startMs !== undefined && nowMs - startMs <= minutes * 60_000);
   if (minutes > 0 && isKept) return;
   const why =
     minutes > 0

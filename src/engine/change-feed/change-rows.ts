@@ -13,7 +13,7 @@ export function withLsn(body: Uint8Array, lsn: number): Buffer {
 }
 
 /** A version as the mode of all versions and deletes tells it: `{"current":…,"metadata":…}`. */
-export function versionRow(handle: ContainerHandle, version: ItemVersion): Buffer {
+export function versionRow(handle: ContainerHandle, version: ItemVersion, withDetails = false): Buffer {
   const { kind, lsn, time, body, previous, isExpired, key } = version;
   const metadata: JsonObject = { lsn, crts: Math.floor(unixMs(time) / 1000), operationType: kind };
   if (previous !== undefined) metadata.previousImageLSN = previous.lsn;
@@ -22,10 +22,12 @@ export function versionRow(handle: ContainerHandle, version: ItemVersion): Buffe
     metadata.id = idIn(key);
     if (previous?.body !== undefined) metadata.partitionKey = keyOf(handle, previous.body);
   }
+  if (withDetails) Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time) });
   const current = body ?? Buffer.from('{}');
   return Buffer.concat([
     Buffer.from('{"current":'),
     current,
+    ...(withDetails && previous?.body ? [Buffer.from(',"previous":'), previous.body] : []),
     Buffer.from(`,"metadata":${JSON.stringify(metadata)}}`),
   ]);
 }

@@ -29,8 +29,10 @@ export interface ItemVersion {
   readonly body: Uint8Array | undefined;
   /** Whether it ended by its time to live. */
   readonly isExpired: boolean;
+  /** Set for a partial update. */
+  readonly isPatch?: true;
   /**
-   * The version before; undefined for a new item, or when nobody knows. Its text is there for an end only.
+   * The version before; undefined for a new item, or if unknown. See `withPrevious` for its text.
    */
   readonly previous: { readonly lsn: Lsn; readonly body: Uint8Array | undefined } | undefined;
 }
@@ -106,6 +108,7 @@ class AllVersions implements ChangeScan {
     const { changes, replaced } = decodeEntry(bytes);
     for (const [place, { itemKey, operation }] of changes.entries()) {
       if (operation.kind === 'refer' || !holds(this.#request.range, itemKey)) continue;
+      if (operation.time < this.#request.since) continue;
       if (isFenced(this.#partition.rollback.fences, itemKey, dot)) continue;
       const item = glance(this.#partition, this.#store, itemKey);
       this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
@@ -131,7 +134,7 @@ class AllVersions implements ChangeScan {
   async previousOf({ kind, key }: Omit<Told, 'replaced'>, replaced: Dot): Promise<ItemVersion['previous']> {
     const lsn = this.#lsns.get(nameOf(replaced)) ?? (await lsnOf(this.#partition, replaced));
     if (lsn === undefined) return undefined;
-    if (kind !== 'delete') return { lsn, body: undefined };
+    if (kind !== 'delete' && !this.#request.withPrevious) return { lsn, body: undefined };
     const [bytes] = await this.#partition.read(lsn, 1);
     const changes = bytes === undefined ? [] : decodeEntry(bytes).changes;
     const put = changes.findLast((one) => one.itemKey === key && one.operation.kind === 'put')?.operation;
@@ -189,11 +192,17 @@ function ends(
 function toldOf(
   operation: ItemOperation,
   isNew: boolean,
-): Pick<Told, 'kind' | 'time' | 'body' | 'isExpired'> {
+): Pick<Told, 'kind' | 'time' | 'body' | 'isExpired' | 'isPatch'> {
   const { time } = operation;
   if (operation.kind !== 'put')
     return { kind: 'delete', time, body: undefined, isExpired: operation.kind === 'expire' };
-  return { kind: isNew ? 'create' : 'replace', time, body: operation.body, isExpired: false };
+  return {
+    kind: isNew ? 'create' : 'replace',
+    time,
+    body: operation.body,
+    isExpired: false,
+    ...(operation.patch && { isPatch: true }),
+  };
 }
 
 function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {

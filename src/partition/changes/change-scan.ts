@@ -18,7 +18,9 @@ export interface ChangesRequest {
   readonly knownLsn: Lsn;
   /** Only changes of these keys are shown. */
   readonly range: EpkRange;
-  /** Writes that were made before are passed by; 0 for none, and where all versions are read. */
+  /** Reads the previous text of every version, not only of a delete. */
+  readonly withPrevious?: boolean;
+  /** Writes that were made before are passed by; 0 for none. */
   readonly since: HybridTime;
   /** A page has more when a transaction would be torn otherwise. */
   readonly itemCountMax: number;

@@ -3,6 +3,7 @@ import type { ApiFactory, ApiName } from '../../api/protocol/index.ts';
 
 export const API_LOADERS: Partial<Record<ApiName, () => Promise<ApiFactory>>> = {
   // Wire protocol over TCP.
+  mongo: async () => (await import('../../api/mongo/index.ts')).createMongoApi,
   // CQL native protocol over TCP.
   // Gremlin over WebSocket.
   // OData over HTTP.

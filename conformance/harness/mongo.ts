@@ -1,0 +1,26 @@
+import { MongoClient, type MongoClientOptions } from 'mongodb';
+import { afterAll } from 'vitest';
+
+/** Returns a function that makes clients, which close after the tests. Call it after `TestedServer.during`. */
+export function mongoClients() {
+  const clients: MongoClient[] = [];
+  afterAll(() => Promise.all(clients.map((client) => client.close())));
+  return (uri: string, options: MongoClientOptions = {}) => {
+    const client = new MongoClient(uri, options);
+    clients.push(client);
+    return client;
+  };
+}
+
+/** The same endpoint as the seed of a replica set. */
+export function replicaSetUri(uri: string): string {
+  return uri.replace(/\?.*/, '?replicaSet=globaldb');
+}
+
+/** The error code with which an operation fails; undefined if it succeeds. */
+export function codeOf(operation: Promise<unknown>): Promise<unknown> {
+  return operation.then(
+    () => undefined,
+    (error) => error.code ?? error,
+  );
+}

@@ -1,0 +1,106 @@
+/** A collection is a container whose model holds its options and index specifications. */
+import { createHash } from 'node:crypto';
+import type { ContainerRecord } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import type { ContainerPath, ModifyTarget } from '../../../engine/index.ts';
+import type { PartitionKey } from '../../../resource/index.ts';
+import {
+  Binary,
+  type Doc,
+  decodeDocument,
+  doc,
+  encodeDocument,
+  isDoc,
+  itemIdOf,
+  jsonOf,
+  type MaybeValue,
+  MongoError,
+} from '../bson/index.ts';
+import { Fields } from '../fields.ts';
+import { ID_INDEX, type Index, parseIndex } from './index-definition.ts';
+
+export type Namespace = ContainerPath;
+
+export interface DocumentKey {
+  readonly partitionKey: PartitionKey;
+  readonly id: string;
+}
+
+export interface Schema {
+  /** As `listCollections` shows them: validator, collation and so on. */
+  readonly options: Doc;
+  readonly indexes: readonly Index[];
+  readonly shardKey: string | undefined;
+  /** Omitted until the first change, which overwrites the container's own timestamp. */
+  readonly createdMs?: number;
+}
+
+export const DEFAULT_SCHEMA: Schema = { options: new Map(), indexes: [ID_INDEX], shardKey: undefined };
+const UNSHARDED: PartitionKey = [undefined];
+
+/** Stored as BSON, because validators and key patterns depend on types and field order. */
+export function encodeSchema({ options, indexes, shardKey, createdMs }: Schema): JsonObject {
+  const stored = doc({ options, indexes: indexes.map(({ spec }) => spec), shardKey, createdMs });
+  return { bson: encodeDocument(stored).toString('base64') };
+}
+
+export function nameOf({ database, container }: Namespace): string {
+  return `${database}.${container}`;
+}
+
+/** One immutable revision of a collection's definition. */
+export class Collection implements Schema {
+  readonly path: Namespace;
+  readonly record: ContainerRecord;
+  readonly options: Doc;
+  readonly indexes: readonly Index[];
+  readonly shardKey: string | undefined;
+  readonly createdMs: number;
+  readonly collation: Doc | undefined;
+  readonly textFields: Map<string, number> | undefined;
+
+  constructor(path: Namespace, record: ContainerRecord) {
+    this.path = path;
+    this.record = record;
+    const bytes = Buffer.from(String(record.definition.model?.schema?.bson), 'base64');
+    const stored = new Fields('schema', decodeDocument(bytes));
+    this.options = stored.document('options') ?? new Map();
+    this.indexes = (stored.documents('indexes') ?? []).map(parseIndex);
+    this.shardKey = stored.string('shardKey');
+    this.createdMs = stored.count('createdMs') ?? record.ts * 1000;
+    this.collation = stored.nested('options')?.document('collation');
+    this.textFields = this.indexes.find(({ weights }) => weights !== undefined)?.weights;
+  }
+
+  get uuid(): Binary {
+    return new Binary(createHash('md5').update(this.record.rid).digest(), 4);
+  }
+
+  /** Undefined if the value cannot be a shard key. A missing shard key differs from null. */
+  partitionKeyFor(value: MaybeValue): PartitionKey | undefined {
+    if (this.shardKey === undefined || value === undefined) return UNSHARDED;
+    const json = jsonOf(value);
+    return typeof json === 'object' && json !== null ? undefined : [json];
+  }
+
+  /** The value at the shard key's path, or the first array on that path. */
+  shardValueOf(document: Doc): MaybeValue {
+    if (this.shardKey === undefined) return undefined;
+    let value: MaybeValue = document;
+    for (const part of this.shardKey.split('.')) {
+      if (!Array.isArray(value)) value = isDoc(value) ? value.get(part) : undefined;
+    }
+    return value;
+  }
+
+  keyOf(document: Doc): DocumentKey {
+    const partitionKey = this.partitionKeyFor(this.shardValueOf(document));
+    if (partitionKey === undefined)
+      throw new MongoError('ShardKeyNotFound', `The shard key ${this.shardKey} must hold a scalar value`);
+    return { partitionKey, id: itemIdOf(document.get('_id') ?? null) };
+  }
+
+  target({ partitionKey, id }: DocumentKey): ModifyTarget {
+    return { path: this.path, partitionKey, id, intendedContainerRid: this.record.rid };
+  }
+}

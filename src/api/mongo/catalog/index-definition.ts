@@ -1,0 +1,174 @@
+/** Index specifications, as `createIndexes` takes them and `listIndexes` shows them. */
+import {
+  type Doc,
+  doc,
+  isDoc,
+  isNumeric,
+  keyOf,
+  MongoError,
+  parseCollation,
+  show,
+  toNumber,
+  unsupported,
+  type Value,
+} from '../bson/index.ts';
+import { Fields } from '../fields.ts';
+
+const INDEXES_MAX = 64;
+const FIELDS_MAX = 32;
+const OPTIONS = [
+  ...['key', 'name', 'v', 'ns', 'background', 'unique', 'sparse', 'hidden', 'partialFilterExpression'],
+  ...['expireAfterSeconds', 'collation', 'weights', 'default_language', 'language_override'],
+  ...['textIndexVersion', '2dsphereIndexVersion'],
+];
+/** Two specifications that agree in these describe the same index. */
+const IDENTITY = ['key', 'partialFilterExpression', 'collation', 'unique', 'sparse'];
+const SETTINGS = ['name', 'expireAfterSeconds', 'weights'];
+
+export interface Index {
+  readonly name: string;
+  readonly key: Doc;
+  readonly spec: Doc;
+  /** Dotted paths that are indexed by value. A wildcard path ends in `$**`. */
+  readonly fields: readonly string[];
+  readonly geoFields: readonly string[];
+  /** The fields of a text index. */
+  readonly weights: Map<string, number> | undefined;
+  readonly isUnique: boolean;
+  readonly isSparse: boolean;
+  readonly isHidden: boolean;
+  readonly partialFilter: Doc | undefined;
+  readonly expireAfterSeconds: number | undefined;
+}
+
+export const ID_INDEX = parseIndex(doc({ key: { _id: 1 }, name: '_id_' }));
+
+export function cannotCreateIndex(reason: string): MongoError {
+  return new MongoError('CannotCreateIndex', reason);
+}
+
+/** Validates and normalizes a specification. */
+export function parseIndex(given: Doc): Index {
+  const options = new Fields('createIndexes', given).refuse([
+    'wildcardProjection',
+    'storageEngine',
+    'clustered',
+  ]);
+  const spec = doc({ v: 2, key: null, name: null });
+  for (const [option, value] of given) {
+    if (!OPTIONS.includes(option))
+      throw new MongoError(
+        'InvalidIndexSpecificationOption',
+        `The field '${option}' is not valid for an index specification`,
+      );
+    if (value !== null && value !== false && option !== 'ns') spec.set(option, value);
+  }
+  const pattern = options.document('key') ?? options.missing('key');
+  if (pattern.size === 0 || pattern.size > FIELDS_MAX)
+    throw cannotCreateIndex(`An index has 1 to ${FIELDS_MAX} fields`);
+  const fieldsOf = (kind: string) =>
+    [...pattern].filter((entry) => kindOf(...entry) === kind).map(([field]) => field);
+  const weights = fieldsOf('text').length > 0 ? normalizeText(options, pattern, spec) : undefined;
+  const index: Index = {
+    name: options.string('name') ?? options.missing('name'),
+    key: spec.get('key') as Doc,
+    spec,
+    fields: fieldsOf('value'),
+    geoFields: fieldsOf('2dsphere'),
+    weights,
+    isUnique: options.flag('unique'),
+    isSparse: options.flag('sparse'),
+    isHidden: options.flag('hidden'),
+    partialFilter: options.document('partialFilterExpression'),
+    expireAfterSeconds: options.count('expireAfterSeconds'),
+  };
+  if (index.geoFields.length > 0) spec.set('2dsphereIndexVersion', 3);
+  parseCollation(options.document('collation'));
+  checkCombination(index);
+  return index;
+}
+
+function kindOf(field: string, type: Value): string {
+  if (!/^(?:[^.$][^.]*\.)*(?:[^.$][^.]*|\$\*\*|\$id|\$ref)$/.test(field))
+    throw cannotCreateIndex(`Index key contains an illegal field name: '${field}'`);
+  if (type === 'text' || field === '_ftsx') return 'text';
+  if (type === '2dsphere') return type;
+  if (type === 'hashed' || (isNumeric(type) && Math.abs(toNumber(type)) > 0)) return 'value';
+  throw cannotCreateIndex(`The index type ${show(type)} is not supported`);
+}
+
+/** Rewrites `spec` into MongoDB's stored form, in which `weights` names the text fields. */
+function normalizeText(options: Fields, pattern: Doc, spec: Doc): Map<string, number> {
+  const key: Doc = new Map();
+  const weights = new Map<string, number>();
+  for (const [field, type] of pattern) {
+    if (type === 'text') key.set('_fts', 'text').set('_ftsx', 1);
+    else key.set(field, type);
+    if (type === 'text' && field !== '_fts') weights.set(field, 1);
+  }
+  const given = options.nested('weights');
+  for (const field of given?.body.keys() ?? []) weights.set(field, given?.count(field) ?? 1);
+  const language = options.string('default_language') ?? 'english';
+  if (language !== 'english' && language !== 'en') throw unsupported(`The default_language '${language}'`);
+  if ((options.string('language_override') ?? 'language') !== 'language')
+    throw unsupported('language_override');
+  spec.set('key', key).set('weights', new Map([...weights].sort()));
+  spec.set('default_language', language).set('language_override', 'language').set('textIndexVersion', 3);
+  return weights;
+}
+
+function checkCombination({
+  name,
+  key,
+  fields,
+  isUnique,
+  isSparse,
+  partialFilter,
+  expireAfterSeconds,
+}: Index): void {
+  const isPlain = fields.length === key.size && !fields.some((field) => field.endsWith('$**'));
+  if (name === '' || name === '*') throw cannotCreateIndex(`The index name '${name}' is not valid`);
+  if (isUnique && !isPlain) throw cannotCreateIndex('Wildcard, text and 2dsphere indexes cannot be unique');
+  if (isSparse && partialFilter)
+    throw cannotCreateIndex('cannot mix "partialFilterExpression" and "sparse" options');
+  if (expireAfterSeconds !== undefined && (!isPlain || key.size > 1 || key.has('_id')))
+    throw cannotCreateIndex('TTL indexes are single-field indexes on a field other than _id');
+}
+
+/** The indexes with one more; the same array if it already has that index. */
+export function withIndex(indexes: readonly Index[], added: Index): readonly Index[] {
+  if (keyOf(added.key) === keyOf(ID_INDEX.key)) return indexes;
+  const agrees = ({ spec }: Index, options: string[]) =>
+    options.every((option) => keyOf(spec.get(option) ?? null) === keyOf(added.spec.get(option) ?? null));
+  for (const index of indexes) {
+    const isSame = agrees(index, IDENTITY);
+    if (isSame && agrees(index, SETTINGS)) return indexes;
+    if (isSame || (index.weights && added.weights))
+      throw new MongoError(
+        'IndexOptionsConflict',
+        `Index already exists with a different name or options: ${index.name}`,
+      );
+    if (index.name === added.name)
+      throw new MongoError(
+        'IndexKeySpecsConflict',
+        `An existing index has the same name as the requested index: ${show(index.spec)}`,
+      );
+  }
+  if (indexes.length >= INDEXES_MAX)
+    throw cannotCreateIndex(`A collection has at most ${INDEXES_MAX} indexes`);
+  return [...indexes, added];
+}
+
+/** Finds an index by its name or key pattern. */
+export function findIndex(indexes: readonly Index[], nameOrKey: Value): Index | undefined {
+  return indexes.find(({ name, key }) =>
+    isDoc(nameOrKey) ? keyOf(key) === keyOf(nameOrKey) : name === nameOrKey,
+  );
+}
+
+/** Whether the index holds the values of a dotted path. */
+export function covers({ fields }: Index, field: string): boolean {
+  return fields.some(
+    (own) => own === field || (own.endsWith('$**') && `${field}.`.startsWith(own.slice(0, -3))),
+  );
+}

@@ -1,0 +1,77 @@
+/** `aggregate`, and the first stages that report on the server instead of reading documents. */
+import { DateTime, type Doc, doc, firstName, MongoError } from '../bson/index.ts';
+import { nameOf } from '../catalog/collection.ts';
+import { openChangeStream } from '../change-stream/change-stream.ts';
+import { Fields } from '../fields.ts';
+import type { Commands, Operation } from '../operation.ts';
+import { type Batches, runPipeline } from '../pipeline/index.ts';
+import { batchesOf, planAggregation } from '../query/aggregation.ts';
+import { pipelineContext } from '../query/pipeline-context.ts';
+import { sourceOf } from '../session/cursors.ts';
+import { indexBuilds, storageStats } from './diagnostics.ts';
+import { explainCommand } from './explain.ts';
+import { readCommand } from './reads.ts';
+
+async function aggregate(operation: Operation): Promise<Doc> {
+  if (operation.flag('explain')) return explainCommand(operation, 'queryPlanner');
+  const stages = operation.documents('pipeline') ?? operation.missing('pipeline');
+  if (!operation.body.has('cursor'))
+    throw new MongoError(
+      'FailedToParse',
+      "The 'cursor' option is required, except for aggregate with explain",
+    );
+  const name = typeof operation.value('aggregate') === 'string' ? operation.namespace.container : undefined;
+  const source = stages[0]?.has('$changeStream')
+    ? await openChangeStream(operation, name, stages)
+    : sourceOf(await resultsOf(operation, name !== undefined, stages));
+  // An output stage runs now, even if the first batch may hold no document.
+  if (stages.at(-1)?.has('$out') || stages.at(-1)?.has('$merge'))
+    while (await source.next(0)) await operation.pause();
+  return operation.services.cursors.open(operation, name ?? '$cmd.aggregate', source);
+}
+
+async function resultsOf(operation: Operation, hasCollection: boolean, stages: Doc[]): Promise<Batches> {
+  const [first = new Map(), ...rest] = stages;
+  const report = await reportOf(operation, first);
+  if (report !== undefined)
+    return runPipeline(rest, batchesOf(report), pipelineContext(operation, operation.contextFor(undefined)));
+  if (!hasCollection && !first.has('$documents'))
+    throw new MongoError(
+      'InvalidNamespace',
+      `{aggregate: 1} is not valid for '${firstName(first)}'; a collection is required.`,
+    );
+  const collection = hasCollection ? operation.services.catalog.find(operation.namespace) : undefined;
+  return planAggregation(operation, collection, stages).results;
+}
+
+async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undefined> {
+  const { services, startedMs } = operation;
+  if (stage.has('$currentOp')) return indexBuilds(services);
+  if (stage.has('$indexStats'))
+    return services.catalog
+      .require(operation.namespace)
+      .indexes.map(({ name, key, spec }) => doc({ name, key, spec }));
+  const options = new Fields('aggregate', stage).nested('$collStats');
+  if (options === undefined) return undefined;
+  options.refuse(['latencyStats', 'queryExecStats']).allow(['storageStats', 'count']);
+  const storage = options.nested('storageStats');
+  const stats = await storageStats(
+    operation,
+    services.catalog.require(operation.namespace),
+    storage?.count('scale'),
+  );
+  const count = options.body.has('count') ? stats.count : undefined;
+  const localTime = new DateTime(Math.floor(startedMs));
+  return [doc({ ns: nameOf(operation.namespace), localTime, storageStats: storage && stats, count })];
+}
+
+export const AGGREGATE_COMMANDS: Commands = {
+  aggregate: readCommand(aggregate, [
+    'pipeline',
+    'cursor',
+    'explain',
+    'let',
+    'allowDiskUse',
+    'bypassDocumentValidation',
+  ]),
+};

@@ -1,0 +1,156 @@
+/** The commands with which shells and tools inspect a server. */
+import { DateTime, type Doc, doc, double, type Literal, MongoError } from '../bson/index.ts';
+import { type Collection, nameOf } from '../catalog/collection.ts';
+import { compileFilter } from '../match/index.ts';
+import type { Command, Commands, Operation, Services } from '../operation.ts';
+import { Query } from '../query/query.ts';
+import { BSON_BYTES_MAX } from '../wire/message.ts';
+import { SCRAM_DIGESTS } from '../wire/scram.ts';
+
+/** The MongoDB version whose behaviour the API follows. */
+export const VERSION = '7.0.0';
+
+const PARAMETERS = doc({
+  featureCompatibilityVersion: { version: '7.0' },
+  authenticationMechanisms: [...SCRAM_DIGESTS.keys()],
+});
+
+type StorageStats = Record<string, Literal> & { count: number; size: number; nindexes: number };
+
+/** Sizes are those of the stored items. */
+export async function storageStats(
+  operation: Operation,
+  collection: Collection,
+  scale?: number,
+): Promise<StorageStats> {
+  const count = await new Query(operation, collection, {
+    filter: new Map(),
+    context: operation.contextFor(collection),
+  }).count();
+  const { itemBytes } = operation.services.engine.resources.usage(collection.path);
+  const scaleFactor = scale || 1;
+  const size = Math.floor(itemBytes / scaleFactor);
+  const avgObjSize = Math.floor(itemBytes / (count || 1));
+  const sharded = collection.shardKey !== undefined;
+  return {
+    count,
+    size,
+    avgObjSize,
+    storageSize: size,
+    nindexes: collection.indexes.length,
+    capped: false,
+    sharded,
+    scaleFactor,
+  };
+}
+
+/** The running index builds: the only operations that `currentOp` lists. */
+export function indexBuilds({ catalog, engine }: Services): Doc[] {
+  return catalog.list().flatMap(({ path }) => {
+    const done = engine.resources.usage(path).indexPercent;
+    if (done === 100) return [];
+    const command = { createIndexes: path.container, $db: path.database };
+    return doc({
+      op: 'command',
+      active: true,
+      ns: nameOf(path),
+      command,
+      msg: `Index Build: ${done} %`,
+      progress: { done, total: 100 },
+    });
+  });
+}
+
+async function collStats(operation: Operation): Promise<Doc> {
+  const collection = operation.services.catalog.require(operation.namespace);
+  return doc({
+    ns: nameOf(collection.path),
+    ...(await storageStats(operation, collection, operation.count('scale'))),
+  });
+}
+
+async function dbStats(operation: Operation): Promise<Doc> {
+  const { database, services } = operation;
+  const scaleFactor = operation.count('scale') || 1;
+  const all = await Promise.all(
+    services.catalog.list(database).map((one) => storageStats(operation, one, scaleFactor)),
+  );
+  const [objects, dataSize, indexes] = (['count', 'size', 'nindexes'] as const).map((field) =>
+    all.reduce((sum, stats) => sum + stats[field], 0),
+  );
+  return doc({
+    db: database,
+    collections: all.length,
+    views: 0,
+    objects,
+    dataSize,
+    storageSize: dataSize,
+    indexes,
+    scaleFactor,
+  });
+}
+
+function serverStatus({ services, client, startedMs }: Operation): Doc {
+  return doc({
+    host: client.host,
+    version: VERSION,
+    process: 'orrery',
+    uptime: double(Math.floor((startedMs - services.startedMs) / 1000)),
+    localTime: new DateTime(Math.floor(startedMs)),
+    connections: services.connections,
+    storageEngine: { name: 'orrery' },
+    metrics: { cursor: { open: { total: BigInt(services.cursors.size) } } },
+  });
+}
+
+function getParameter({ body }: Operation): Doc {
+  const found = [...PARAMETERS].filter(([name]) => body.has(name) || body.get('getParameter') === '*');
+  if (found.length === 0) throw new MongoError('InvalidOptions', 'no option found to get');
+  return new Map(found);
+}
+
+function currentOp(operation: Operation): Doc {
+  const isCondition = (field: string) => !/^(\$(?!and|or)|currentOp$|lsid$|comment$|maxTimeMS$)/.test(field);
+  const matcher = compileFilter(
+    new Map([...operation.body].filter(([field]) => isCondition(field))),
+    operation.contextFor(undefined),
+  );
+  return doc({ inprog: indexBuilds(operation.services).filter((build) => matcher.test(build)) });
+}
+
+const BUILD_INFO: Command = {
+  access: 'open',
+  run: () =>
+    doc({
+      version: VERSION,
+      versionArray: [7, 0, 0, 0],
+      modules: [],
+      bits: 64,
+      maxBsonObjectSize: BSON_BYTES_MAX,
+    }),
+};
+const COLL_STATS: Command = { access: 'read', fields: ['scale'], run: collStats };
+const DB_STATS: Command = { access: 'read', fields: ['scale'], run: dbStats };
+
+export const DIAGNOSTIC_COMMANDS: Commands = {
+  ping: { access: 'open', run: () => doc({}) },
+  buildInfo: BUILD_INFO,
+  buildinfo: BUILD_INFO,
+  collStats: COLL_STATS,
+  collstats: COLL_STATS,
+  dbStats: DB_STATS,
+  dbstats: DB_STATS,
+  serverStatus: { access: 'read', fields: 'any', run: serverStatus },
+  getParameter: { access: 'read', fields: 'any', run: getParameter },
+  currentOp: { access: 'read', fields: 'any', run: currentOp },
+  whatsmyuri: { access: 'open', run: ({ client }) => doc({ you: client.peer }) },
+  // Tenants see neither the host nor its options and log, and account keys stand in for users and roles.
+  hostInfo: {
+    access: 'read',
+    run: ({ client }) => doc({ system: { hostname: client.host }, os: {}, extra: {} }),
+  },
+  getCmdLineOpts: { access: 'read', run: () => doc({ argv: [], parsed: {} }) },
+  getLog: { access: 'read', run: () => doc({ totalLinesWritten: 0, log: [] }) },
+  usersInfo: { access: 'read', fields: 'any', run: () => doc({ users: [] }) },
+  rolesInfo: { access: 'read', fields: 'any', run: () => doc({ roles: [] }) },
+};

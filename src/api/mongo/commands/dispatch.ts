@@ -1,0 +1,144 @@
+/** The command table, and the checks and reply fields that all commands share. */
+import { findRegion, servingRegions } from '../../../account/index.ts';
+import {
+  Binary,
+  type Doc,
+  doc,
+  double,
+  encodeDocument,
+  MongoError,
+  RawDocument,
+  Timestamp,
+  unsupported,
+  type Value,
+} from '../bson/index.ts';
+import { errorReply } from '../error-reply.ts';
+import { type Client, type Command, Operation, type Services } from '../operation.ts';
+import { originOf, timestampAfter } from '../session/cluster-time.ts';
+import { AGGREGATE_COMMANDS } from './aggregate.ts';
+import { COLLECTION_COMMANDS } from './collections.ts';
+import { DIAGNOSTIC_COMMANDS } from './diagnostics.ts';
+import { EXPLAIN_COMMANDS } from './explain.ts';
+import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
+import { HANDSHAKE_COMMANDS } from './handshake.ts';
+import { INDEX_COMMANDS } from './indexes.ts';
+import { READ_COMMANDS } from './reads.ts';
+import { SESSION_COMMANDS } from './sessions.ts';
+import { WRITE_COMMANDS } from './writes.ts';
+
+const COMMANDS: ReadonlyMap<string, Command> = new Map(
+  [
+    AGGREGATE_COMMANDS,
+    COLLECTION_COMMANDS,
+    DIAGNOSTIC_COMMANDS,
+    EXPLAIN_COMMANDS,
+    EXTENSION_COMMANDS,
+    HANDSHAKE_COMMANDS,
+    INDEX_COMMANDS,
+    READ_COMMANDS,
+    SESSION_COMMANDS,
+    WRITE_COMMANDS,
+  ].flatMap((commands) => Object.entries(commands)),
+);
+const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTIONS));
+
+/** Commands of MongoDB that this server lacks. */
+const UNSUPPORTED = new Set([
+  ...['applyOps', 'cloneCollectionAsCapped', 'compact', 'convertToCapped', 'createRole', 'createUser'],
+  ...['dataSize', 'dbHash', 'dropRole', 'dropUser', 'filemd5', 'fsync', 'killOp', 'mapReduce', 'profile'],
+  ...[
+    'reIndex',
+    'renameCollection',
+    'replSetReconfig',
+    'replSetStepDown',
+    'reshardCollection',
+    'setParameter',
+  ],
+  ...['shutdown', 'top', 'updateRole', 'updateUser', 'validate'],
+]);
+
+const GENERIC_FIELDS = new Set([
+  ...['$db', 'lsid', 'txnNumber', 'startTransaction', 'autocommit', '$clusterTime', '$readPreference'],
+  ...['readConcern', 'writeConcern', 'comment', 'maxTimeMS', 'apiVersion', 'apiStrict'],
+  'apiDeprecationErrors',
+]);
+const READ_CONCERNS = ['local', 'available', 'majority', 'linearizable', 'snapshot'];
+const OK = double(1);
+const SIGNATURE = new RawDocument(encodeDocument(doc({ hash: new Binary(Buffer.alloc(20), 0), keyId: 0n })));
+
+/** Answers a command from the wire. Never rejects: an error becomes the reply. */
+export async function dispatch(services: Services, client: Client, body: Doc): Promise<Doc> {
+  try {
+    const operation = new Operation(services, client, body);
+    const { name, startedMs } = operation;
+    if (COMMANDS.get(name)?.access !== 'open' && !services.keys().some(({ key }) => key === client.key?.key))
+      throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
+    const seen = operation.document('$clusterTime')?.get('clusterTime');
+    const reply = await execute(operation);
+    client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
+    const { account, region } = services.engine;
+    const origin = findRegion(account, operation.readContext?.servedBy ?? region)?.origin ?? 0;
+    const time = timestampAfter(seen instanceof Timestamp ? seen : undefined, startedMs, origin);
+    reply.set('ok', OK);
+    // A command that touched no data must not move a causally consistent session to this region.
+    if (operation.charge === 0 && isSecondary(services)) return reply;
+    const clusterTime = new Map<string, Value>().set('clusterTime', time).set('signature', SIGNATURE);
+    return reply.set('$clusterTime', clusterTime).set('operationTime', time);
+  } catch (error) {
+    return errorReply(error, services, body);
+  }
+}
+
+/** Checks and runs the command of an authenticated client. */
+export function execute(operation: Operation): Doc | Promise<Doc> {
+  const { name, body, services } = operation;
+  const action = name === 'customAction' ? operation.string(name) : undefined;
+  const command = action === undefined ? COMMANDS.get(name) : ACTIONS.get(action);
+  if (command === undefined) {
+    if (UNSUPPORTED.has(name)) throw unsupported(`The command ${name}`);
+    throw new MongoError('CommandNotFound', `no such command: '${action ?? name}'`);
+  }
+  if (command.fields !== 'any') operation.allow(command.fields ?? [], GENERIC_FIELDS);
+  if ((operation.string('apiVersion') ?? '1') !== '1')
+    throw new MongoError('APIVersionError', 'API version must be "1"');
+  if (command.access === 'write') operation.requireWriteAccess();
+  if (command.isTransactional && isSecondary(services)) checkSecondary(operation, command);
+  applyReadConcern(operation);
+  const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
+  return hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+}
+
+function isSecondary({ engine: { account, region } }: Services): boolean {
+  return !account.multipleWriteRegions && account.regions[0]?.name !== region;
+}
+
+/** These errors tell a driver that its view of the replica set is stale. */
+function checkSecondary(operation: Operation, command: Command): void {
+  if (command.access === 'write') throw new MongoError('NotWritablePrimary', 'not primary');
+  const mode = operation.document('$readPreference')?.get('mode') ?? 'primary';
+  if (command.followsReadPreference && mode === 'primary')
+    throw new MongoError('NotPrimaryNoSecondaryOk', 'not primary and secondaryOk=false');
+}
+
+function applyReadConcern(operation: Operation): void {
+  const concern = operation.nested('readConcern')?.refuse(['atClusterTime']);
+  if (concern === undefined) return;
+  const { account, region } = operation.services.engine;
+  const level = concern.allow(['level', 'afterClusterTime']).choice('level', READ_CONCERNS);
+  if (level === 'snapshot' && !operation.body.has('autocommit'))
+    throw new MongoError('InvalidOptions', 'The read concern snapshot is supported only in transactions');
+  if (level === 'available') operation.readContext = { consistency: 'Eventual' };
+  if (level === 'linearizable' && account.regions.length > 1)
+    operation.readContext = { consistency: 'Strong' };
+  const after = concern.value('afterClusterTime');
+  if (after === undefined || operation.body.has('txnNumber')) return;
+  const origin =
+    after instanceof Timestamp ? originOf(after) : concern.wrongType('afterClusterTime', 'timestamp');
+  const servedBy = servingRegions(account).find((one) => one.origin === origin)?.name ?? region;
+  const hasAllWrites = !account.multipleWriteRegions && !isSecondary(operation.services);
+  if (servedBy !== region && !hasAllWrites) operation.readContext = { ...operation.readContext, servedBy };
+}
+
+export function isCommandName(name: string): boolean {
+  return COMMANDS.has(name) || name === 'customAction';
+}

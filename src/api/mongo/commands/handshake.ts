@@ -1,0 +1,154 @@
+/** Discovery and authentication. The regions appear as the members of one replica set. */
+import { foldedRegionName, takesWrites } from '../../../account/index.ts';
+import { Binary, DateTime, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
+import type { Fields } from '../fields.ts';
+import type { Commands, Operation } from '../operation.ts';
+import { timestampAt } from '../session/cluster-time.ts';
+import { SESSION_TIMEOUT_MINUTES } from '../session/sessions.ts';
+import { BSON_BYTES_MAX, MESSAGE_BYTES_MAX, WRITE_BATCH_MAX } from '../wire/message.ts';
+import { authenticationFailed, SCRAM_DIGESTS } from '../wire/scram.ts';
+
+const SET_NAME = 'globaldb';
+
+interface Member {
+  readonly region: string;
+  readonly address: string;
+  readonly isPrimary: boolean;
+  readonly isSelf: boolean;
+}
+
+/** The primary is the write region at the end of `appName`, or else the first. A handover has none. */
+function membersOf({ services, client }: Operation): Member[] {
+  const { account, region } = services.engine;
+  const addresses = services.addresses(client);
+  const writable = addresses.filter(({ name }) => takesWrites(account, name));
+  const preferred = foldedRegionName(client.appName?.split('@').slice(1).at(-1) ?? '');
+  const primary = writable.find(({ name }) => foldedRegionName(name) === preferred) ?? writable[0];
+  return addresses.map(({ name, host, port }) => ({
+    region: name,
+    address: `${host}:${port}`,
+    isPrimary: name === primary?.name,
+    isSelf: name === region,
+  }));
+}
+
+function hello(operation: Operation): Doc {
+  const { client, startedMs, services } = operation.refuse(['loadBalanced']);
+  const { account, region } = services.engine;
+  client.appName ??= operation.nested('client')?.nested('application')?.string('name');
+  const members = membersOf(operation);
+  const self = members.find(({ isSelf }) => isSelf);
+  const now = new DateTime(Math.floor(startedMs));
+  return doc({
+    [operation.name === 'hello' ? 'isWritablePrimary' : 'ismaster']: self?.isPrimary === true,
+    helloOk: true,
+    secondary: self?.isPrimary === false,
+    setName: SET_NAME,
+    setVersion: 1,
+    electionId: self?.isPrimary ? new ObjectId(account.epoch.toString(16).padStart(24, '0')) : undefined,
+    hosts: members.map(({ address }) => address),
+    primary: members.find(({ isPrimary }) => isPrimary)?.address,
+    me: self?.address,
+    tags: { region },
+    lastWrite: { opTime: { ts: timestampAt(startedMs), t: BigInt(account.epoch) }, lastWriteDate: now },
+    maxBsonObjectSize: BSON_BYTES_MAX,
+    maxMessageSizeBytes: MESSAGE_BYTES_MAX,
+    maxWriteBatchSize: WRITE_BATCH_MAX,
+    localTime: now,
+    logicalSessionTimeoutMinutes: SESSION_TIMEOUT_MINUTES,
+    connectionId: client.id,
+    minWireVersion: 0,
+    maxWireVersion: 21,
+    readOnly: false,
+    compression: operation.array('compression')?.includes('zlib') ? ['zlib'] : undefined,
+    saslSupportedMechs: operation.body.has('saslSupportedMechs') ? [...SCRAM_DIGESTS.keys()] : undefined,
+    speculativeAuthenticate: speculate(operation),
+  });
+}
+
+/** After a failed speculative attempt, the driver authenticates normally and gets the error then. */
+function speculate(operation: Operation): Doc | undefined {
+  const request = operation.nested('speculativeAuthenticate');
+  try {
+    return request && saslStart(operation, request);
+  } catch (error) {
+    if (error instanceof MongoError) return undefined;
+    throw error;
+  }
+}
+
+function payloadOf(request: Fields): string {
+  const payload = request.value('payload');
+  return payload instanceof Binary ? payload.bytes.toString() : request.wrongType('payload', 'binData');
+}
+
+function saslReply(payload: string, done: boolean): Doc {
+  return doc({ conversationId: 1, done, payload: new Binary(Buffer.from(payload), 0) });
+}
+
+function saslStart(operation: Operation, request: Fields = operation): Doc {
+  const mechanism = request.string('mechanism') ?? request.missing('mechanism');
+  const challenge = operation.services.scram.challenge(mechanism, payloadOf(request));
+  operation.client.challenge = challenge;
+  operation.client.skipsEmptyExchange = request.nested('options')?.flag('skipEmptyExchange') === true;
+  return saslReply(challenge.serverFirst, false);
+}
+
+function saslContinue(operation: Operation): Doc {
+  const { client, services } = operation;
+  const { challenge } = client;
+  const payload = payloadOf(operation);
+  client.challenge = undefined;
+  if (challenge === undefined) {
+    if (client.key !== undefined && payload === '') return saslReply('', true);
+    throw authenticationFailed();
+  }
+  const { key, serverFinal } = services.scram.verify(challenge, payload);
+  client.key = key;
+  return saslReply(serverFinal, client.skipsEmptyExchange === true);
+}
+
+function logout({ client }: Operation): Doc {
+  client.key = undefined;
+  return doc({});
+}
+
+function connectionStatus({ client: { key }, services }: Operation): Doc {
+  const authenticatedUsers = key ? [{ user: services.engine.account.id, db: 'admin' }] : [];
+  const authenticatedUserRoles = key
+    ? [{ role: key.isReadOnly ? 'readAnyDatabase' : 'root', db: 'admin' }]
+    : [];
+  return doc({ authInfo: { authenticatedUsers, authenticatedUserRoles } });
+}
+
+function replSetGetStatus(operation: Operation): Doc {
+  const members = membersOf(operation).map(({ address, isPrimary, isSelf }, _id) => ({
+    _id,
+    name: address,
+    state: isPrimary ? 1 : 2,
+    stateStr: isPrimary ? 'PRIMARY' : 'SECONDARY',
+    self: isSelf,
+  }));
+  return doc({ set: SET_NAME, myState: members.find(({ self }) => self)?.state, members });
+}
+
+function replSetGetConfig(operation: Operation): Doc {
+  const members = membersOf(operation).map(({ address, region }, _id) => ({
+    _id,
+    host: address,
+    tags: { region },
+  }));
+  return doc({ config: { _id: SET_NAME, version: 1, members } });
+}
+
+export const HANDSHAKE_COMMANDS: Commands = {
+  hello: { access: 'open', fields: 'any', run: hello },
+  isMaster: { access: 'open', fields: 'any', run: hello },
+  ismaster: { access: 'open', fields: 'any', run: hello },
+  saslStart: { access: 'open', fields: ['mechanism', 'payload', 'autoAuthorize', 'options'], run: saslStart },
+  saslContinue: { access: 'open', fields: ['conversationId', 'mechanism', 'payload'], run: saslContinue },
+  logout: { access: 'open', run: logout },
+  connectionStatus: { access: 'open', fields: ['showPrivileges'], run: connectionStatus },
+  replSetGetStatus: { access: 'read', run: replSetGetStatus },
+  replSetGetConfig: { access: 'read', run: replSetGetConfig },
+};

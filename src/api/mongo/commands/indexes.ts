@@ -1,0 +1,109 @@
+/** Creating, changing, listing and dropping indexes. */
+import { sleep } from '../../../runtime/index.ts';
+import { type Doc, doc, MongoError, show, type Value } from '../bson/index.ts';
+import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
+import { findIndex, ID_INDEX, type Index, parseIndex, withIndex } from '../catalog/index-definition.ts';
+import type { Fields } from '../fields.ts';
+import type { Commands, Operation } from '../operation.ts';
+import { sourceOf } from '../session/cursors.ts';
+import { asDuplicateKey } from '../write/duplicate-key.ts';
+
+const BUILD_POLL_MS = 10;
+/** A longer build continues in the background; queries scan until it ends. */
+const BUILD_WAIT_MS = 30_000;
+
+/** Adds indexes to those of the collection, or to `base` in their place, and waits for the build. */
+export async function buildIndexes(
+  operation: Operation,
+  path: Namespace,
+  added: Index[],
+  base?: readonly Index[],
+): Promise<void> {
+  const { catalog, engine, runtime } = operation.services;
+  try {
+    await catalog.alter(path, ({ indexes }) => ({ indexes: added.reduce(withIndex, base ?? indexes) }));
+  } catch (error) {
+    throw asDuplicateKey(error, { path, indexes: added });
+  }
+  while (
+    engine.resources.usage(path).indexPercent < 100 &&
+    runtime.nowMs() - operation.startedMs < BUILD_WAIT_MS
+  ) {
+    await sleep(runtime, BUILD_POLL_MS);
+    await operation.pause();
+  }
+}
+
+async function createIndexes(operation: Operation): Promise<Doc> {
+  const {
+    namespace,
+    services: { catalog },
+  } = operation;
+  const added = (operation.documents('indexes') ?? operation.missing('indexes')).map(parseIndex);
+  if (added.length === 0) throw new MongoError('BadValue', 'Must specify at least one index to create');
+  const before = catalog.find(namespace);
+  await catalog.ensure(namespace, {
+    ...DEFAULT_SCHEMA,
+    indexes: added.reduce(withIndex, DEFAULT_SCHEMA.indexes),
+  });
+  await buildIndexes(operation, namespace, added);
+  return doc({
+    numIndexesBefore: before?.indexes.length ?? 1,
+    numIndexesAfter: catalog.require(namespace).indexes.length,
+    createdCollectionAutomatically: before === undefined,
+  });
+}
+
+function secondaryIndex(indexes: readonly Index[], nameOrKey: Value): Index {
+  const index = findIndex(indexes, nameOrKey);
+  if (index === undefined)
+    throw new MongoError('IndexNotFound', `index not found with name or key ${show(nameOrKey)}`);
+  if (index.name === ID_INDEX.name)
+    throw new MongoError('InvalidOptions', 'cannot drop or change the _id index');
+  return index;
+}
+
+/** Applies the `index` field of `collMod`. */
+export function withChangedIndex(indexes: readonly Index[], change: Fields): Index[] {
+  change.refuse(['unique', 'prepareUnique']).allow(['name', 'keyPattern', 'expireAfterSeconds', 'hidden']);
+  const index = secondaryIndex(
+    indexes,
+    change.value('name') ?? change.value('keyPattern') ?? change.missing('name'),
+  );
+  const settings = doc({
+    expireAfterSeconds: change.value('expireAfterSeconds'),
+    hidden: change.value('hidden'),
+  });
+  return indexes.with(indexes.indexOf(index), parseIndex(new Map([...index.spec, ...settings])));
+}
+
+async function dropIndexes(operation: Operation): Promise<Doc> {
+  const {
+    namespace,
+    services: { catalog },
+  } = operation;
+  const named = operation.value('index') ?? operation.missing('index');
+  const nIndexesWas = catalog.require(namespace).indexes.length;
+  await catalog.alter(namespace, ({ indexes }) => {
+    if (named === '*') return { indexes: [ID_INDEX] };
+    const dropped = (Array.isArray(named) ? named : [named]).map((one) => secondaryIndex(indexes, one));
+    return { indexes: indexes.filter((index) => !dropped.includes(index)) };
+  });
+  return doc({ nIndexesWas });
+}
+
+function listIndexes(operation: Operation): Promise<Doc> {
+  const { catalog, cursors } = operation.services;
+  const { path, indexes } = catalog.require(operation.namespace);
+  return cursors.open(operation, path.container, sourceOf([indexes.map(({ spec }) => spec)]));
+}
+
+export const INDEX_COMMANDS: Commands = {
+  createIndexes: {
+    access: 'write',
+    fields: ['indexes', 'commitQuorum', 'ignoreUnknownIndexOptions'],
+    run: createIndexes,
+  },
+  dropIndexes: { access: 'write', fields: ['index'], run: dropIndexes },
+  listIndexes: { access: 'read', fields: ['cursor'], run: listIndexes },
+};

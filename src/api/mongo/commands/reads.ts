@@ -1,0 +1,77 @@
+/** `find`, `count` and `distinct`. */
+import { bsonSize, compareValues, type Doc, doc, keyOf, MongoError, type Value } from '../bson/index.ts';
+import { nameOf } from '../catalog/collection.ts';
+import { distinctValues } from '../match/index.ts';
+import type { Command, Commands, Operation } from '../operation.ts';
+import type { Batches } from '../pipeline/index.ts';
+import { compileProjection } from '../projection/index.ts';
+import { ordered, sliced } from '../query/ordering.ts';
+import { type Query, queryOf } from '../query/query.ts';
+import { cursorReply, sourceOf } from '../session/cursors.ts';
+import { BSON_BYTES_MAX } from '../wire/message.ts';
+
+const UNSUPPORTED_OPTIONS = ['min', 'max', 'returnKey', 'showRecordId', 'tailable', 'awaitData'];
+const SHAPING_OPTIONS = ['projection', 'sort', 'skip'];
+
+/** The query's documents under the command's sort, skip, limit and projection. */
+export function findResults(query: Query): Batches {
+  const { operation, options, matcher } = query;
+  const projection = operation.document('projection');
+  const project = projection?.size ? compileProjection(projection, options.context, matcher) : undefined;
+  const skip = operation.count('skip') ?? 0;
+  const limit = operation.count('limit') || undefined;
+  return sliced(ordered(query, operation.document('sort'), limit && skip + limit), skip, limit, project);
+}
+
+async function find(operation: Operation): Promise<Doc> {
+  const query = queryOf(operation.refuse(UNSUPPORTED_OPTIONS), 'filter');
+  const { namespace, transaction, body } = operation;
+  const isPointRead = query.plan?.key && !transaction && !SHAPING_OPTIONS.some((option) => body.has(option));
+  if (isPointRead && operation.count('batchSize') !== 0)
+    return cursorReply('firstBatch', await query.readByKey(), 0n, nameOf(namespace));
+  return operation.services.cursors.open(operation, namespace.container, sourceOf(findResults(query)));
+}
+
+async function count(operation: Operation): Promise<Doc> {
+  const skip = operation.count('skip') ?? 0;
+  const total = await queryOf(operation, 'query').count(skip + (operation.count('limit') || Infinity));
+  return doc({ n: Math.max(0, total - skip) });
+}
+
+async function distinct(operation: Operation): Promise<Doc> {
+  const path = operation.string('key') ?? operation.missing('key');
+  const query = queryOf(operation, 'query');
+  const { collation } = query.options.context;
+  const values = new Map<string, Value>();
+  let bytes = 0;
+  for await (const batch of query.batches()) {
+    for (const value of batch.flatMap((document) => distinctValues(document, path))) {
+      const key = keyOf(value, collation);
+      if (values.has(key)) continue;
+      values.set(key, value);
+      bytes += bsonSize(value) + 8;
+    }
+    if (bytes > BSON_BYTES_MAX) throw new MongoError(17217, 'distinct too big, 16mb cap');
+  }
+  return doc({ values: [...values.values()].sort((a, b) => compareValues(a, b, collation)) });
+}
+
+/** A command that reads documents. */
+export function readCommand(run: Command['run'], fields: string[]): Command {
+  return {
+    access: 'read',
+    isTransactional: true,
+    followsReadPreference: true,
+    fields: [...fields, 'collation', 'hint'],
+    run,
+  };
+}
+
+export const READ_COMMANDS: Commands = {
+  find: readCommand(find, [
+    ...['filter', 'limit', 'singleBatch', 'batchSize', 'let', 'noCursorTimeout', 'allowDiskUse'],
+    ...['allowPartialResults', ...SHAPING_OPTIONS, ...UNSUPPORTED_OPTIONS],
+  ]),
+  count: readCommand(count, ['query', 'skip', 'limit']),
+  distinct: readCommand(distinct, ['key', 'query']),
+};

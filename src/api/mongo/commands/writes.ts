@@ -1,0 +1,123 @@
+/** `insert`, `update`, `delete` and `findAndModify`. */
+import { type Doc, doc, isDoc, type MaybeValue, MongoError } from '../bson/index.ts';
+import { Fields } from '../fields.ts';
+import type { Command, Commands, Operation } from '../operation.ts';
+import { compileProjection } from '../projection/index.ts';
+import { type Query, queryOf } from '../query/query.ts';
+import { compileUpdate, type Updater } from '../update/index.ts';
+import { insert } from '../write/insert.ts';
+import { upsert, writeMatches } from '../write/matches.ts';
+import { WriteBatch } from '../write/write-batch.ts';
+
+const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
+const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
+
+function updaterOf(statement: Fields, field: string, { options, matcher }: Query): Updater {
+  const update = statement.value(field) ?? statement.missing(field);
+  if (!isDoc(update) && !Array.isArray(update))
+    throw new MongoError('FailedToParse', 'Update argument must be either an object or an array');
+  return compileUpdate(update, options.context, {
+    arrayFilters: statement.documents('arrayFilters'),
+    matcher,
+  });
+}
+
+/** A statement without a filter is an error, never a write to all documents. */
+function statementOf(name: string, body: Doc, fields: string[]): Fields {
+  const statement = new Fields(name, body).allow(fields);
+  return statement.document('q') === undefined ? statement.missing('q') : statement;
+}
+
+/** Concurrent statements that name one `_id` and cannot insert reach each document in batch order. */
+function isPointWrite(statement: Doc): boolean {
+  const filter = statement.get('q');
+  return isDoc(filter) && filter.has('_id') && !isDoc(filter.get('_id')) && !statement.get('upsert');
+}
+
+async function update(operation: Operation): Promise<Doc> {
+  const batch = new WriteBatch<{ matched: number; modified: number; upsertedId: MaybeValue }>(
+    operation,
+    'updates',
+  );
+  await batch.run(async (body) => {
+    const statement = statementOf('update.updates', body, UPDATE_FIELDS);
+    const query = queryOf(operation, 'q', statement);
+    const updater = updaterOf(statement, 'u', query);
+    const isMulti = statement.flag('multi');
+    if (isMulti && updater.kind === 'replacement')
+      throw new MongoError('FailedToParse', 'multi update is not supported for replacement-style update');
+    const write = statement.flag('upsert') ? upsert : writeMatches;
+    const { matched, modified, after } = await write(query, updater, { isMulti });
+    return { matched, modified, upsertedId: matched === 0 ? after?.get('_id') : undefined };
+  }, isPointWrite);
+  let n = 0;
+  let nModified = 0;
+  const upserted: Doc[] = [];
+  for (const [index, { matched, modified, upsertedId }] of batch.results) {
+    n += matched;
+    nModified += modified;
+    if (upsertedId !== undefined) upserted.push(doc({ index, _id: upsertedId }));
+  }
+  return batch.reply(
+    doc({ n: n + upserted.length, nModified, upserted: upserted.length > 0 ? upserted : undefined }),
+  );
+}
+
+async function remove(operation: Operation): Promise<Doc> {
+  const batch = new WriteBatch<number>(operation, 'deletes');
+  await batch.run(async (body) => {
+    const statement = statementOf('delete.deletes', body, DELETE_FIELDS);
+    const limit = statement.count('limit') ?? statement.missing('limit');
+    if (limit > 1) throw new MongoError('FailedToParse', 'The limit field in delete objects must be 0 or 1.');
+    return (await writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti: limit === 0 }))
+      .matched;
+  }, isPointWrite);
+  return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, count) => sum + count, 0) }));
+}
+
+async function findAndModify(operation: Operation): Promise<Doc> {
+  const earlier = operation.completed?.get(0);
+  if (earlier instanceof Map) return earlier;
+  const [isRemove, isUpsert, returnsNew] = ['remove', 'upsert', 'new'].map((field) => operation.flag(field));
+  if (isRemove === operation.body.has('update'))
+    throw new MongoError('FailedToParse', 'Either an update or remove=true must be specified');
+  if (isRemove && (isUpsert || returnsNew))
+    throw new MongoError('FailedToParse', 'Cannot specify remove=true with upsert=true or new=true');
+  const query = queryOf(operation, 'query');
+  const fields = operation.document('fields');
+  const project = fields?.size ? compileProjection(fields, query.options.context, query.matcher) : undefined;
+  const selection = { isMulti: false, sort: operation.document('sort') };
+  const { matched, before, after } = isRemove
+    ? await writeMatches(query, 'delete', selection)
+    : await (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);
+  const upserted = matched === 0 ? after?.get('_id') : undefined;
+  const value = returnsNew ? after : before;
+  const reply = doc({
+    lastErrorObject: {
+      n: upserted === undefined ? matched : 1,
+      updatedExisting: isRemove ? undefined : matched > 0,
+      upserted,
+    },
+    value: value === undefined ? null : (project?.(value) ?? value),
+  });
+  operation.completed?.set(0, reply);
+  return reply;
+}
+
+function writeCommand(run: Command['run'], fields: string[]): Command {
+  return { access: 'write', isTransactional: true, fields: [...fields, 'bypassDocumentValidation'], run };
+}
+
+const FIND_AND_MODIFY = writeCommand(findAndModify, [
+  ...['query', 'sort', 'remove', 'update', 'new', 'fields', 'upsert'],
+  ...['collation', 'arrayFilters', 'hint', 'let'],
+]);
+
+export const WRITE_COMMANDS: Commands = {
+  // Empty timestamps are stored as they are, which is what mongorestore asks for.
+  insert: writeCommand(insert, ['documents', 'ordered', 'bypassEmptyTsReplacement']),
+  update: writeCommand(update, ['updates', 'ordered', 'let', 'bypassEmptyTsReplacement']),
+  delete: writeCommand(remove, ['deletes', 'ordered', 'let']),
+  findAndModify: FIND_AND_MODIFY,
+  findandmodify: FIND_AND_MODIFY,
+};

@@ -1,0 +1,83 @@
+/** Translates errors into MongoDB's codes, labels and reply fields. */
+import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
+import type { ApiContext } from '../protocol/index.ts';
+import { type CodeName, type Doc, doc, MongoError } from './bson/index.ts';
+
+const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
+  Unauthorized: 'Unauthorized',
+  Forbidden: 'Unauthorized',
+  WriteForbidden: 'NotWritablePrimary',
+  RegionGone: 'ShutdownInProgress',
+  ServiceUnavailable: 'HostUnreachable',
+  ReadSessionNotAvailable: 'HostUnreachable',
+  NotFound: 'NamespaceNotFound',
+  OwnerNotFound: 'NamespaceNotFound',
+  IntendedContainerMismatch: 'NamespaceNotFound',
+  NameCacheStale: 'NamespaceNotFound',
+  // Not retryable: the write may have been applied.
+  RequestTimeout: 'MaxTimeMSExpired',
+  Conflict: 'ConflictingOperationInProgress',
+  PreconditionFailed: 'WriteConflict',
+  RetryWith: 'WriteConflict',
+  RequestEntityTooLarge: 'BSONObjectTooLarge',
+  ResponseTooLarge: 'BSONObjectTooLarge',
+  InternalServerError: 'InternalError',
+  NotImplemented: 'CommandNotSupported',
+};
+const RETRYABLE = new Set([
+  'NotPrimaryNoSecondaryOk',
+  'NotWritablePrimary',
+  'ShutdownInProgress',
+  'HostUnreachable',
+]);
+
+type FaultSink = Pick<ApiContext, 'onFault'>;
+
+export function isEngineError(error: unknown, ...codes: ErrorCode[]): boolean {
+  return error instanceof DatabaseError && codes.includes(error.code);
+}
+
+/** Reports an unexpected error as a fault. */
+export function toMongoError(error: unknown, sink: FaultSink): MongoError {
+  if (error instanceof MongoError) return error;
+  if (!(error instanceof DatabaseError)) {
+    sink.onFault(error);
+    return new MongoError('InternalError', 'Internal server error');
+  }
+  if (error.kind.status !== 429) return new MongoError(ENGINE_CODES[error.code] ?? 'BadValue', error.message);
+  const retryAfterMs = Math.ceil(error.retryAfterMs ?? 0);
+  return new MongoError(
+    'TooManyRequests',
+    `Error=16500, RetryAfterMs=${retryAfterMs}, Details='${error.message}'`,
+  );
+}
+
+/** Whether the error fails a whole write command instead of one of its statements. */
+export function isCommandError({ codeName }: MongoError): boolean {
+  return RETRYABLE.has(codeName) || codeName === 'MaxTimeMSExpired' || codeName === 'WriteConflict';
+}
+
+/** An element of `writeErrors`. */
+export function writeError(index: number, { code, message, details }: MongoError): Doc {
+  return new Map([...doc({ index, code, errmsg: message }), ...(details ?? [])]);
+}
+
+/** The reply to a failed command, with the label that tells drivers what they may retry. */
+export function errorReply(error: unknown, sink: FaultSink, command?: Doc): Doc {
+  const { code, codeName, message, details } = toMongoError(error, sink);
+  const label = command && labelOf(codeName, command);
+  const errMsg = command?.has('customAction') ? message : undefined;
+  const reply = doc({ ok: 0, errmsg: message, errMsg, code, codeName, errorLabels: label && [label] });
+  return new Map([...reply, ...(details ?? [])]);
+}
+
+function labelOf(codeName: string, command: Doc): string | undefined {
+  const isTransaction = command.has('autocommit');
+  if (isTransaction && (codeName === 'WriteConflict' || codeName === 'NoSuchTransaction'))
+    return 'TransientTransactionError';
+  if (!RETRYABLE.has(codeName)) return undefined;
+  // A refused commit wrote nothing, so it is the whole transaction that the driver must repeat.
+  if (isTransaction) return 'TransientTransactionError';
+  if (command.has('txnNumber')) return 'RetryableWriteError';
+  return command.has('getMore') ? 'ResumableChangeStreamError' : undefined;
+}

@@ -1,0 +1,10 @@
+/** The MongoDB API: the wire protocol and query language of MongoDB 7.0 over a region's engine. */
+export {
+  type Doc,
+  decodeDocument,
+  doc,
+  encodeDocument,
+  parseExtendedJson,
+  toExtendedJson,
+} from './bson/index.ts';
+export { createMongoApi } from './mongo-api.ts';

@@ -1,0 +1,61 @@
+import { type Cancel, CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
+import { ObjectId } from './bson/index.ts';
+import { Catalog } from './catalog/catalog.ts';
+import type { Services } from './operation.ts';
+import { Cursors } from './session/cursors.ts';
+import { Sessions } from './session/sessions.ts';
+import { runStatement } from './statement.ts';
+import { Scram } from './wire/scram.ts';
+import { WireConnection } from './wire/wire-connection.ts';
+import { deleteExpired } from './write/ttl-monitor.ts';
+
+/** How often cursors, sessions, transactions and documents are checked for expiry. */
+const EXPIRY_INTERVAL_MS = 2000;
+
+/** Creates the MongoDB API of one region. */
+export function createMongoApi(context: ApiContext): ConnectionApi {
+  const { runtime } = context;
+  const services: Services = {
+    ...context,
+    catalog: new Catalog(context.engine),
+    cursors: new Cursors(),
+    sessions: new Sessions(),
+    scram: new Scram(context),
+    scheduler: new CooperativeScheduler(runtime),
+    startedMs: runtime.nowMs(),
+    connections: { current: 0, totalCreated: 0 },
+    newObjectId: objectIdGenerator(runtime),
+  };
+  return {
+    accept: (connection) => new WireConnection(services, connection),
+    runStatement: (statement) => runStatement(services, statement),
+    close: startExpiry(services),
+  };
+}
+
+function objectIdGenerator(runtime: Runtime): () => ObjectId {
+  const instance = runtime.uuid().slice(-10);
+  const hex = (value: number, digits: number) => value.toString(16).padStart(digits, '0').slice(-digits);
+  let counter = 0;
+  return () => new ObjectId(hex(Math.floor(runtime.nowMs() / 1000), 8) + instance + hex(counter++, 6));
+}
+
+function startExpiry(services: Services): Cancel {
+  const { runtime, cursors, sessions } = services;
+  let isDeleting = false;
+  const expire = () => {
+    cursors.expire(runtime.nowMs());
+    sessions.expire(runtime.nowMs());
+    cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);
+    if (isDeleting) return;
+    isDeleting = true;
+    void deleteExpired(services)
+      .catch(services.onFault)
+      .finally(() => {
+        isDeleting = false;
+      });
+  };
+  let cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);
+  return () => cancel();
+}

@@ -1,0 +1,119 @@
+import type { RequestContext } from '../../engine/index.ts';
+import type { CooperativeScheduler } from '../../runtime/index.ts';
+import type { ApiContext, ApiKey } from '../protocol/index.ts';
+import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/index.ts';
+import type { Catalog } from './catalog/catalog.ts';
+import type { Collection, Namespace } from './catalog/collection.ts';
+import { type Context, evaluateLet } from './expression/index.ts';
+import { Fields } from './fields.ts';
+import { timestampAt } from './session/cluster-time.ts';
+import type { Cursors } from './session/cursors.ts';
+import type { Sessions } from './session/sessions.ts';
+import type { Transaction } from './session/transaction.ts';
+import type { Scram, ScramChallenge } from './wire/scram.ts';
+
+const TIMEOUT_MS_DEFAULT = 60_000;
+
+/** What all connections to one region share. */
+export interface Services extends ApiContext {
+  readonly catalog: Catalog;
+  readonly cursors: Cursors;
+  readonly sessions: Sessions;
+  readonly scram: Scram;
+  readonly scheduler: CooperativeScheduler;
+  readonly startedMs: number;
+  readonly connections: { current: number; totalCreated: number };
+  readonly newObjectId: () => ObjectId;
+}
+
+/** The state of one connection. */
+export interface Client {
+  readonly id: number;
+  readonly host: string;
+  readonly peer: string;
+  appName?: string | undefined;
+  /** The key that the client authenticated with. */
+  key?: ApiKey | undefined;
+  challenge?: ScramChallenge | undefined;
+  skipsEmptyExchange?: boolean;
+  lastRequest?: { readonly name: string; readonly charge: number; readonly durationMs: number };
+}
+
+/** An entry of the command table. */
+export interface Command {
+  /** `open` needs no authentication; `write` needs a read-write key. */
+  readonly access: 'open' | 'read' | 'write';
+  /** The command's own fields. `any` is for commands that check their fields themselves. */
+  readonly fields?: readonly string[] | 'any';
+  readonly isTransactional?: true;
+  /** Whether a read-only region refuses the command under the read preference `primary`. */
+  readonly followsReadPreference?: true;
+  run(operation: Operation): Doc | Promise<Doc>;
+}
+
+export type Commands = Readonly<Record<string, Command>>;
+
+/** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
+export class Operation extends Fields {
+  readonly services: Services;
+  readonly client: Client;
+  readonly database: string;
+  readonly startedMs: number;
+  /** Request units so far. */
+  charge = 0;
+  /** The size of the stored documents that matched so far. */
+  matchedBytes = 0;
+  /** What the read concern asks of the engine. */
+  readContext: RequestContext | undefined;
+  transaction: Transaction | undefined;
+  /** For a retryable write: the results of its finished statements, by position. */
+  completed: Map<number, unknown> | undefined;
+  #deadlineMs = 0;
+  #yield: (() => Promise<void>) | undefined;
+
+  constructor(services: Services, client: Client, body: Doc) {
+    super(body.keys().next().value ?? '', body);
+    this.services = services;
+    this.client = client;
+    this.database = this.string('$db') ?? this.missing('$db');
+    this.startedMs = services.runtime.nowMs();
+    this.restartTimeout();
+  }
+
+  /** The collection that the command's first field names. */
+  get namespace(): Namespace {
+    const container = this.value(this.name);
+    if (typeof container === 'string' && container !== '') return { database: this.database, container };
+    throw new MongoError('InvalidNamespace', `Invalid collection name for ${this.name}`);
+  }
+
+  restartTimeout(): void {
+    this.#deadlineMs = this.services.runtime.monotonicMs() + (this.count('maxTimeMS') || TIMEOUT_MS_DEFAULT);
+  }
+
+  /** Yields to other clients if due, and enforces the timeout. */
+  async pause(): Promise<void> {
+    this.#yield ??= this.services.scheduler.begin();
+    await this.#yield();
+    if (this.services.runtime.monotonicMs() > this.#deadlineMs)
+      throw new MongoError('MaxTimeMSExpired', 'operation exceeded time limit');
+  }
+
+  requireWriteAccess(): void {
+    if (this.client.key?.isReadOnly)
+      throw new MongoError('Unauthorized', `A read-only key is not authorized to execute ${this.name}`);
+  }
+
+  /** The evaluation context of the command, or of one of its statements. */
+  contextFor(collection: Collection | undefined, statement: Fields = this): Context {
+    const context: Context = {
+      nowMs: this.startedMs,
+      random: () => this.services.runtime.random(),
+      clusterTime: timestampAt(this.startedMs),
+      collation: parseCollation(statement.document('collation') ?? collection?.collation),
+      textFields: collection?.textFields,
+    };
+    const variables = this.document('let');
+    return variables === undefined ? context : { ...context, variables: evaluateLet(variables, context) };
+  }
+}

@@ -1,0 +1,121 @@
+/** Chooses how to find the documents of a filter: by key, through indexes, or by a full scan. */
+import type { Filter, PartitionKey } from '../../../resource/index.ts';
+import {
+  type Doc,
+  firstName,
+  isDoc,
+  itemIdOf,
+  type MaybeValue,
+  MongoError,
+  Regex,
+  type Value,
+} from '../bson/index.ts';
+import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
+import { covers, findIndex, ID_INDEX, type Index } from '../catalog/index-definition.ts';
+import { allOf, anyOf, conjunctsOf, lowerField, type Operator, scalarOf } from './lowering.ts';
+import { type Circle, circleOf, lowerCircle, lowerText, RADIUS_METERS_MAX } from './search-lowering.ts';
+
+export class Plan {
+  /** The indexes that the plan may use. */
+  readonly usable: readonly Index[];
+  /** The indexes that it uses. */
+  readonly used: Index[] = [];
+  /** Set if the filter confines the query to one logical partition of a sharded collection. */
+  readonly partitionKey: PartitionKey | undefined;
+  /** Set if the filter names one document. */
+  readonly key: DocumentKey | undefined;
+  readonly filter: Filter | undefined;
+  /** Set for `$near` a GeoJSON point. */
+  near: { readonly paths: FieldPaths; readonly circle: Circle } | undefined;
+  readonly #isCollated: boolean;
+
+  constructor(collection: Collection, filter: Doc, isCollated: boolean, hint: MaybeValue) {
+    this.#isCollated = isCollated;
+    this.usable = usableIndexes(collection, hint);
+    const conjuncts = conjunctsOf(filter);
+    const { shardKey } = collection;
+    const shardValue = shardKey === undefined ? undefined : this.#equalValue(conjuncts.get(shardKey));
+    if (shardValue !== undefined) this.partitionKey = collection.partitionKeyFor(shardValue);
+    const partitionKey = shardKey === undefined ? [undefined] : this.partitionKey;
+    const id = this.#equalValue(conjuncts.get('_id'));
+    if (id !== undefined && partitionKey !== undefined && this.usable.length > 0) {
+      this.key = { partitionKey, id: itemIdOf(id) };
+      this.used.push(ID_INDEX);
+    } else this.filter = this.#lower(conjuncts);
+  }
+
+  #equalValue(operators: Operator[] | undefined): MaybeValue {
+    const value = operators?.find(([name]) => name === '$eq')?.[1] ?? undefined;
+    if (value === undefined || value instanceof Regex) return undefined;
+    return this.#isCollated && scalarOf(value, true) === undefined ? undefined : value;
+  }
+
+  #lower(conjuncts: Map<string, Operator[]>): Filter | undefined {
+    // Naming the index that has the most filtered fields keeps `explain` to one index where one suffices.
+    const fit = ({ fields }: Index) =>
+      fields.reduce((sum, field) => sum + (conjuncts.has(field) ? 100 : -1), 0);
+    const indexes = this.usable.toSorted((a, b) => fit(b) - fit(a));
+    const terms: (Filter | undefined)[] = [];
+    for (const [field, operators] of conjuncts) {
+      if (field === '$or') terms.push(...operators.map(([, branches]) => this.#lowerOr(branches)));
+      else if (field === '$text') {
+        const index = indexes.find(({ weights }) => weights !== undefined);
+        terms.push(index?.weights && this.#use(index, lowerText(index.weights.keys(), operators)));
+      } else if (!field.startsWith('$')) {
+        terms.push(this.#lowerValues(indexes, field, operators));
+        for (const operator of operators) terms.push(this.#lowerNested(indexes, field, operator));
+      }
+    }
+    const lowered = terms.filter((term) => term !== undefined);
+    return lowered.length === 0 ? undefined : allOf(lowered);
+  }
+
+  #lowerOr(branches: Value): Filter | undefined {
+    if (!Array.isArray(branches)) return undefined;
+    const usedCount = this.used.length;
+    const terms = branches.map((branch) => (isDoc(branch) ? this.#lower(conjunctsOf(branch)) : undefined));
+    if (terms.every((term) => term !== undefined)) return anyOf(terms);
+    this.used.length = usedCount;
+    return undefined;
+  }
+
+  #lowerValues(indexes: Index[], field: string, operators: Operator[]): Filter | undefined {
+    const index = indexes.find((one) => covers(one, field));
+    const paths = index && fieldPaths(field);
+    return index && paths && this.#use(index, lowerField(paths, operators, this.#isCollated));
+  }
+
+  /** Lowers the operators whose operand is a document: `$elemMatch` and the geospatial ones. */
+  #lowerNested(indexes: Index[], field: string, operator: Operator): Filter | undefined {
+    const [name, operand] = operator;
+    if (name === '$elemMatch' && isDoc(operand)) {
+      if (firstName(operand)?.startsWith('$')) return this.#lowerValues(indexes, field, [...operand]);
+      const inner = [...conjunctsOf(operand)].filter(([child]) => !child.startsWith('$'));
+      return this.#lower(new Map(inner.map(([child, operators]) => [`${field}.${child}`, operators])));
+    }
+    const index = indexes.find(({ geoFields }) => geoFields.includes(field));
+    const isNear = name === '$near' || name === '$nearSphere';
+    if (index === undefined && isNear)
+      throw new MongoError('NoQueryExecutionPlans', 'unable to find index for $geoNear query');
+    const circle = index && circleOf(operator);
+    const paths = circle && fieldPaths(field);
+    if (!index || !circle || !paths) return undefined;
+    if (isNear) this.near = this.#use(index, { paths, circle });
+    return circle.meters <= RADIUS_METERS_MAX ? this.#use(index, lowerCircle(paths, circle)) : undefined;
+  }
+
+  #use<T>(index: Index, access: T): T {
+    if (access !== undefined && !this.used.includes(index)) this.used.push(index);
+    return access;
+  }
+}
+
+function usableIndexes({ indexes }: Collection, hint: MaybeValue): readonly Index[] {
+  const visible = indexes.filter(({ isHidden }) => !isHidden);
+  if (hint === undefined || (isDoc(hint) && hint.size === 0)) return visible;
+  if (isDoc(hint) && hint.has('$natural')) return [];
+  const index = findIndex(visible, hint);
+  if (index !== undefined) return [index];
+  throw new MongoError('BadValue', 'hint provided does not correspond to an existing index');
+}

@@ -1,0 +1,165 @@
+import type { ScanRequest, ScanResult } from '../../../engine/index.ts';
+import { type Doc, fromItemText, type MaybeValue, MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { Context } from '../expression/index.ts';
+import type { Fields } from '../fields.ts';
+import { compileFilter, type Matcher } from '../match/index.ts';
+import type { Operation } from '../operation.ts';
+import type { Transaction } from '../session/transaction.ts';
+import { Plan } from './plan.ts';
+
+/** Pages grow, so that a small limit reads little and a long scan makes few requests. */
+const FIRST_PAGE_ITEMS = 128;
+const PAGE_ITEMS_MAX = 1024;
+
+type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly'>;
+
+export interface QueryOptions {
+  readonly filter: Doc;
+  readonly context: Context;
+  readonly hint?: MaybeValue;
+  /** The top-level fields that the filter and the caller need; all by default. */
+  readonly fields?: ReadonlySet<string> | undefined;
+}
+
+/** Reads the documents that match a filter. A missing collection has none. */
+export class Query {
+  readonly operation: Operation;
+  readonly collection: Collection | undefined;
+  readonly options: QueryOptions;
+  readonly matcher: Matcher;
+  readonly plan: Plan | undefined;
+  /** What the engine did, for `explain`. */
+  readonly stats = { examined: 0, usesIndex: false, sortsInMemory: false };
+
+  constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
+    const { filter, context, hint } = options;
+    this.operation = operation;
+    this.collection = collection;
+    this.options = options;
+    this.matcher = compileFilter(filter, context);
+    this.plan = collection && new Plan(collection, filter, context.collation !== undefined, hint);
+  }
+
+  /** The matching documents. `expected` is the number that the caller will probably take. */
+  batches(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
+    const { transaction } = this.operation;
+    const pages = this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan);
+    return transaction && this.collection
+      ? this.#overlay(pages, transaction, this.collection)
+      : this.#match(pages);
+  }
+
+  /** The result of a plan that has a key, outside a transaction. */
+  async readByKey(): Promise<Doc[]> {
+    return this.#matching(await this.#rowsByKey());
+  }
+
+  /** Counts without loading documents if there is no filter. */
+  async count(limit = Infinity): Promise<number> {
+    let count = 0;
+    if (this.options.filter.size === 0 && this.operation.transaction === undefined) {
+      for await (const page of this.pages(-1, { countOnly: true })) count += page.count;
+    } else {
+      for await (const batch of this.batches()) {
+        count += batch.length;
+        if (count >= limit) break;
+      }
+    }
+    return Math.min(count, limit);
+  }
+
+  /** The engine's pages within the plan's partition; `scan` overrides the plan's filter. */
+  async *pages(firstItems: number, scan: ScanOptions): AsyncIterable<ScanResult> {
+    const { operation, collection, plan } = this;
+    if (collection === undefined || plan === undefined) return;
+    let request: ScanRequest = {
+      path: collection.path,
+      intendedContainerRid: collection.record.rid,
+      filter: plan.filter,
+      itemCountMax: firstItems,
+      ...(plan.partitionKey && { partitionKey: plan.partitionKey }),
+      ...operation.readContext,
+      ...scan,
+    };
+    for (let itemCountMax = firstItems; ; ) {
+      const page = await operation.services.engine.items.scan(request);
+      operation.charge += page.charge;
+      yield page;
+      if (page.continuation === undefined) return;
+      await operation.pause();
+      if (itemCountMax > 0) itemCountMax = Math.min(itemCountMax * 4, PAGE_ITEMS_MAX);
+      request = { ...request, itemCountMax, continuation: page.continuation };
+    }
+  }
+
+  async #rowsByKey(): Promise<readonly Buffer[]> {
+    const { operation, collection, plan } = this;
+    if (collection === undefined || plan?.key === undefined) return [];
+    const request = { path: collection.path, keys: [plan.key], ...operation.readContext };
+    const { rows, charge } = await operation.services.engine.items.readMany(request);
+    operation.charge += charge;
+    this.stats.examined += rows.length;
+    return rows;
+  }
+
+  async *#rows(firstItems: number, scan: ScanOptions): AsyncIterable<readonly Buffer[]> {
+    if (this.plan?.key !== undefined) return yield await this.#rowsByKey();
+    for await (const page of this.pages(firstItems, scan)) {
+      if (scan.order !== undefined && !page.isOrdered)
+        throw new MongoError('QueryPlanKilled', 'The index of this query was dropped');
+      this.stats.examined += page.examinedCount;
+      this.stats.usesIndex ||= page.indexPaths.length > 0;
+      yield page.rows;
+    }
+  }
+
+  async *#match(pages: AsyncIterable<readonly Buffer[]>): AsyncIterable<Doc[]> {
+    for await (const rows of pages) yield this.#matching(rows);
+  }
+
+  #matching(rows: readonly Buffer[]): Doc[] {
+    const documents: Doc[] = [];
+    for (const row of rows) {
+      const document = fromItemText(row.toString(), this.options.fields);
+      if (!this.matcher.test(document)) continue;
+      this.operation.matchedBytes += row.length;
+      documents.push(document);
+    }
+    return documents;
+  }
+
+  /** Shows each document that the transaction has read or written in the transaction's version. */
+  async *#overlay(
+    pages: AsyncIterable<readonly Buffer[]>,
+    transaction: Transaction,
+    collection: Collection,
+  ): AsyncIterable<Doc[]> {
+    const unseen = new Set(transaction.entriesOf(collection));
+    const matches = (document: Doc | undefined): document is Doc =>
+      document !== undefined && this.matcher.test(document);
+    for await (const rows of pages) {
+      yield rows.flatMap((row) => {
+        const stored = fromItemText(row.toString());
+        const key = collection.keyOf(stored);
+        const entry = transaction.get(collection, key);
+        const document = entry === undefined ? stored : entry.document;
+        if (entry !== undefined) unseen.delete(entry);
+        if (!matches(document)) return [];
+        if (entry === undefined) transaction.remember(collection, key, row, stored);
+        return [document];
+      });
+    }
+    yield [...unseen].map(({ document }) => document).filter(matches);
+  }
+}
+
+/** The query of a command or write statement whose filter is in `filterField`. */
+export function queryOf(operation: Operation, filterField: string, statement: Fields = operation): Query {
+  const collection = operation.services.catalog.find(operation.namespace);
+  return new Query(operation, collection, {
+    filter: statement.document(filterField) ?? new Map(),
+    context: operation.contextFor(collection, statement),
+    hint: statement.value('hint'),
+  });
+}

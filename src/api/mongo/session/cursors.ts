@@ -1,0 +1,167 @@
+/** Server-side cursors: batching, idle timeout and memory limits. */
+import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
+import type { Operation } from '../operation.ts';
+import type { Batches } from '../pipeline/index.ts';
+import { BSON_BYTES_MAX } from '../wire/message.ts';
+
+const FIRST_BATCH_DEFAULT = 101;
+const AWAIT_MS_DEFAULT = 1000;
+const IDLE_MS_MAX = 10 * 60_000;
+/** With `noCursorTimeout`, a cursor lives as long as an idle session. */
+const PINNED_IDLE_MS_MAX = 30 * 60_000;
+const CURSORS_MAX = 10_000;
+/** A sort or group holds no more than this, however much it has read. */
+const CURSOR_BYTES_MAX = 100 << 20;
+const REGION_BYTES_MAX = 512 << 20;
+/** A batch ends with the document that reaches this size. */
+const BATCH_BYTES = 4 << 20;
+
+/** Where a cursor gets its documents. */
+export interface CursorSource {
+  /** Undefined at the end. Only a change stream uses `waitMs`. */
+  next(waitMs: number): Promise<Doc[] | undefined>;
+  /** For a change stream: the position after all that `next` has returned. */
+  resumeToken?(): Value;
+}
+
+interface Cursor {
+  readonly operation: Operation;
+  readonly namespace: string;
+  readonly source: CursorSource;
+  /** Undefined once the source has ended. */
+  pending: Doc[] | undefined;
+  position: number;
+  usedMs: number;
+  isBusy: boolean;
+}
+
+export function sourceOf(batches: Batches | Doc[][]): CursorSource {
+  const iterator = Array.isArray(batches) ? batches.values() : batches[Symbol.asyncIterator]();
+  return { next: async () => (await iterator.next()).value };
+}
+
+/** The reply that carries one batch. */
+export function cursorReply(
+  field: string,
+  batch: Value[],
+  id: bigint,
+  namespace: string,
+  token?: Value,
+): Doc {
+  const cursor: Doc = new Map();
+  cursor.set(field, batch).set('id', id).set('ns', namespace);
+  if (token !== undefined) cursor.set('postBatchResumeToken', token);
+  return new Map<string, Value>().set('cursor', cursor);
+}
+
+export class Cursors {
+  /** `bytes` estimates a cursor's memory by what it has read for one batch. */
+  readonly #open = new Map<bigint, { cursor: Cursor; bytes: number }>();
+  #bytes = 0;
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /** Replies with the first batch, and keeps the cursor if more may follow. */
+  async open(operation: Operation, collection: string, source: CursorSource): Promise<Doc> {
+    const options = operation.nested('cursor')?.allow(['batchSize']) ?? operation;
+    const namespace = `${operation.database}.${collection}`;
+    const usedMs = operation.startedMs;
+    const cursor: Cursor = { operation, namespace, source, pending: [], position: 0, usedMs, isBusy: false };
+    const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
+    let id = 0n;
+    if (cursor.pending !== undefined && !operation.flag('singleBatch')) {
+      id = BigInt(1 + Math.floor(operation.services.runtime.random() * 2 ** 52));
+      this.#keep(id, cursor, operation.matchedBytes);
+    }
+    return cursorReply('firstBatch', batch, id, namespace, token);
+  }
+
+  async getMore(request: Operation): Promise<Doc> {
+    const id = BigInt(request.count('getMore') ?? 0);
+    const cursor = this.#open.get(id)?.cursor;
+    if (cursor === undefined) throw new MongoError('CursorNotFound', `cursor id ${id} not found`);
+    const { operation, namespace } = cursor;
+    if (namespace !== `${request.database}.${request.string('collection')}`)
+      throw new MongoError('Unauthorized', `cursor id ${id} belongs to the namespace ${namespace}`);
+    if (cursor.isBusy) throw new MongoError('CursorInUse', `cursor id ${id} is already in use`);
+    cursor.isBusy = true;
+    cursor.usedMs = request.startedMs;
+    operation.restartTimeout();
+    operation.charge = 0;
+    operation.matchedBytes = 0;
+    try {
+      const waitMs = request.count('maxTimeMS') ?? AWAIT_MS_DEFAULT;
+      const { batch, token } = await takeBatch(cursor, request.count('batchSize') || Infinity, waitMs);
+      const bytes = Math.max(this.#open.get(id)?.bytes ?? 0, operation.matchedBytes);
+      const wasOpen = this.kill(id);
+      if (wasOpen && cursor.pending !== undefined) this.#keep(id, cursor, bytes);
+      return cursorReply('nextBatch', batch, cursor.pending === undefined ? 0n : id, namespace, token);
+    } catch (error) {
+      this.kill(id);
+      throw error;
+    } finally {
+      cursor.isBusy = false;
+      request.charge += operation.charge;
+    }
+  }
+
+  /** Returns whether the cursor existed. */
+  kill(id: bigint): boolean {
+    this.#bytes -= this.#open.get(id)?.bytes ?? 0;
+    return this.#open.delete(id);
+  }
+
+  expire(nowMs: number): void {
+    for (const [id, { cursor }] of this.#open) {
+      const isPinned = cursor.operation.value('noCursorTimeout') === true;
+      if (nowMs - cursor.usedMs > (isPinned ? PINNED_IDLE_MS_MAX : IDLE_MS_MAX)) this.kill(id);
+    }
+  }
+
+  #keep(id: bigint, cursor: Cursor, readBytes: number): void {
+    const bytes = Math.min(readBytes, CURSOR_BYTES_MAX);
+    if (this.#open.size >= CURSORS_MAX || this.#bytes + bytes > REGION_BYTES_MAX)
+      throw new MongoError(
+        'ExceededMemoryLimit',
+        `A region holds at most ${CURSORS_MAX} cursors and 512 MiB in them`,
+      );
+    this.#open.set(id, { cursor, bytes });
+    this.#bytes += bytes;
+  }
+}
+
+/** Reads ahead after a full batch, so that the last batch closes the cursor. A change stream reads once. */
+async function takeBatch(
+  cursor: Cursor,
+  size: number,
+  waitMs: number,
+): Promise<{ batch: Value[]; token: Value | undefined }> {
+  const { source } = cursor;
+  const isStream = source.resumeToken !== undefined;
+  const batch: Value[] = [];
+  let bytes = 0;
+  let hasRead = false;
+  while (cursor.pending !== undefined && size > 0) {
+    const document = cursor.pending[cursor.position];
+    if (document === undefined) {
+      if (isStream && (hasRead || batch.length > 0)) break;
+      cursor.pending = await source.next(waitMs);
+      cursor.position = 0;
+      hasRead = true;
+      continue;
+    }
+    if (batch.length >= size || bytes >= BATCH_BYTES) break;
+    const encoded = encodeDocument(document);
+    if (encoded.length > BSON_BYTES_MAX)
+      throw new MongoError('BSONObjectTooLarge', 'A result exceeds 16 MiB');
+    bytes += encoded.length;
+    if (bytes > BSON_BYTES_MAX) break;
+    batch.push(new RawDocument(encoded));
+    cursor.position++;
+  }
+  const { pending = [], position } = cursor;
+  const isMidPage = isStream && position < pending.length;
+  return { batch, token: isMidPage ? pending[position - 1]?.get('_id') : source.resumeToken?.() };
+}

@@ -1,0 +1,99 @@
+/** Logical sessions: the state of retryable writes and transactions, kept in the region's memory. */
+import { type Doc, keyOf, MongoError } from '../bson/index.ts';
+import type { Command, Operation } from '../operation.ts';
+import { noSuchTransaction, Transaction } from './transaction.ts';
+
+export const SESSION_TIMEOUT_MINUTES = 30;
+const SESSIONS_MAX = 100_000;
+
+interface Session {
+  readonly txnNumber: number;
+  readonly startedMs: number;
+  readonly transaction: Transaction | undefined;
+  readonly completed: Map<number, unknown>;
+  /** The latest attempt of a retryable write, which a retry waits for. */
+  attempt: Promise<Doc> | undefined;
+}
+
+export class Sessions {
+  readonly #sessions = new Map<string, Session>();
+  readonly #transactionMemory = { bytes: 0 };
+
+  /** Runs a command that has a `txnNumber`. */
+  run(operation: Operation, command: Command): Promise<Doc> {
+    const session = this.#sessionOf(operation);
+    if (operation.body.has('autocommit')) return runInTransaction(operation, command, session.transaction);
+    operation.completed = session.completed;
+    const attempt = async () => command.run(operation);
+    session.attempt = session.attempt?.then(attempt, attempt) ?? attempt();
+    return session.attempt;
+  }
+
+  /** Ends the given sessions, or all. */
+  end(lsids?: readonly Doc[]): void {
+    for (const id of lsids?.map(idOf) ?? this.#sessions.keys()) {
+      this.#sessions.get(id)?.transaction?.abort();
+      this.#sessions.delete(id);
+    }
+  }
+
+  expire(nowMs: number): void {
+    for (const [id, { startedMs, transaction }] of this.#sessions) {
+      transaction?.expire(nowMs);
+      if (nowMs - startedMs > SESSION_TIMEOUT_MINUTES * 60_000) this.#sessions.delete(id);
+    }
+  }
+
+  #sessionOf(operation: Operation): Session {
+    const id = idOf(operation.document('lsid') ?? operation.missing('lsid'));
+    const txnNumber = operation.count('txnNumber') ?? operation.missing('txnNumber');
+    const known = this.#sessions.get(id);
+    if (known?.txnNumber === txnNumber) return known;
+    if (known !== undefined && txnNumber < known.txnNumber)
+      throw new MongoError('TransactionTooOld', `txnNumber ${txnNumber} is less than ${known.txnNumber}`);
+    if (known === undefined && this.#sessions.size >= SESSIONS_MAX)
+      throw new MongoError('TooManyLogicalSessions', `A region holds at most ${SESSIONS_MAX} sessions`);
+    known?.transaction?.abort();
+    const { startedMs } = operation;
+    const isStart = operation.flag('startTransaction');
+    const transaction = isStart ? new Transaction(startedMs, this.#transactionMemory) : undefined;
+    const session = { txnNumber, startedMs, transaction, completed: new Map(), attempt: undefined };
+    this.#sessions.set(id, session);
+    return session;
+  }
+}
+
+function idOf(lsid: Doc): string {
+  return keyOf(lsid.get('id') ?? null);
+}
+
+/** Any error aborts the transaction. */
+async function runInTransaction(
+  operation: Operation,
+  command: Command,
+  transaction: Transaction | undefined,
+): Promise<Doc> {
+  const isCommit = operation.name === 'commitTransaction';
+  // NoSuchTransaction would make the driver repeat a transaction that another region may have committed.
+  if (transaction === undefined && isCommit)
+    throw new MongoError(
+      'IncompleteTransactionHistory',
+      'The outcome of this transaction is unknown in this region',
+    );
+  if (transaction === undefined) throw noSuchTransaction();
+  operation.transaction = transaction;
+  try {
+    if (!command.isTransactional)
+      throw new MongoError(
+        'OperationNotSupportedInTransaction',
+        `Cannot run '${operation.name}' in a transaction.`,
+      );
+    if (!isCommit) transaction.requireActive();
+    const reply = await command.run(operation);
+    if (reply.has('writeErrors')) transaction.abort();
+    return reply;
+  } catch (error) {
+    transaction.abort();
+    throw error;
+  }
+}

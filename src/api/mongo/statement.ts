@@ -1,0 +1,58 @@
+/** Statements in Extended JSON: a filter, a pipeline or a command document. */
+import { type Statement, StatementError, type StatementResult } from '../protocol/index.ts';
+import {
+  type Doc,
+  decodeDocument,
+  doc,
+  encodeDocument,
+  firstName,
+  isDoc,
+  MongoError,
+  parseExtendedJson,
+  toExtendedJson,
+} from './bson/index.ts';
+import { execute, isCommandName } from './commands/dispatch.ts';
+import { Fields } from './fields.ts';
+import { Operation, type Services } from './operation.ts';
+
+export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
+  try {
+    const body = commandOf(statement)
+      .set('$db', statement.database || 'admin')
+      .set('$readPreference', doc({ mode: 'nearest' }));
+    const client = {
+      id: 0,
+      host: 'localhost',
+      peer: '',
+      key: { key: '', isReadOnly: statement.isReadOnly === true },
+    };
+    const operation = new Operation(services, client, body);
+    // A reply may hold documents that are already encoded.
+    const reply = new Fields('reply', decodeDocument(encodeDocument(await execute(operation))));
+    const failure = reply.documents('writeErrors')?.[0];
+    if (failure !== undefined) throw new StatementError(String(failure.get('errmsg')));
+    const cursor = reply.nested('cursor');
+    const rows = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [reply.body.set('ok', 1)];
+    const continuation = cursor?.count('id') ? `${cursor.count('id')}:${cursor.string('ns')}` : undefined;
+    return { rows: rows.map((row) => toExtendedJson(row)), charge: operation.charge, continuation };
+  } catch (error) {
+    if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;
+    const position = /at position (\d+)/.exec(error.message)?.[1];
+    throw new StatementError(error.message, position === undefined ? undefined : Number(position));
+  }
+}
+
+function commandOf({ container, text, continuation }: Statement): Doc {
+  if (continuation !== undefined) {
+    const [, id = '0', collection] = /^(\d{1,16}):[^.]*\.(.*)$/s.exec(continuation) ?? [];
+    return doc({ getMore: BigInt(id), collection, batchSize: 100 });
+  }
+  const value = parseExtendedJson(text.trim() === '' ? '{}' : text);
+  if (Array.isArray(value)) return doc({ aggregate: container || 1, pipeline: value, cursor: {} });
+  if (!isDoc(value)) throw new StatementError('A statement is a filter, a pipeline or a command document.');
+  const name = firstName(value) ?? '';
+  // `{"count": 5}` filters by a field; `{"count": "orders"}` is a command.
+  const isCommand =
+    isCommandName(name) && (typeof value.get(name) === 'string' || /[A-Z]|^(ping|hello|explain)$/.test(name));
+  return isCommand || container === '' ? value : doc({ find: container, filter: value });
+}

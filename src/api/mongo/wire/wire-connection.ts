@@ -1,0 +1,98 @@
+import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import { type Doc, MongoError } from '../bson/index.ts';
+import { dispatch } from '../commands/dispatch.ts';
+import { errorReply } from '../error-reply.ts';
+import type { Client, Services } from '../operation.ts';
+import {
+  type Frame,
+  HEADER_BYTES,
+  MESSAGE_BYTES_MAX,
+  readCommand,
+  readFrame,
+  writeReply,
+} from './message.ts';
+
+const UNAUTHENTICATED_BYTES_MAX = 64 << 10;
+/** Input beyond this size pauses the connection while a command runs. */
+const BACKLOG_BYTES_MAX = 64 << 10;
+
+/** Splits a byte stream into messages and runs their commands one at a time. */
+export class WireConnection implements ConnectionHandler {
+  readonly #services: Services;
+  readonly #connection: Connection;
+  readonly #client: Client;
+  #chunks: Buffer[] = [];
+  #bufferedBytes = 0;
+  /** The length of the next message, or of its length field while that is incomplete. */
+  #neededBytes = 4;
+  #isBusy = false;
+  #isPaused = false;
+
+  constructor(services: Services, connection: Connection) {
+    this.#services = services;
+    this.#connection = connection;
+    const { host, peer } = connection;
+    this.#client = { id: ++services.connections.totalCreated, host, peer };
+    services.connections.current++;
+  }
+
+  onData(data: Buffer): void {
+    this.#chunks.push(data);
+    this.#bufferedBytes += data.length;
+    if (!this.#isBusy) void this.#serve();
+    else if (this.#bufferedBytes > BACKLOG_BYTES_MAX && !this.#isPaused) {
+      this.#isPaused = true;
+      this.#connection.pause();
+    }
+  }
+
+  /** Commands that arrived in full still run: a client may close right after an unacknowledged write. */
+  onClose(): void {
+    this.#services.connections.current--;
+  }
+
+  async #serve(): Promise<void> {
+    this.#isBusy = true;
+    try {
+      for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
+        const reply = await this.#run(frame);
+        if (frame.wantsReply && !this.#connection.write(writeReply(frame, reply)))
+          await this.#connection.drained();
+      }
+    } catch (error) {
+      if (!(error instanceof MongoError)) this.#services.onFault(error);
+      this.#connection.close();
+      return;
+    }
+    this.#isBusy = false;
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.#connection.resume();
+  }
+
+  #run(frame: Frame): Doc | Promise<Doc> {
+    try {
+      return dispatch(this.#services, this.#client, readCommand(frame));
+    } catch (error) {
+      return errorReply(error, this.#services);
+    }
+  }
+
+  #nextFrame(): Frame | undefined {
+    if (this.#bufferedBytes < this.#neededBytes) return undefined;
+    const bytes = this.#chunks.length === 1 ? (this.#chunks[0] as Buffer) : Buffer.concat(this.#chunks);
+    const length = bytes.readInt32LE(0);
+    const bytesMax = this.#client.key === undefined ? UNAUTHENTICATED_BYTES_MAX : MESSAGE_BYTES_MAX;
+    if (length < HEADER_BYTES || length > bytesMax)
+      throw new MongoError('ProtocolError', `Invalid message length ${length}`);
+    if (bytes.length < length) {
+      this.#chunks = [bytes];
+      this.#neededBytes = length;
+      return undefined;
+    }
+    this.#chunks = bytes.length === length ? [] : [bytes.subarray(length)];
+    this.#bufferedBytes -= length;
+    this.#neededBytes = 4;
+    return readFrame(bytes.length === length ? bytes : bytes.subarray(0, length), bytesMax);
+  }
+}

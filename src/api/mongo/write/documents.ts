@@ -1,0 +1,141 @@
+/** Writes of single documents, with validation, inside or outside a transaction. */
+import type { Change, ItemTransaction, PutChange } from '../../../engine/index.ts';
+import { ownTtl, type PathEdit, samePartitionKey } from '../../../resource/index.ts';
+import {
+  checkStorable,
+  type Doc,
+  doc,
+  fromItemText,
+  isDoc,
+  jsonOf,
+  MongoError,
+  toItemText,
+} from '../bson/index.ts';
+import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { compileFilter, type Matcher } from '../match/index.ts';
+import type { Operation } from '../operation.ts';
+import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
+
+export interface NewVersion {
+  readonly document: Doc;
+  /** Lets regions merge concurrent updates by field. */
+  readonly edits?: readonly PathEdit[] | undefined;
+}
+
+export type Decision = NewVersion | 'keep' | 'delete';
+
+/** A validated document that is ready to be inserted. */
+export interface Insertion {
+  readonly key: DocumentKey;
+  readonly document: Doc;
+  readonly change: PutChange;
+}
+
+/** Compiled once for each command, because a validator may read `$$NOW`. */
+const validators = new WeakMap<Operation, { collection: Collection; matcher: Matcher }>();
+
+/** Checks a new document, and gives it an `_id` if it has none. */
+export function withId({ services }: Operation, document: Doc): Doc {
+  return checkStorable(
+    document.has('_id') ? document : new Map([['_id', services.newObjectId()], ...document]),
+  );
+}
+
+function validate(
+  operation: Operation,
+  collection: Collection,
+  document: Doc,
+  before: Doc | undefined,
+): void {
+  const { options } = collection;
+  const validator = options.get('validator');
+  if (!isDoc(validator) || operation.flag('bypassDocumentValidation')) return;
+  const level = options.get('validationLevel');
+  if (level === 'off' || options.get('validationAction') === 'warn') return;
+  const known = validators.get(operation);
+  const matcher =
+    known?.collection === collection
+      ? known.matcher
+      : compileFilter(validator, operation.contextFor(collection));
+  validators.set(operation, { collection, matcher });
+  if (matcher.test(document) || (level === 'moderate' && before !== undefined && !matcher.test(before)))
+    return;
+  const errInfo = { failingDocumentId: document.get('_id'), details: { specifiedAs: validator } };
+  throw new MongoError('DocumentValidationFailure', 'Document failed validation', doc({ errInfo }));
+}
+
+/** Validates a document and encodes it as an item. */
+export function putOf(
+  operation: Operation,
+  collection: Collection,
+  { document, edits }: NewVersion,
+  before?: Doc,
+): PutChange {
+  validate(operation, collection, document, before);
+  if (collection.shardKey !== undefined && collection.shardValueOf(document) === undefined)
+    throw new MongoError(
+      'ShardKeyNotFound',
+      `The document does not contain the shard key ${collection.shardKey}`,
+    );
+  const expires = collection.record.definition.defaultTtl !== undefined;
+  const ttl = expires ? ownTtl({ ttl: jsonOf(document.get('ttl') ?? null) }) : undefined;
+  return { kind: 'put', body: Buffer.from(toItemText(document)), edits, ttl };
+}
+
+/** Atomic read-modify-write. `decide` may run more than once. */
+export async function modifyDocument(
+  operation: Operation,
+  collection: Collection,
+  key: DocumentKey,
+  decide: (current: Doc | undefined) => Decision,
+): Promise<void> {
+  const { transaction, services } = operation;
+  let written: Doc | undefined;
+  const changeOf = (current: Doc | undefined): Change => {
+    const decision = decide(current);
+    if (typeof decision === 'string') return { kind: decision };
+    written = decision.document;
+    if (
+      collection.shardKey !== undefined &&
+      !samePartitionKey(collection.keyOf(written).partitionKey, key.partitionKey)
+    )
+      throw new MongoError('ImmutableField', `An update cannot change the shard key ${collection.shardKey}`);
+    return putOf(operation, collection, decision, current);
+  };
+  if (transaction !== undefined) {
+    const entry = await transaction.readForUpdate(operation, collection, key);
+    const change = changeOf(entry.document);
+    if (change.kind !== 'keep') transaction.write(entry, change, written);
+    return;
+  }
+  try {
+    const { charge } = await services.engine.items.modify(collection.target(key), (item) =>
+      changeOf(item && fromItemText(item.body.toString())),
+    );
+    operation.charge += charge;
+  } catch (error) {
+    throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
+  }
+}
+
+/** Inserts a document that has passed `withId`. */
+export function insertDocument(operation: Operation, collection: Collection, document: Doc): Promise<void> {
+  return modifyDocument(operation, collection, collection.keyOf(document), (current) => {
+    if (current !== undefined) throw duplicateKey(collection, document);
+    return { document };
+  });
+}
+
+/** Inserts within an engine transaction. */
+export function insertInto(
+  items: ItemTransaction,
+  collection: Collection,
+  { key, document, change }: Insertion,
+): void {
+  if (items.get(key.id) !== undefined) throw duplicateKey(collection, document);
+  try {
+    items.write(key.id, change);
+  } catch (error) {
+    throw asDuplicateKey(error, collection, document);
+  }
+}

@@ -1,0 +1,74 @@
+import { samePartitionKey } from '../../../resource/index.ts';
+import { type Doc, doc } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { Operation } from '../operation.ts';
+import { type Insertion, insertDocument, insertInto, putOf, withId } from './documents.ts';
+import { WRITES_AT_ONCE, WriteBatch } from './write-batch.ts';
+
+const CHUNK_BYTES = 1 << 20;
+
+/** The `insert` command. */
+export async function insert(operation: Operation): Promise<Doc> {
+  const batch = new WriteBatch<void>(operation, 'documents');
+  const collection = await operation.services.catalog.ensure(operation.namespace);
+  if (batch.isOrdered && batch.statements.length > 1 && operation.transaction === undefined)
+    await insertInChunks(operation, collection, batch);
+  else
+    await batch.run(
+      (given) => insertDocument(operation, collection, withId(operation, given)),
+      () => true,
+    );
+  return batch.reply(doc({ n: batch.results.size }));
+}
+
+/** Commits neighbours of one logical partition together: the order holds without one flush per document. */
+async function insertInChunks(
+  operation: Operation,
+  collection: Collection,
+  batch: WriteBatch<void>,
+): Promise<void> {
+  try {
+    while (batch.results.size < batch.statements.length) {
+      const start = batch.results.size;
+      const chunk = nextChunk(operation, collection, batch.statements.slice(start, start + WRITES_AT_ONCE));
+      let inserted = 0;
+      let failure: unknown;
+      const scope = collection.target((chunk[0] as Insertion).key);
+      const { charge } = await operation.services.engine.items.transact(scope, (items) => {
+        try {
+          for (inserted = 0; inserted < chunk.length; inserted++)
+            insertInto(items, collection, chunk[inserted] as Insertion);
+        } catch (error) {
+          if (inserted === 0) throw error;
+          failure = error;
+        }
+      });
+      operation.charge += charge;
+      for (let at = 0; at < inserted; at++) batch.results.set(start + at);
+      if (inserted < chunk.length) throw failure;
+      await operation.pause();
+    }
+  } catch (error) {
+    batch.fail(batch.results.size, error);
+  }
+}
+
+/** An invalid document ends the chunk before it, and throws once it is the first. */
+function nextChunk(operation: Operation, collection: Collection, documents: Doc[]): Insertion[] {
+  const chunk: Insertion[] = [];
+  let bytes = 0;
+  try {
+    for (const given of documents) {
+      const document = withId(operation, given);
+      const key = collection.keyOf(document);
+      if (bytes > CHUNK_BYTES || !samePartitionKey(key.partitionKey, (chunk[0]?.key ?? key).partitionKey))
+        break;
+      const change = putOf(operation, collection, { document });
+      bytes += change.body.length;
+      chunk.push({ key, document, change });
+    }
+  } catch (error) {
+    if (chunk.length === 0) throw error;
+  }
+  return chunk;
+}

@@ -1,0 +1,94 @@
+/** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
+import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
+import type { DocumentKey } from '../catalog/collection.ts';
+import { ordered, sliced } from '../query/ordering.ts';
+import { Query } from '../query/query.ts';
+import type { Updater } from '../update/index.ts';
+import { insertDocument, modifyDocument, withId } from './documents.ts';
+import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
+
+export interface Selection {
+  readonly isMulti: boolean;
+  readonly sort?: Doc | undefined;
+}
+
+export interface WriteOutcome {
+  matched: number;
+  modified: number;
+  /** The last matched document, before and after the write. After an upsert, only `after` is set. */
+  before?: Doc;
+  after?: Doc | undefined;
+}
+
+/** Applies `updater` to the selected documents, or deletes them. */
+export async function writeMatches(
+  query: Query,
+  updater: Updater | 'delete',
+  { isMulti, sort }: Selection,
+): Promise<WriteOutcome> {
+  const { operation, collection, matcher, plan } = query;
+  const outcome: WriteOutcome = { matched: 0, modified: 0 };
+  if (collection === undefined) return outcome;
+  const write = async (key: DocumentKey) => {
+    let before: Doc | undefined;
+    let update: ReturnType<Updater['apply']> | undefined;
+    await modifyDocument(operation, collection, key, (current) => {
+      before = current !== undefined && matcher.test(current) ? current : undefined;
+      if (before === undefined) return 'keep';
+      if (updater === 'delete') return 'delete';
+      update = updater.apply(before);
+      return update.isModified ? { document: checkStorable(update.doc), edits: update.edits } : 'keep';
+    });
+    if (before === undefined) return false;
+    outcome.matched++;
+    if (update?.isModified) outcome.modified++;
+    outcome.before = before;
+    outcome.after = update?.doc;
+    return true;
+  };
+  const writeCandidate = async (document: Doc) => write(collection.keyOf(document));
+  if (plan?.key !== undefined) await write(plan.key);
+  else if (!isMulti) await writeFirst(query, sort, writeCandidate);
+  else {
+    for await (const batch of query.batches()) {
+      for (let at = 0; at < batch.length; at += WRITES_AT_ONCE)
+        await settleAll(batch.slice(at, at + WRITES_AT_ONCE).map(writeCandidate));
+    }
+  }
+  return outcome;
+}
+
+/** If concurrent writers take all candidates first, searches again for more. */
+async function writeFirst(
+  query: Query,
+  sort: Doc | undefined,
+  write: (candidate: Doc) => Promise<boolean>,
+): Promise<void> {
+  for (let limit = 1; ; limit *= 8) {
+    let tried = 0;
+    for await (const batch of sliced(ordered(query, sort, limit), 0, limit)) {
+      for (const candidate of batch) if (await write(candidate)) return;
+      tried += batch.length;
+    }
+    if (tried < limit) return;
+  }
+}
+
+/** Inserts if nothing matches. An upsert that loses the race for a unique key updates the winner. */
+export async function upsert(query: Query, updater: Updater, selection: Selection): Promise<WriteOutcome> {
+  const outcome = await writeMatches(query, updater, selection);
+  if (outcome.matched > 0) return outcome;
+  const { operation, options } = query;
+  const { catalog, newObjectId } = operation.services;
+  const after = withId(operation, updater.upsert(options.filter, newObjectId));
+  const collection = await catalog.ensure(operation.namespace);
+  try {
+    await insertDocument(operation, collection, after);
+    return { ...outcome, after };
+  } catch (error) {
+    if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;
+    const retried = await writeMatches(new Query(operation, collection, options), updater, selection);
+    if (retried.matched === 0) throw error;
+    return retried;
+  }
+}

@@ -1,0 +1,84 @@
+import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
+import { isCommandError, toMongoError, writeError } from '../error-reply.ts';
+import type { Operation } from '../operation.ts';
+import { WRITE_BATCH_MAX } from '../wire/message.ts';
+
+/** Writes that start together share a group commit. */
+export const WRITES_AT_ONCE = 256;
+/** Later errors lose their text, so that the reply stays within the message limit. */
+const ERROR_BYTES_MAX = 1 << 20;
+
+/** The statements of an insert, update or delete command, with their results and errors. */
+export class WriteBatch<Result> {
+  readonly statements: readonly Doc[];
+  /** By position. For a retried command, it starts with the results of the earlier attempt. */
+  readonly results: Map<number, Result>;
+  readonly isOrdered: boolean;
+  readonly #operation: Operation;
+  readonly #errors: Doc[] = [];
+  #errorBytes = 0;
+
+  constructor(operation: Operation, field: string) {
+    this.#operation = operation;
+    this.statements = operation.documents(field) ?? operation.missing(field);
+    this.results = (operation.completed ?? new Map()) as Map<number, Result>;
+    this.isOrdered = operation.flag('ordered', true) || operation.transaction !== undefined;
+    if (this.statements.length === 0 || this.statements.length > WRITE_BATCH_MAX)
+      throw new MongoError('InvalidLength', `Write batch sizes must be between 1 and ${WRITE_BATCH_MAX}.`);
+  }
+
+  get isStopped(): boolean {
+    return this.isOrdered && this.#errors.length > 0;
+  }
+
+  /** Records a statement's error, or throws it if it concerns the whole command. */
+  fail(position: number, reason: unknown): void {
+    const error = toMongoError(reason, this.#operation.services);
+    if (isCommandError(error)) throw error;
+    const entry = writeError(
+      position,
+      this.#errorBytes < ERROR_BYTES_MAX ? error : new MongoError(error.code, ''),
+    );
+    this.#errorBytes += bsonSize(entry);
+    this.#errors.push(entry);
+  }
+
+  /** Runs the unfinished statements. Neighbours for which `isIndependent` holds run concurrently. */
+  async run(
+    execute: (statement: Doc) => Promise<Result>,
+    isIndependent: (statement: Doc) => boolean,
+  ): Promise<void> {
+    const attempt = async (position: number, statement: Doc) => {
+      try {
+        if (!this.results.has(position)) this.results.set(position, await execute(statement));
+      } catch (error) {
+        this.fail(position, error);
+      }
+    };
+    const running: Promise<void>[] = [];
+    for (const [position, statement] of this.statements.entries()) {
+      const isConcurrent = !this.isOrdered && isIndependent(statement);
+      if (running.length >= (isConcurrent ? WRITES_AT_ONCE : 1)) await settleAll(running.splice(0));
+      if (position > 0 && running.length === 0) await this.#operation.pause();
+      if (isConcurrent) running.push(attempt(position, statement));
+      else await attempt(position, statement);
+      if (this.isStopped) return;
+    }
+    if (running.length > 0) await settleAll(running);
+  }
+
+  /** Adds `writeErrors` to the command's counts. */
+  reply(counts: Doc): Doc {
+    if (this.#errors.length === 0) return counts;
+    return counts.set(
+      'writeErrors',
+      this.#errors.sort((a, b) => Number(a.get('index')) - Number(b.get('index'))),
+    );
+  }
+}
+
+/** Throws the first error only after all writes have ended, so that a retry knows which succeeded. */
+export async function settleAll(writes: Promise<unknown>[]): Promise<void> {
+  for (const outcome of await Promise.allSettled(writes))
+    if (outcome.status === 'rejected') throw outcome.reason;
+}
