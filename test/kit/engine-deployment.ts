@@ -171,7 +171,7 @@ export class EngineRegion {
       onFailed: (reason) => this.failures.push(reason),
       sessionTimeoutMs,
       sessionDeadlineMs: sessionTimeoutMs + 300,
-      backpressureTimeoutMs: 100,
+      backpressureTimeoutMs: 5_000,
       operationTimeoutMs: 5_000,
     });
     this.#forget = directory.onChange((_, previous, change) => {

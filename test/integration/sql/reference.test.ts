@@ -46,7 +46,7 @@ function renderFunctions(): string {
     '',
     'What the functions mean down to the corners is written in the cases of `test/semantics`.',
     '',
-    'This part is made from `src/query/functions`: `npx vitest run --project unit src/query/functions -u` writes it anew.',
+    'This part is made from `src/sql/functions`: `npx vitest run --project unit sql/reference -u` writes it anew.',
     '',
     ...families,
     ...renderTable('Ranks, behind `ORDER BY RANK` only', 'puts those first', RANK_FUNCTIONS),
