@@ -38,3 +38,8 @@ function writeHex(value: number, digits: number, start: number): number {
 export function timeOfEtag(quoted: string): number {
   return Number.parseInt(quoted.slice(20, 24) + quoted.slice(25, 37), 16);
 }
+
+/** The origin of the write that has this etag; 0 where patches were merged. */
+export function originOfEtag(quoted: string): number {
+  return Number.parseInt(quoted.slice(15, 19), 16) & 0x7ff;
+}

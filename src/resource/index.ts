@@ -15,7 +15,7 @@ export {
   pointRange,
   rangesNeeded,
 } from './effective-key.ts';
-export { formatEtag, timeOfEtag } from './etag.ts';
+export { formatEtag, originOfEtag, timeOfEtag } from './etag.ts';
 export {
   ANY_ELEMENT,
   type Bound,

@@ -7,4 +7,5 @@ export const API_LOADERS: Partial<Record<ApiName, () => Promise<ApiFactory>>> = 
   // CQL native protocol over TCP.
   // Gremlin over WebSocket.
   // OData over HTTP.
+  table: async () => (await import('../../api/table/index.ts')).createTableApi,
 };

@@ -1,0 +1,102 @@
+/** SharedKey, SharedKeyLite, table SAS and account SAS. The key authenticates; any account name will do. */
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import type { ApiContext, ApiKey } from '../protocol/index.ts';
+import { TableError } from './errors.ts';
+import { ALWAYS, type Condition, compareText } from './filter.ts';
+import { FULL_ACCESS, type Grant, readOnly } from './grant.ts';
+import { header, type TableRequest } from './request.ts';
+
+const CLOCK_SKEW_MS_MAX = 15 * 60_000;
+/** From this version on, an account SAS also signs the encryption scope. */
+const ENCRYPTION_SCOPE_VERSION = '2020-12-06';
+
+export function authenticate(context: ApiContext, request: TableRequest): Grant {
+  const authorization = header(request.http, 'authorization');
+  const isSas = authorization === undefined && request.query.has('sig');
+  const key = isSas ? verifySas(context, request) : verifySharedKey(context, request, authorization ?? '');
+  const grant = isSas ? grantOfSas(request, context.runtime.nowMs()) : FULL_ACCESS;
+  return key.isReadOnly ? readOnly(grant) : grant;
+}
+
+/** The key that signed one of the texts. */
+function signerOf(context: ApiContext, texts: readonly string[], signature: string): ApiKey {
+  const given = Buffer.from(signature);
+  for (const text of texts) {
+    for (const key of context.keys()) {
+      const hmac = createHmac('sha256', Buffer.from(key.key, 'base64'));
+      const expected = Buffer.from(hmac.update(text).digest('base64'));
+      if (given.length === expected.length && timingSafeEqual(given, expected)) return key;
+    }
+  }
+  throw new TableError('AuthenticationFailed', `The signature is wrong. The text to sign is '${texts[0]}'.`);
+}
+
+function verifySharedKey(
+  context: ApiContext,
+  { http, path, query }: TableRequest,
+  authorization: string,
+): ApiKey {
+  const [, lite, account, signature] = /^SharedKey(Lite)? ([\w.-]+):(.+)$/.exec(authorization) ?? [];
+  if (signature === undefined)
+    throw new TableError(
+      authorization.startsWith('Bearer ') ? 'InvalidAuthenticationInfo' : 'AuthenticationFailed',
+    );
+  const date = header(http, 'x-ms-date') ?? header(http, 'date') ?? '';
+  if (!(Math.abs(context.runtime.nowMs() - Date.parse(date)) <= CLOCK_SKEW_MS_MAX))
+    throw new TableError(
+      'AuthenticationFailed',
+      'The date of the request is missing or over 15 minutes off.',
+    );
+  const resource = `/${account}${path}${query.has('comp') ? `?comp=${query.get('comp')}` : ''}`;
+  const content = lite ? [] : [http.method, header(http, 'content-md5'), header(http, 'content-type')];
+  return signerOf(context, [[...content, date, resource].join('\n')], signature);
+}
+
+function verifySas(context: ApiContext, { query, account }: TableRequest): ApiKey {
+  const lines = (...names: string[]) => names.map((name) => query.get(name) ?? '').join('\n');
+  const table = query.get('tn')?.toLowerCase();
+  const textFor = (name: string) => {
+    if (table === undefined) {
+      const scope = lines('sv') >= ENCRYPTION_SCOPE_VERSION ? ['ses'] : [];
+      return `${name}\n${lines('sp', 'ss', 'srt', 'st', 'se', 'sip', 'spr', 'sv', ...scope)}\n`;
+    }
+    const limits = lines('si', 'sip', 'spr', 'sv', 'spk', 'srk', 'epk', 'erk');
+    return `${lines('sp', 'st', 'se')}\n/table/${name}/${table}\n${limits}`;
+  };
+  // `localhost` is the account name in the emulator's connection string.
+  const accounts = [account ?? context.engine.account.id, 'localhost'];
+  return signerOf(context, accounts.map(textFor), lines('sig'));
+}
+
+function grantOfSas({ query, http }: TableRequest, nowMs: number): Grant {
+  const field = (name: string) => query.get(name) ?? '';
+  if (field('si') !== '')
+    throw new TableError('AuthenticationFailed', 'Stored access policies are not supported.');
+  const hasStarted = field('st') === '' || Date.parse(field('st')) <= nowMs;
+  if (!(hasStarted && nowMs <= Date.parse(field('se'))))
+    throw new TableError('AuthenticationFailed', 'The shared access signature is not valid at this time.');
+  if (field('spr') === 'https' && !http.secure) throw new TableError('AuthorizationProtocolMismatch');
+  if (field('sip') !== '') throw new TableError('AuthorizationSourceIPMismatch');
+  const permissions = field('sp');
+  if (!query.has('tn')) {
+    if (!field('ss').includes('t')) throw new TableError('AuthorizationServiceMismatch');
+    return { permissions, resourceTypes: field('srt'), range: ALWAYS };
+  }
+  const terms = [
+    ...keyBound('ge', field('spk'), field('srk')),
+    ...keyBound('le', field('epk'), field('erk')),
+  ];
+  return { permissions, resourceTypes: 'o', table: field('tn').toLowerCase(), range: { kind: 'and', terms } };
+}
+
+/** The RowKey limits only the partition at that end of the range. */
+function keyBound(operator: 'ge' | 'le', partitionKey: string, rowKey: string): Condition[] {
+  if (partitionKey === '') {
+    if (rowKey === '') return [];
+    throw new TableError('AuthenticationFailed', 'A RowKey bound needs a PartitionKey bound.');
+  }
+  const partitions = compareText('PartitionKey', operator, partitionKey);
+  if (rowKey === '') return [partitions];
+  const terms = [compareText('PartitionKey', 'ne', partitionKey), compareText('RowKey', operator, rowKey)];
+  return [partitions, { kind: 'or', terms }];
+}

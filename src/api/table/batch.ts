@@ -1,0 +1,113 @@
+/** `POST /$batch`: one entity-group transaction, or one read. */
+import type { Item } from '../../engine/index.ts';
+import type { HttpResponse } from '../../runtime/index.ts';
+import { idOf } from './entity.ts';
+import { errorResponse, hasCode, TableError } from './errors.ts';
+import type { Exchange } from './exchange.ts';
+import {
+  boundaryOf,
+  embedResponse,
+  type Part,
+  readEmbeddedRequest,
+  readParts,
+  writeParts,
+} from './multipart.ts';
+import { ODataWriter } from './odata-writer.ts';
+import { readEntities } from './reads.ts';
+import { header, readRequest } from './request.ts';
+import { pathOf } from './tables.ts';
+import { decide, readWrite, type Write, writeResponse } from './writes.ts';
+
+const OPERATIONS_MAX = 100;
+const STRICT_BYTES_MAX = 2 << 20;
+
+export async function runBatch(exchange: Exchange): Promise<HttpResponse> {
+  const { http } = exchange.request;
+  if (exchange.context.strict && http.body.length > STRICT_BYTES_MAX)
+    throw new TableError('RequestBodyTooLarge', 'A transaction has at most 2 MiB.');
+  const [part, another] = readParts(
+    http.body.toString('latin1'),
+    boundaryOf(header(http, 'content-type')),
+    1,
+  );
+  if (part === undefined || another !== undefined)
+    throw new TableError('InvalidInput', 'A batch holds one changeset or one read.');
+  const boundary = boundaryOf(part.headers['content-type']);
+  let content: string;
+  if (boundary === undefined) content = await runRead(operationOf(exchange, part));
+  else {
+    const responses = await runChangeset(exchange, readParts(part.content, boundary, OPERATIONS_MAX));
+    const changeset = writeParts(`changesetresponse_${exchange.requestId}`, responses);
+    content = `Content-Type: ${changeset.type}\r\n\r\n${changeset.body}`;
+  }
+  const { type, body } = writeParts(`batchresponse_${exchange.requestId}`, [content]);
+  return { status: 202, headers: ['Content-Type', type], body: `${body}\r\n` };
+}
+
+function operationOf(batch: Exchange, part: Part): Exchange {
+  const request = readRequest(readEmbeddedRequest(part, batch.request.http.secure));
+  return {
+    ...batch,
+    request,
+    writer: new ODataWriter(request, batch.request, batch.context.engine.account.id),
+  };
+}
+
+async function runRead(exchange: Exchange): Promise<string> {
+  const { method, resource } = exchange.request;
+  if (method !== 'GET' || (resource !== 'entity' && resource !== 'entities'))
+    throw new TableError('InvalidInput', 'Outside a changeset, a batch can only read entities.');
+  try {
+    return embedResponse(await readEntities(exchange), 1);
+  } catch (error) {
+    return failedPart(exchange, error, 0);
+  }
+}
+
+async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise<string[]> {
+  let index = 0;
+  try {
+    if (parts.length === 0 || parts.length > OPERATIONS_MAX)
+      throw new TableError('InvalidInput', `A transaction has 1 to ${OPERATIONS_MAX} operations.`);
+    const writes: Write[] = [];
+    for (const part of parts) {
+      index = writes.length;
+      const write = readWrite(operationOf(exchange, part));
+      for (const earlier of writes) checkSameGroup(earlier, write);
+      writes.push(write);
+    }
+    index = 0;
+    const first = writes[0] as Write;
+    const scope = { path: pathOf(first.exchange.request.table), partitionKey: [first.key.partitionKey] };
+    let stored: (Item | undefined)[] = [];
+    const { charge } = await exchange.context.engine.items.transact(scope, (transaction) => {
+      stored = writes.map((write, at) => {
+        index = at;
+        const id = idOf(write.key.rowKey);
+        return transaction.write(id, decide(write, transaction.get(id)));
+      });
+    });
+    exchange.meter.charge += charge;
+    return writes.map((write, at) => embedResponse(writeResponse(write, stored[at]), at + 1));
+  } catch (error) {
+    return [failedPart(exchange, error, index)];
+  }
+}
+
+function checkSameGroup(earlier: Write, { key, exchange }: Write): void {
+  if (
+    earlier.key.partitionKey !== key.partitionKey ||
+    earlier.exchange.request.table !== exchange.request.table
+  )
+    throw new TableError('CommandsInBatchActOnDifferentPartitions');
+  if (earlier.key.rowKey === key.rowKey) throw new TableError('InvalidDuplicateRow');
+}
+
+/** Rethrows transient errors: clients retry only by the status of the whole batch. */
+function failedPart({ requestId }: Exchange, error: unknown, index: number): string {
+  const isPermanent =
+    error instanceof TableError ||
+    hasCode(error, 'NotFound', 'OwnerNotFound', 'BadRequest', 'Conflict', 'RequestEntityTooLarge');
+  if (!isPermanent) throw error;
+  return embedResponse(errorResponse(error, requestId, `${index}:`), index + 1);
+}

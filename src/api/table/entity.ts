@@ -1,0 +1,90 @@
+/** How an entity is stored as an item. */
+import type { JsonObject } from '../../base/index.ts';
+import { hybridTime, unixMs } from '../../causality/index.ts';
+import { originOfEtag, timeOfEtag } from '../../resource/index.ts';
+import { EDM, type EdmValue, encodeTicks, formatTicks, isEdmValue } from './edm.ts';
+
+export interface EntityKey {
+  readonly partitionKey: string;
+  readonly rowKey: string;
+}
+
+/** Property values by their stored names. */
+export type Properties = Record<string, EdmValue>;
+
+/** The id of an empty RowKey: it sorts first, and no RowKey has a control character. */
+const EMPTY_ID = '\u0001';
+const ESCAPE = '~';
+const RESERVED_NAME = /^(id|ttl|_rid|_self|_etag|_ts|_attachments|_lsn|__proto__)$/;
+
+export function idOf(rowKey: string): string {
+  return rowKey === '' ? EMPTY_ID : rowKey;
+}
+
+/** Names that have a meaning in an item get a prefix. */
+export function storedName(name: string): string {
+  return RESERVED_NAME.test(name) ? ESCAPE + name : name;
+}
+
+export function propertyName(stored: string): string {
+  return stored.startsWith(ESCAPE) ? stored.slice(1) : stored;
+}
+
+export function itemBody({ partitionKey, rowKey }: EntityKey, members: JsonObject): Buffer {
+  return Buffer.from(JSON.stringify({ id: idOf(rowKey), $pk: partitionKey, $id: rowKey, ...members }));
+}
+
+const ORIGIN_SLOTS = 16;
+/** The most counts that can have a slot per origin while all 4,096 fit into 10,000 ticks. */
+const SLOTTED_COUNTS = 393;
+
+/**
+ * The Timestamp of the write with this item etag, in ticks. It grows with the hybrid time. Two regions can
+ * write at the same hybrid time, so the spare ticks of a millisecond tell their versions apart.
+ */
+export function ticksOf(itemEtag: string): string {
+  const time = timeOfEtag(itemEtag);
+  const ms = unixMs(time);
+  const count = time - hybridTime(ms);
+  if (count >= SLOTTED_COUNTS) return encodeTicks(ms, SLOTTED_COUNTS * (ORIGIN_SLOTS - 1) + count);
+  return encodeTicks(ms, count * ORIGIN_SLOTS + (originOfEtag(itemEtag) % ORIGIN_SLOTS));
+}
+
+export function etagOfTimestamp(timestamp: string): string {
+  return `W/"datetime'${timestamp.replaceAll(':', '%3A')}'"`;
+}
+
+export function entityEtag(itemEtag: string): string {
+  return etagOfTimestamp(formatTicks(ticksOf(itemEtag)));
+}
+
+/** A stored item, read as an entity. */
+export class Entity implements EntityKey {
+  readonly item: JsonObject;
+  readonly partitionKey: string;
+  readonly rowKey: string;
+  #timestamp: string | undefined;
+
+  constructor(body: Buffer) {
+    this.item = JSON.parse(body.toString()) as JsonObject;
+    this.partitionKey = this.item.$pk as string;
+    this.rowKey = this.item.id === EMPTY_ID ? '' : (this.item.id as string);
+  }
+
+  get timestamp(): string {
+    this.#timestamp ??= formatTicks(ticksOf(this.item._etag as string));
+    return this.#timestamp;
+  }
+
+  get etag(): string {
+    return etagOfTimestamp(this.timestamp);
+  }
+
+  get(name: string): EdmValue | undefined {
+    if (name === 'PartitionKey') return { $t: EDM.String, $v: this.partitionKey };
+    if (name === 'RowKey') return { $t: EDM.String, $v: this.rowKey };
+    if (name === 'Timestamp') return { $t: EDM.DateTime, $v: ticksOf(this.item._etag as string) };
+    const member = this.item[storedName(name)];
+    return isEdmValue(member) ? member : undefined;
+  }
+}

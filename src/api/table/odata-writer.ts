@@ -1,0 +1,119 @@
+/** Response bodies at the metadata level that the client asks for. */
+import type { HttpResponse } from '../../runtime/index.ts';
+import { annotationOf, type EdmValue, edmJson, isEdmValue } from './edm.ts';
+import { type Entity, type EntityKey, propertyName } from './entity.ts';
+import { TableError } from './errors.ts';
+import { header, type TableRequest } from './request.ts';
+
+const SELECT_MAX = 255;
+const quote = JSON.stringify;
+
+export function entityLink(table: string, key: EntityKey): string {
+  // The detour through UTF-8 replaces lone surrogates, which an item written through SQL may have.
+  const literal = (text: string) => encodeURIComponent(Buffer.from(text).toString().replaceAll("'", "''"));
+  return `${literal(table)}(PartitionKey='${literal(key.partitionKey)}',RowKey='${literal(key.rowKey)}')`;
+}
+
+function member(name: string, value: EdmValue | undefined, isAnnotated: boolean): string {
+  if (value === undefined) return `${quote(name)}:null`;
+  const type = isAnnotated ? annotationOf(value) : undefined;
+  const text = `${quote(name)}:${edmJson(value)}`;
+  return type === undefined ? text : `${quote(`${name}@odata.type`)}:"${type}",${text}`;
+}
+
+/** The keys, the Timestamp and all properties as JSON members, without braces. */
+export function entityMembers(entity: Entity, isAnnotated: boolean): string {
+  const { item, partitionKey, rowKey, timestamp } = entity;
+  let text = `"PartitionKey":${quote(partitionKey)},"RowKey":${quote(rowKey)},"Timestamp":"${timestamp}"`;
+  for (const name in item) {
+    const value = item[name];
+    if (typeof value === 'object' && isEdmValue(value))
+      text += `,${member(propertyName(name), value, isAnnotated)}`;
+  }
+  return text;
+}
+
+export class ODataWriter {
+  readonly #request: TableRequest;
+  readonly #level: string;
+  readonly #account: string;
+  readonly #base: string;
+  readonly #select: readonly string[] | undefined;
+
+  /** `outer` is the batch that holds the request, or else the request itself. */
+  constructor(request: TableRequest, outer: TableRequest, account: string) {
+    const format = request.query.get('$format') ?? header(request.http, 'accept') ?? '';
+    if (/atom|xml/.test(format) && !/json|\*/.test(format)) throw new TableError('AtomFormatNotSupported');
+    const origin = `${outer.http.secure ? 'https' : 'http'}://${header(outer.http, 'host') ?? 'localhost'}`;
+    this.#request = request;
+    this.#level = /odata=(no|full)metadata/.exec(format)?.[1] ?? 'minimal';
+    this.#account = account;
+    this.#base = outer.account === undefined ? origin : `${origin}/${outer.account}`;
+    this.#select = readSelect(request.query.get('$select'));
+  }
+
+  /** The members of an entity, for `element` or `feed`. */
+  entity(entity: Entity): string {
+    const isAnnotated = this.#level !== 'no';
+    const selected = this.#select?.map((name) =>
+      member(name, entity.get(name), isAnnotated && name !== 'Timestamp'),
+    );
+    const members = selected?.join(',') ?? entityMembers(entity, isAnnotated);
+    if (!isAnnotated) return members;
+    const etag = `"odata.etag":${quote(entity.etag)},`;
+    if (this.#level === 'minimal') return etag + members;
+    const { table } = this.#request;
+    const timestampType =
+      this.#select?.includes('Timestamp') === false ? '' : '"Timestamp@odata.type":"Edm.DateTime",';
+    return this.#links(table, entityLink(table, entity)) + etag + timestampType + members;
+  }
+
+  /** The members of a table, for `element` or `feed`. */
+  table(name: string): string {
+    const links = this.#level === 'full' ? this.#links('Tables', `Tables('${name}')`) : '';
+    return `${links}"TableName":${quote(name)}`;
+  }
+
+  element(set: string, members: string, headers: readonly string[] = []): HttpResponse {
+    return this.#response(`${set}/@Element`, members, headers);
+  }
+
+  feed(set: string, elements: readonly string[], headers: readonly string[]): HttpResponse {
+    return this.#response(set, `"value":[${elements.map((members) => `{${members}}`).join(',')}]`, headers);
+  }
+
+  /** 201 with the new element, or 204 if the client prefers no content. */
+  created(set: string, link: string, members: () => string, extra: readonly string[] = []): HttpResponse {
+    const prefer = /return-(no-)?content/.exec(header(this.#request.http, 'prefer') ?? '')?.[0];
+    const headers = [...extra, 'Location', `${this.#base}/${link}`];
+    if (prefer !== undefined) headers.push('Preference-Applied', prefer);
+    if (prefer === 'return-no-content') return { status: 204, headers, body: undefined };
+    return { ...this.element(set, members(), headers), status: 201 };
+  }
+
+  #links(set: string, link: string): string {
+    const [type, id] = [`${this.#account}.${set}`, `${this.#base}/${link}`];
+    return `"odata.type":${quote(type)},"odata.id":${quote(id)},"odata.editLink":${quote(link)},`;
+  }
+
+  #response(fragment: string, members: string, headers: readonly string[]): HttpResponse {
+    const metadata =
+      this.#level === 'no' ? '' : `"odata.metadata":${quote(`${this.#base}/$metadata#${fragment}`)},`;
+    const type = `application/json;odata=${this.#level}metadata;streaming=true;charset=utf-8`;
+    return { status: 200, headers: ['Content-Type', type, ...headers], body: `{${metadata}${members}}` };
+  }
+}
+
+function readSelect(text: string | null): string[] | undefined {
+  if (text === null) return undefined;
+  const names = new Set(text.split(',').map((name) => name.trim()));
+  names.delete('');
+  // The JavaScript client can select the ETag, which every entity carries anyway.
+  if (names.size > 1) names.delete('odata.etag');
+  if (names.size > SELECT_MAX || [...names].some((name) => name.length > SELECT_MAX))
+    throw new TableError(
+      'InvalidInput',
+      `$select takes ${SELECT_MAX} names of ${SELECT_MAX} characters at most.`,
+    );
+  return names.size === 0 || names.has('*') || names.has('odata.etag') ? undefined : [...names];
+}

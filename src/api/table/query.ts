@@ -1,0 +1,125 @@
+/** One page of a query, in key order. A page starts at a key, so paging survives splits and failovers. */
+import type { Engine, IdRange, ScanRequest, ScanResult } from '../../engine/index.ts';
+import type { Bound, Filter } from '../../resource/index.ts';
+import { Entity, type EntityKey, idOf } from './entity.ts';
+import { TableError } from './errors.ts';
+import { type Condition, matches } from './filter.ts';
+import { indexFilter } from './index-filter.ts';
+import { pathOf } from './tables.ts';
+
+export interface Query {
+  readonly table: string;
+  readonly condition: Condition;
+  readonly top: number;
+  /** The first key to consider. */
+  readonly from: EntityKey | undefined;
+  readonly render: (entity: Entity) => string;
+}
+
+export interface Page {
+  readonly rows: string[];
+  next: EntityKey | undefined;
+  charge: number;
+}
+
+type Scan = Pick<ScanRequest, 'partitionKey' | 'filter' | 'order'>;
+
+/** A page also ends at these limits, and may then be short or empty. */
+const PAGE_LENGTH_MAX = 8 << 20;
+const EXAMINED_MAX = 20_000;
+const SCAN_SIZE_MAX = 1001;
+const KEY_ORDER = [{ path: ['$pk'] }, { path: ['id'] }];
+
+export async function queryPage(engine: Engine, query: Query): Promise<Page> {
+  const page: Page = { rows: [], next: undefined, charge: 0 };
+  const { rows } = page;
+  let examined = 0;
+  let length = 0;
+  // One more than fits shows whether a next page exists. Scans grow as the condition rejects entities.
+  const scanSize = () => Math.min(SCAN_SIZE_MAX, query.top - rows.length + 1 + (examined - rows.length));
+  for await (const { rows: items, charge } of scanAll(engine, query, scanSize)) {
+    page.charge += charge;
+    for (const item of items) {
+      const entity = new Entity(item);
+      // The SQL API can write items without a PartitionKey.
+      if (typeof entity.partitionKey !== 'string') continue;
+      if (++examined > EXAMINED_MAX) return { ...page, next: entity };
+      if (!matches(query.condition, entity)) continue;
+      if (rows.length === query.top || length > PAGE_LENGTH_MAX) return { ...page, next: entity };
+      const text = query.render(entity);
+      length += text.length;
+      rows.push(text);
+    }
+  }
+  return page;
+}
+
+async function* scanAll(engine: Engine, query: Query, scanSize: () => number) {
+  const path = pathOf(query.table);
+  for (const scan of planScans(query)) {
+    let request: ScanRequest | undefined = { ...scan, path };
+    while (request !== undefined) {
+      const result: ScanResult = await engine.items.scan({ ...request, itemCountMax: scanSize() });
+      if (!result.isOrdered)
+        throw new TableError(
+          'InvalidInput',
+          'This query needs the composite index on /"$pk" and /id, which the table lacks.',
+        );
+      yield result;
+      const { continuation } = result;
+      request = continuation === undefined ? undefined : { ...scan, path, continuation };
+    }
+  }
+}
+
+/** A later page reads the rest of its first partition, then the partitions after it. */
+function planScans({ condition, from }: Query): Scan[] {
+  const filter = indexFilter(condition);
+  const terms = filter.kind === 'and' ? filter.terms : [filter];
+  const sole = terms.filter((term) => isOn('$pk', term)).find((term) => term.kind === 'equals');
+  if (from === undefined)
+    return [sole === undefined ? indexScan(terms) : partitionScan(String(sole.value), terms)];
+  const rest: Filter = { kind: 'range', path: ['id'], from: { value: idOf(from.rowKey), isInclusive: true } };
+  const later: Filter = {
+    kind: 'range',
+    path: ['$pk'],
+    from: { value: from.partitionKey, isInclusive: false },
+  };
+  const first = partitionScan(from.partitionKey, [...terms, rest]);
+  return sole === undefined ? [first, indexScan([...terms, later])] : [first];
+}
+
+function isOn(name: string, term: Filter): boolean {
+  return 'path' in term && term.path[0] === name;
+}
+
+function indexScan(terms: readonly Filter[]): Scan {
+  return { filter: { kind: 'and', terms }, order: KEY_ORDER };
+}
+
+/** A range of keys is read from the store directly; other conditions go through the index. */
+function partitionScan(value: string, terms: readonly Filter[]): Scan {
+  const ids = terms.filter((term) => isOn('id', term));
+  const isPoint = ids.some((term) => term.kind === 'equals');
+  if (isPoint || terms.every((term) => isOn('id', term) || isOn('$pk', term)))
+    return { partitionKey: [value], order: ids.reduce(narrow, {}) };
+  return { partitionKey: [value], ...indexScan([{ kind: 'equals', path: ['$pk'], value }, ...terms]) };
+}
+
+/** All bounds on ids are inclusive. */
+function narrow(range: IdRange, term: Filter): IdRange {
+  const point = term.kind === 'equals' ? { value: term.value, isInclusive: true } : undefined;
+  const { from = point, to = point } = term.kind === 'range' ? term : {};
+  return { from: tighter(range.from, from, 1), to: tighter(range.to, to, -1) };
+}
+
+function tighter(
+  known: Bound<string> | undefined,
+  bound: Bound | undefined,
+  direction: 1 | -1,
+): Bound<string> | undefined {
+  if (bound === undefined) return known;
+  const value = String(bound.value);
+  const isTighter = known === undefined || Buffer.from(value).compare(Buffer.from(known.value)) === direction;
+  return isTighter ? { value, isInclusive: true } : known;
+}

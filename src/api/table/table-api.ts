@@ -1,0 +1,68 @@
+import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import type { ApiContext, HttpApi } from '../protocol/index.ts';
+import { authenticate } from './authentication.ts';
+import { runBatch } from './batch.ts';
+import { errorResponse, isExpected, TableError } from './errors.ts';
+import type { Exchange } from './exchange.ts';
+import { ODataWriter } from './odata-writer.ts';
+import { readEntities, runFilter } from './reads.ts';
+import { header, readRequest } from './request.ts';
+import { createTable, deleteTable, listTables, readTable } from './tables.ts';
+import { writeEntity } from './writes.ts';
+
+const SERVICE_VERSION = '2019-02-02';
+const PRINTABLE_ID = /^[ -~]{1,1024}$/;
+
+/** The Table API of one region. It keeps no state between requests. */
+export function createTableApi(context: ApiContext): HttpApi {
+  return {
+    handle: (http) => handle(context, http),
+    runStatement: (statement) => runFilter(context.engine, statement),
+    close: () => undefined,
+  };
+}
+
+async function handle(context: ApiContext, http: HttpRequest): Promise<HttpResponse> {
+  const requestId = context.runtime.uuid();
+  const meter = { charge: 0 };
+  let response: HttpResponse;
+  try {
+    const request = readRequest(http);
+    const grant = authenticate(context, request);
+    if (request.resource === 'service')
+      throw new TableError(
+        'NotImplemented',
+        'Service properties, statistics and table ACLs are not supported.',
+      );
+    const writer = new ODataWriter(request, request, context.engine.account.id);
+    response = await dispatch({ context, request, requestId, grant, writer, meter });
+  } catch (error) {
+    if (!isExpected(error)) context.onFault(error);
+    response = errorResponse(error, requestId);
+  }
+  const headers = [...response.headers, 'x-ms-request-id', requestId, 'x-ms-version', SERVICE_VERSION];
+  headers.push('x-ms-request-charge', String(Math.round(meter.charge * 100) / 100));
+  const clientId = header(http, 'x-ms-client-request-id') ?? '';
+  if (PRINTABLE_ID.test(clientId)) headers.push('x-ms-client-request-id', clientId);
+  return { status: response.status, headers, body: response.body };
+}
+
+function dispatch(exchange: Exchange): HttpResponse | Promise<HttpResponse> {
+  const { method, resource } = exchange.request;
+  if (resource === 'entity' || resource === 'entities')
+    return method === 'GET' ? readEntities(exchange) : writeEntity(exchange);
+  switch (`${method} ${resource}`) {
+    case 'POST batch':
+      return runBatch(exchange);
+    case 'GET tables':
+      return listTables(exchange);
+    case 'POST tables':
+      return createTable(exchange);
+    case 'GET table':
+      return readTable(exchange);
+    case 'DELETE table':
+      return deleteTable(exchange);
+    default:
+      throw new TableError('UnsupportedHttpVerb');
+  }
+}

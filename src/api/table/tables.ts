@@ -1,0 +1,82 @@
+/** Tables: the containers of one database. */
+import type { ContainerPath, Engine } from '../../engine/index.ts';
+import type { HttpResponse } from '../../runtime/index.ts';
+import { decodeToken, encodeToken } from './continuation.ts';
+import { EDM } from './edm.ts';
+import { hasCode, TableError } from './errors.ts';
+import type { Exchange } from './exchange.ts';
+import { matches } from './filter.ts';
+import { parseFilter } from './filter-parser.ts';
+import { authorize } from './grant.ts';
+import { readJsonBody, readTop } from './request.ts';
+
+const DATABASE = 'TablesDB';
+const MODEL = { api: 'table' } as const;
+const DEFINITION = {
+  partitionKey: { paths: ['/$pk'], kind: 'Hash', version: 2 },
+  indexingPolicy: {
+    includedPaths: [{ path: '/*' }],
+    compositeIndexes: [[{ path: '/"$pk"' }, { path: '/id' }]],
+  },
+};
+
+export function pathOf(table: string): ContainerPath {
+  return { database: DATABASE, container: table };
+}
+
+function tableNames(engine: Engine): string[] {
+  try {
+    return engine.resources.listContainers(DATABASE).map(({ id }) => String(id));
+  } catch (error) {
+    if (hasCode(error, 'NotFound', 'OwnerNotFound')) return [];
+    throw error;
+  }
+}
+
+export async function createTable({ context, request, grant, writer }: Exchange): Promise<HttpResponse> {
+  authorize(grant, 'c', 'acw');
+  const id = readJsonBody(request.http).TableName;
+  if (typeof id !== 'string') throw new TableError('PropertiesNeedValue', 'The body needs a TableName.');
+  if (id.length < 3 || id.length > 63) throw new TableError('OutOfRangeInput');
+  if (!/^(?!tables$)[a-z][a-z\d]*$/i.test(id)) throw new TableError('InvalidResourceName');
+  const { resources } = context.engine;
+  await resources.createDatabase({ id: DATABASE }, undefined, MODEL).catch((error: unknown) => {
+    if (!hasCode(error, 'Conflict')) throw error;
+  });
+  await resources
+    .createContainer(DATABASE, { id, ...DEFINITION }, undefined, MODEL)
+    .catch((error: unknown) => {
+      throw hasCode(error, 'Conflict') ? new TableError('TableAlreadyExists') : error;
+    });
+  return writer.created('Tables', `Tables('${id}')`, () => writer.table(id));
+}
+
+export function readTable({ context, request, grant, writer }: Exchange): HttpResponse {
+  authorize(grant, 'sc', 'l');
+  if (!tableNames(context.engine).includes(request.table)) throw new TableError('ResourceNotFound');
+  return writer.element('Tables', writer.table(request.table));
+}
+
+export async function deleteTable({ context, request, grant }: Exchange): Promise<HttpResponse> {
+  authorize(grant, 'c', 'd');
+  if (!tableNames(context.engine).includes(request.table)) throw new TableError('ResourceNotFound');
+  await context.engine.resources.deleteContainer(pathOf(request.table));
+  return { status: 204, headers: [], body: undefined };
+}
+
+export function listTables({ context, request, grant, writer }: Exchange): HttpResponse {
+  authorize(grant, 'sc', 'l');
+  const top = readTop(request);
+  const condition = parseFilter(request.query.get('$filter') ?? '');
+  const token = request.query.get('NextTableName');
+  const from = token ? decodeToken(token) : '';
+  const names = tableNames(context.engine)
+    .filter(
+      (name) => name >= from && matches(condition, new Map([['TableName', { $t: EDM.String, $v: name }]])),
+    )
+    .sort();
+  const next = names[top];
+  const headers = next === undefined ? [] : ['x-ms-continuation-NextTableName', encodeToken(next)];
+  const page = names.slice(0, top).map((name) => writer.table(name));
+  return writer.feed('Tables', page, headers);
+}

@@ -1,0 +1,84 @@
+/** Insert, replace, merge and delete, alone or as operations of a transaction. */
+import type { Change, Item } from '../../engine/index.ts';
+import type { HttpResponse } from '../../runtime/index.ts';
+import { isEdmValue } from './edm.ts';
+import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties } from './entity.ts';
+import { checkKey, PROPERTIES_MAX, readProperties } from './entity-reader.ts';
+import { TableError } from './errors.ts';
+import type { Exchange } from './exchange.ts';
+import { authorizeEntities } from './grant.ts';
+import { entityLink } from './odata-writer.ts';
+import { header, readJsonBody } from './request.ts';
+import { pathOf } from './tables.ts';
+
+export interface Write {
+  readonly exchange: Exchange;
+  readonly kind: 'insert' | 'replace' | 'merge' | 'delete';
+  readonly key: EntityKey;
+  readonly properties: Properties;
+  /** Without it, a replace or merge inserts a missing entity. */
+  readonly ifMatch: string | undefined;
+}
+
+const KINDS: Readonly<Record<string, Write['kind']>> = {
+  'POST entities': 'insert',
+  'PUT entity': 'replace',
+  'MERGE entity': 'merge',
+  'DELETE entity': 'delete',
+};
+const PERMISSIONS = { insert: 'a', replace: 'u', merge: 'u', delete: 'd' } as const;
+
+/** Validates and authorizes a write. */
+export function readWrite(exchange: Exchange): Write {
+  const { request, context, grant } = exchange;
+  const { http } = request;
+  const kind = KINDS[`${request.method} ${request.resource}`];
+  if (kind === undefined) throw new TableError('UnsupportedHttpVerb');
+  const ifMatch = kind === 'insert' ? undefined : header(http, 'if-match');
+  if (kind === 'delete' && ifMatch === undefined) throw new TableError('MissingRequiredHeader');
+  const json = kind === 'delete' ? {} : readJsonBody(http);
+  const { partitionKey = json.PartitionKey, rowKey = json.RowKey } = request.key ?? {};
+  const key = checkKey(partitionKey, rowKey, context.strict);
+  authorizeEntities(grant, PERMISSIONS[kind] + (ifMatch === undefined ? 'a' : ''), request.table, key);
+  return { exchange, kind, key, ifMatch, properties: readProperties(json, http.body, context.strict) };
+}
+
+export function decide({ kind, key, properties, ifMatch }: Write, current: Item | undefined): Change {
+  if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
+  if (ifMatch !== undefined) {
+    if (current === undefined) throw new TableError('ResourceNotFound');
+    if (ifMatch !== '*' && ifMatch !== entityEtag(current.etag))
+      throw new TableError('UpdateConditionNotSatisfied');
+  }
+  if (kind === 'delete') return { kind };
+  if (kind !== 'merge' || current === undefined) return { kind: 'put', body: itemBody(key, properties) };
+  // A whole write: edits that regions merge by field would give one ETag to two different contents.
+  const { _rid, _self, _etag, _attachments, _ts, ...members } = new Entity(current.body).item;
+  Object.assign(members, properties);
+  if (Object.values(members).filter(isEdmValue).length > PROPERTIES_MAX)
+    throw new TableError('TooManyProperties');
+  return { kind: 'put', body: itemBody(key, members) };
+}
+
+/** `stored` is the item after the write. */
+export function writeResponse(
+  { exchange, kind, key }: Write,
+  stored: { readonly etag: string | undefined; readonly body: Buffer | undefined } | undefined,
+): HttpResponse {
+  const { etag, body } = stored ?? {};
+  if (etag === undefined || body === undefined) return { status: 204, headers: [], body: undefined };
+  const headers = ['ETag', entityEtag(etag)];
+  if (kind !== 'insert') return { status: 204, headers, body: undefined };
+  const { writer, request } = exchange;
+  const members = () => writer.entity(new Entity(body));
+  return writer.created(request.table, entityLink(request.table, key), members, headers);
+}
+
+export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
+  const write = readWrite(exchange);
+  const { partitionKey, rowKey } = write.key;
+  const target = { path: pathOf(exchange.request.table), partitionKey: [partitionKey], id: idOf(rowKey) };
+  const result = await exchange.context.engine.items.modify(target, (current) => decide(write, current));
+  exchange.meter.charge += result.charge;
+  return writeResponse(write, result);
+}
