@@ -148,7 +148,7 @@ function knock(port) {
 }
 
 /** The first of ten free ports in a row, as the port plan of `orrery start` wants them. */
-async function freePorts() {
+export async function freePorts() {
   for (let attempt = 0; attempt < 50; attempt++) {
     const first = 20_000 + Math.floor(Math.random() * 20_000);
     const free = await Promise.all(Array.from({ length: 10 }, (_, index) => isFree(first + index)));

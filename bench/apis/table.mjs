@@ -1,0 +1,42 @@
+// The Table API beside Azurite: `node bench/apis/table.mjs [SECONDS]`. Orrery is durable, Azurite in memory.
+import { compareOperations } from '../lib/api-bench.mjs';
+import { withTableTargets } from '../lib/table-targets.mjs';
+
+const ENTITIES = 1_000;
+/** Each partition and each group has 50 entities. */
+const PARTITIONS = 20;
+
+const entity = (n) => ({
+  PartitionKey: `p${n % PARTITIONS}`,
+  RowKey: `r${n}`,
+  group: Math.floor(n / 50),
+  price: n + 0.5,
+  text: `${n}`.padEnd(950, ' filler'),
+});
+const address = (n) => `/bench(PartitionKey='p${n % PARTITIONS}',RowKey='r${n % ENTITIES}')`;
+
+async function succeed(sending) {
+  const { status, text } = await sending;
+  if (status >= 300) throw new Error(`${status} ${text}`);
+}
+
+const insert = (send, n) => succeed(send('POST', '/bench', entity(n), { prefer: 'return-no-content' }));
+const query = (send, filter) => succeed(send('GET', `/bench()?$filter=${filter}`));
+
+await withTableTargets(async (targets) => {
+  for (const { client } of targets) {
+    await succeed(client('POST', '/Tables', { TableName: 'bench' }));
+    for (let n = 0; n < ENTITIES; n += 25)
+      await Promise.all(Array.from({ length: 25 }, (_, at) => insert(client, n + at)));
+  }
+  const operations = {
+    'point read': (send, n) => succeed(send('GET', address(n))),
+    'partition of 50': (send, n) => query(send, `PartitionKey eq 'p${n % PARTITIONS}'`),
+    'filter, 50 of 1,000': (send, n) => query(send, `group eq ${n % PARTITIONS}`),
+    merge: (send, n) => succeed(send('PATCH', address(n), { price: n + 0.25 })),
+    insert: (send, n) => insert(send, ENTITIES + n),
+  };
+  await compareOperations('Table, 1 KB, 32 connections', targets, operations, {
+    seconds: Number(process.argv[2] ?? 3),
+  });
+});
