@@ -101,6 +101,8 @@ test('import, query over several ranges, export, status and reset', async () => 
   const exported = (await readFile(file, 'utf8')).trim().split('\n');
   expect(exported.sort()).toEqual(['{"id":"1","customer":"ada","total":5}', ...lines].sort());
   expect((await orrery(db, 'status')).stdout).toMatch(/Regions\n {2}One.*shop\/orders {2}ranges [2-9]/s);
+  expect((await orrery(db, 'query', 'shop/orders', 'SELEC')).stderr).toMatch(/400: Syntax error.*\n$/);
+  expect((await orrery(db, 'export', 'shop/none')).stderr).toContain('shop/none does not exist');
   await db.reset();
   expect(await rows(db, 'shop/orders', 'SELECT VALUE c.id FROM c')).toEqual(['1']);
 });
@@ -141,6 +143,8 @@ test("a certificate of one's own and a single endpoint, with process isolation",
 
 test('start() rejects with what is wrong', async () => {
   await expect(start({ region: 'One' })).rejects.toThrow('unknown flag --region');
+  const typo = await save('typo.json', '{"databases":[{"id":"d","containers":[{"id":"c","item":[]}]}]}');
+  await expect(start({ regions: ['One'], seed: typo })).rejects.toThrow("a container has no 'item'");
   await save('bad/shop/orders.jsonl', '{"id":"1"}\n{\n');
   await expect(start({ regions: ['One'], seed: join(folder, 'bad') })).rejects.toThrow(
     'orders.jsonl, line 2',

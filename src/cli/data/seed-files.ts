@@ -24,6 +24,8 @@ export interface SeedContainer {
 type Named = JsonObject & { readonly id: string };
 
 const DEFINITION = '.container.json';
+const CONTAINER_PROPERTY =
+  /^(id|partitionKey|throughput|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
 const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
 
 /** A container may be listed more than once; its first entry defines it. */
@@ -82,6 +84,10 @@ function readManifest(path: string): SeedDatabase[] {
 
 function containerOf(container: Named, path: string): SeedContainer {
   const { items = [] } = container;
+  // The server would ignore a misspelled `items` or `partitionKey`.
+  const unknown = Object.keys(container).find((name) => !CONTAINER_PROPERTY.test(name));
+  if (unknown !== undefined)
+    throw new CommandError(`${path}: a container has no '${unknown}'; write ${SHAPE}`);
   if (typeof items === 'string') return { ...container, items: resolve(dirname(path), items) };
   if (Array.isArray(items)) return { ...container, items };
   throw new CommandError(`${path}: the items of '${container.id}' must be an array or the name of a file`);

@@ -40,8 +40,13 @@ export function backOff(attempt: number, retryAfterMs: number): Promise<void> {
 
 /** The status and the message of an error response. */
 export function describeRefusal({ status, text }: SqlResponse): string {
-  const quoted = /"message":("(?:[^"\\]|\\.)*")/.exec(text)?.[1];
-  return `the server answered ${status}: ${quoted === undefined ? text : JSON.parse(quoted)}`;
+  return `the server answered ${status}: ${innermostMessage(text)}`;
+}
+
+/** The protocol wraps its message in JSON twice. */
+function innermostMessage(text: string): string {
+  const quoted = /"(?:message":|Errors":\[)("(?:[^"\\]|\\.)*")/.exec(text)?.[1];
+  return quoted === undefined ? text : innermostMessage(JSON.parse(quoted));
 }
 
 export class SqlClient {
@@ -72,7 +77,16 @@ export class SqlClient {
   async demand(request: SqlRequest, tolerated?: number): Promise<SqlResponse> {
     const response = await this.send(request);
     if (response.status < 400 || response.status === tolerated) return response;
-    throw new CommandError(describeRefusal(response));
+    const name = request.path
+      .split('/')
+      .filter((_, at) => at % 2 === 1)
+      .join('/');
+    const isMissing = response.status === 404 && name !== '';
+    throw new CommandError(
+      isMissing
+        ? `${name} does not exist (404); orrery status lists the containers`
+        : describeRefusal(response),
+    );
   }
 
   /** The bodies of all pages of a feed or query. */
