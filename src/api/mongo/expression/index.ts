@@ -8,8 +8,20 @@ export {
   needCount,
   percentiles,
 } from './accumulators.ts';
-export { add, bitwise, isDecimal, isInteger, multiply, remainder, toDecimal, toInt64 } from './arithmetic.ts';
+export {
+  add,
+  bitwise,
+  divide,
+  isDecimal,
+  isInteger,
+  multiply,
+  remainder,
+  subtract,
+  toDecimal,
+  toInt64,
+} from './arithmetic.ts';
 export { childOf, compileElementOrder, sliceOf } from './array-operators.ts';
+export { addUnits, UTC, unitOf } from './calendar.ts';
 export { compileExpression, compileLet, evaluateLet } from './compile-expression.ts';
 export {
   type Cell,

@@ -13,6 +13,7 @@ import {
   type Surroundings,
 } from './stage.ts';
 import { STREAMING_STAGES } from './streaming-stages.ts';
+import { WINDOW_STAGES } from './window-stages.ts';
 import { WRITING_STAGES } from './writing-stages.ts';
 
 const STAGES: StageBuilders = {
@@ -20,6 +21,7 @@ const STAGES: StageBuilders = {
   ...SORTING_STAGES,
   ...GROUPING_STAGES,
   ...JOINING_STAGES,
+  ...WINDOW_STAGES,
   ...WRITING_STAGES,
 };
 const FIRST_ONLY = new Set([
@@ -31,7 +33,6 @@ const FIRST_ONLY = new Set([
   '$currentOp',
 ]);
 const REFUSED = new Set([
-  '$densify',
   '$search',
   '$searchMeta',
   '$vectorSearch',
