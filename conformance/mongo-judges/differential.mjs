@@ -1,0 +1,68 @@
+// Sends the same random filters, updates and pipelines to Orrery and to mongod 7, and compares the answers.
+import { parseArgs } from 'node:util';
+import { BSON } from 'mongodb';
+import { randomCommand, randomDocument, setSeed } from './random-commands.mjs';
+import { canonical, run, startMongod, startOrrery } from './servers.mjs';
+
+const DOCUMENTS = 12;
+const COMMANDS_PER_ROUND = 50;
+
+const { values: options } = parseArgs({
+  options: { seed: { type: 'string', default: '1' }, rounds: { type: 'string', default: '60' } },
+});
+const clients = await Promise.all([startMongod(), startOrrery()]);
+const onBoth = (database, command) => Promise.all(clients.map((client) => run(client.db(database), command)));
+const plain = (value) => BSON.EJSON.stringify(value);
+
+function rowsOf(command, { rows }) {
+  if (!rows) return ['an error'];
+  if (command.findAndModify) return [canonical(rows[0].value)];
+  return command.pipeline?.at(-1).$group ? rows.map(canonical).sort() : rows.map(canonical);
+}
+
+/** Prints the first row in which the answers differ; false if they agree. */
+function report(command, answers, documents) {
+  const [theirs, ours] = answers.map((answer) => rowsOf(command, answer));
+  if (theirs.join() === ours.join()) return false;
+  const at = [...theirs, undefined].findIndex((row, index) => row !== ours[index]);
+  const ids = [theirs[at], ours[at]].map((row) => Number(/^\{"_id":\{"\$numberInt":"(\d+)/.exec(row)?.[1]));
+  console.log(
+    `${plain(command)}\n  mongod: ${answers[0].error ?? theirs[at]}\n  orrery: ${answers[1].error ?? ours[at]}`,
+  );
+  console.log(`  stored: ${plain(documents.filter(({ _id }) => ids.includes(_id)))}`);
+  return true;
+}
+
+// Every other round runs with indexes on Orrery, which must change no answer.
+await clients[1]
+  .db('indexed')
+  .collection('items')
+  .createIndexes(['a', 'b', 'c.a'].map((path) => ({ key: { [path]: 1 } })));
+setSeed(Number(options.seed));
+const totals = { commands: 0, different: 0, refusedByBoth: 0, withOtherCode: 0 };
+for (let round = 0; round < Number(options.rounds); round++) {
+  const database = round % 2 ? 'indexed' : 'plain';
+  const documents = Array.from({ length: DOCUMENTS }, (_, id) => randomDocument(id));
+  const restore = async (q, originals) => {
+    await onBoth(database, { delete: 'items', deletes: [{ q, limit: 0 }] });
+    if (originals.length > 0) await onBoth(database, { insert: 'items', documents: originals });
+  };
+  await restore({}, documents);
+  for (let step = 0; step < COMMANDS_PER_ROUND; step++) {
+    const command = randomCommand(DOCUMENTS);
+    const answers = await onBoth(database, command);
+    totals.commands++;
+    if (report(command, answers, documents)) totals.different++;
+    else if (answers[0].error) {
+      totals.refusedByBoth++;
+      if (answers[0].code !== answers[1].code) totals.withOtherCode++;
+    } else if (command.findAndModify) {
+      const readBack = { find: 'items', filter: { _id: command.query._id } };
+      if (report(readBack, await onBoth(database, readBack), documents)) totals.different++;
+    }
+    const _id = command.query?._id;
+    if (_id !== undefined) await restore({ _id }, documents.slice(_id, _id + 1));
+  }
+}
+console.log(`seed ${options.seed}:`, totals);
+process.exit(totals.different > 0 ? 1 : 0);
