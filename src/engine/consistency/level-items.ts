@@ -354,5 +354,10 @@ function lineOf({ number, ancestors = [] }: PartitionRecord): readonly Partition
   return [number, ...ancestors];
 }
 
-/** Why another region cannot tell. */
-const UNANSWERED: readonly ErrorCode[] = ['ServiceUnavailable', 'OwnerNotFound', 'RequestTimeout'];
+/** Why another region cannot answer. Its 404/1002 comes early, and would make the client drop its token. */
+const UNANSWERED: readonly ErrorCode[] = [
+  'ServiceUnavailable',
+  'OwnerNotFound',
+  'RequestTimeout',
+  'ReadSessionNotAvailable',
+];

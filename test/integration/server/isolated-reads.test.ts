@@ -1,4 +1,5 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { Levels } from '../../../src/replication/index.ts';
 import { RegionDeployment } from '../../kit/region-deployment.ts';
 
 const REGIONS = ['A', 'B', 'C', 'D', 'E', 'F'];
@@ -46,4 +47,20 @@ test('that nobody with a lease can answer is 503, however many are out of reach'
   const [code, ms] = await refused('F');
   expect(code).toBe('ServiceUnavailable');
   expect(ms).toBeLessThan(4_500);
+});
+
+test("without a lease does not pass on another region's early 404/1002", async () => {
+  deployment = await RegionDeployment.open({
+    regions: ['A', 'B', 'C'],
+    multipleWriteRegions: true,
+    consistency: { level: 'BoundedStaleness', stalenessOperations: 100_000, stalenessSeconds: 5 },
+  });
+  await deployment.run(1_000);
+  deployment.isolate('A');
+  const { sessionToken } = await deployment.until(deployment.write('A', 'x', 1));
+  // C looks for its lease first, then B, to which C forwards the read.
+  const lease = vi.spyOn(Levels.prototype, 'holdsLease').mockReturnValue(true).mockReturnValueOnce(false);
+  const [code] = await refused('C', { sessionToken });
+  lease.mockRestore();
+  expect(code).toBe('ServiceUnavailable');
 });
