@@ -37,6 +37,7 @@ await withTableTargets(async (targets) => {
     insert: (send, n) => insert(send, ENTITIES + n),
   };
   await compareOperations('Table, 1 KB, 32 connections', targets, operations, {
+    countMin: 500,
     seconds: Number(process.argv[2] ?? 3),
   });
 });

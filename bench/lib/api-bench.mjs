@@ -17,12 +17,14 @@ export async function startOrreryWithApis(options) {
 }
 
 /** Calls `operation(n)` from several callers, with a new `n` each time. An equally long warm-up comes first. */
-export async function measureOperation(pid, operation, { seconds = 2, callers = 32 } = {}) {
+export async function measureOperation(pid, operation, { seconds = 2, callers = 32, countMin = 0 } = {}) {
   let count = 0;
   const load = async () => {
     const endMs = performance.now() + seconds * 1000;
+    // On a busy machine the time alone would not warm the server up.
+    const endCount = count + countMin;
     const call = async () => {
-      while (performance.now() < endMs) await operation(count++);
+      while (performance.now() < endMs || count < endCount) await operation(count++);
     };
     await Promise.all(Array.from({ length: callers }, call));
   };
