@@ -166,6 +166,11 @@ class SegmentLog implements FileLog {
     await this.#collect();
   }
 
+  async startAt(partition: PartitionNumber, lsn: Lsn): Promise<void> {
+    await this.#commits.startAt(partition, lsn);
+    await this.#collect();
+  }
+
   async drop(partition: PartitionNumber): Promise<void> {
     await this.#commits.drop(partition);
     await this.#collect();

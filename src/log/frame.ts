@@ -27,6 +27,8 @@ export const FrameKind = {
   checkpoint: 6,
   /** The log was closed after this group, so nothing follows that was ever written. */
   close: 7,
+  /** The partition's entries are discarded, and its next entry follows the LSN. */
+  start: 8,
 } as const;
 
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];

@@ -91,6 +91,13 @@ export class GroupCommit {
     await this.write({ kind: FrameKind.trim, partition, lsn: mark });
   }
 
+  /** See Log.startAt. */
+  async startAt(partition: PartitionNumber, lsn: Lsn): Promise<void> {
+    const { tail, acceptedTail, isDropping } = this.#table.obtain(partition);
+    assert(lsn > tail && tail === acceptedTail && !isDropping, 'only an idle log skips, and only forward');
+    await this.write({ kind: FrameKind.start, partition, lsn });
+  }
+
   /** Ends a partition, durably; appends that were accepted before are not affected. */
   async drop(partition: PartitionNumber): Promise<void> {
     this.#checkOpen();
@@ -200,6 +207,7 @@ export class GroupCommit {
     const { kind, partition, lsn } = record;
     const state = this.#table.get(partition);
     if (kind === FrameKind.trim && state !== undefined) state.head = Math.max(state.head, lsn + 1);
+    if (kind === FrameKind.start) state?.startAt(lsn);
     if (kind === FrameKind.drop) {
       // For readers that are under way.
       if (state !== undefined) state.head = state.tail + 1;

@@ -1,4 +1,14 @@
 /** The durable ordered log: its interface and its engines. */
+
+export {
+  BLOCK_HEADER_BYTES,
+  BlobDamagedError,
+  BlobWriter,
+  readBlock,
+  readBlocks,
+  verifyBlocks,
+} from './blob-blocks.ts';
+export { type BlobStore, createFileBlobStore } from './blob-store.ts';
 export { type FileLog, type FileLogOptions, openFileLog } from './file-log.ts';
 export {
   ENTRY_BYTES_MAX,

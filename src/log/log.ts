@@ -86,6 +86,11 @@ export interface Log {
    */
   trim(partition: PartitionNumber, lsn: Lsn): Promise<void>;
   /**
+   * Durably discards all entries and moves the tail forward to `lsn`, because a checkpoint from elsewhere
+   * replaces them. No append to the partition may be in flight.
+   */
+  startAt(partition: PartitionNumber, lsn: Lsn): Promise<void>;
+  /**
    * Deletes a partition and its entries; resolves once the deletion is durable. The number must not be
    * reused: appends after this call reject with DatabaseError `PartitionKeyRangeGone`.
    */

@@ -55,6 +55,8 @@ export class MemoryMedium {
       if (kind === FrameKind.drop) {
         this.#shelves.delete(partition);
         this.#dropped.add(partition);
+      } else if (kind === FrameKind.start) {
+        this.#shelves.set(partition, { head: lsn + 1, entries: [] });
       } else if (kind === FrameKind.trim) {
         const count = Math.max(0, lsn + 1 - shelf.head);
         shelf.entries.splice(0, count);
@@ -188,6 +190,10 @@ class ShelvedLog implements MemoryLog {
 
   trim(partition: PartitionNumber, lsn: Lsn): Promise<void> {
     return this.#isDead ? silence() : this.#commits.trim(partition, lsn);
+  }
+
+  startAt(partition: PartitionNumber, lsn: Lsn): Promise<void> {
+    return this.#isDead ? silence() : this.#commits.startAt(partition, lsn);
   }
 
   drop(partition: PartitionNumber): Promise<void> {

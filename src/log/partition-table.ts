@@ -23,6 +23,14 @@ export class PartitionState {
     this.number = number;
   }
 
+  /** Empties the log, which continues after `lsn`. */
+  startAt(lsn: Lsn): void {
+    this.head = lsn + 1;
+    this.tail = lsn;
+    this.acceptedTail = lsn;
+    this.points = undefined;
+  }
+
   /** Remembers where an entry stands in the segment that is being written. */
   place(lsn: Lsn, offset: number): void {
     if (this.points === undefined) this.points = [lsn, offset];

@@ -58,6 +58,9 @@ export class Replay {
         if (state !== undefined) state.head = Math.max(state.head, lsn + 1);
         return;
       }
+      case FrameKind.start:
+        this.table.obtain(partition).startAt(lsn);
+        return;
       case FrameKind.drop:
         this.table.drop(partition);
         return;
@@ -103,6 +106,7 @@ export async function collectRows(
   const states = new Map<number, PartitionState>();
   const found = await scanGroups(new FileWindow(file, extent.dataEnd), header, (group) => {
     for (const { kind, partition, lsn, offset } of frames(group)) {
+      if (kind === FrameKind.start) states.delete(partition);
       if (kind !== FrameKind.entry) continue;
       const state = states.get(partition) ?? new PartitionState(partition);
       states.set(partition, state);

@@ -5,7 +5,16 @@
 export { etagOf, type StoredPut } from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
+export { indexedLsn } from './changes/change-index.ts';
 export { type ChangesRequest, writesBefore } from './changes/change-scan.ts';
+export {
+  CheckpointCatalog,
+  parseCheckpointName,
+  renamedCheckpoint,
+} from './checkpoint/checkpoint-catalog.ts';
+export { Checkpoint } from './checkpoint/checkpoint-file.ts';
+export { crossedFences } from './checkpoint/partition-history.ts';
+export { writeCheckpoint } from './checkpoint/write-checkpoint.ts';
 export {
   type Change,
   decodeEntry,
@@ -17,9 +26,11 @@ export {
   withoutOthers,
 } from './codec/entry.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
+export { STORE_FORMAT } from './codec/store-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
 export { PartitionHost } from './host/partition-host.ts';
+export { holds } from './host/split-lineage.ts';
 export { conversionPercent } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';
 export type { KeyedText } from './read/key-scan.ts';

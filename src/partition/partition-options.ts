@@ -5,11 +5,11 @@ import type { Fence } from '../merge/index.ts';
 import type { UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
+import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { Partition } from './partition.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
-import type { PartitionLog } from './write/partition-log.ts';
 
 /** What a partition is opened with. */
 /** A changed item was `waiting` for the store already; else it was visible (`changed`) or not (`created`). */
@@ -26,7 +26,7 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly origin: Origin;
   /** Undefined for a partition that its container was made with. */
   readonly descent: SplitLineage | undefined;
-  readonly log: PartitionLog;
+  readonly history: PartitionHistory;
   readonly store: Store;
   readonly cache: PartitionCache;
   readonly clock: HybridClock;

@@ -20,6 +20,7 @@ import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
 import { PartitionItems } from './cache/partition-items.ts';
 import { recorded } from './changes/history.ts';
 import type { Positions } from './changes/positions.ts';
+import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import { type Change, decodeEntry, encodeEntry } from './codec/entry.ts';
 import { epkOf, type ItemKey } from './codec/item-key.ts';
 import { decodePosition, type Position, START } from './codec/record.ts';
@@ -40,7 +41,6 @@ import { deliverable } from './write/delivery.ts';
 import { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
-import type { PartitionLog } from './write/partition-log.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
 import { Rollback } from './write/rollback.ts';
 import {
@@ -63,7 +63,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   readonly #options: PartitionOptions;
   /** Where the store is. */
   #flushed: Position;
-  readonly #log: PartitionLog;
+  readonly history: PartitionHistory;
   readonly #applied: AppliedPosition;
   readonly #durable: DurableLog;
   readonly vector: VersionVector;
@@ -94,7 +94,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     const manifest = stored && options.store.get(manifestKey(options.number));
     this.horizon = CollectionHorizon.load(options.store, options.number);
     this.index = new IndexRuns(manifest === undefined ? NO_RUNS : decodeManifest(manifest));
-    this.#log = options.log;
+    this.history = options.history;
     this.#applied = new AppliedPosition(this.#flushed, options.origin, options.descent);
     this.#items = new PartitionItems({
       ...options,
@@ -175,6 +175,11 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   /** The number that rids of its items carry: of the partition that it came from by splits, if it did. */
   get family(): PartitionNumber {
     return this.#options.descent?.ancestors[0] ?? this.number;
+  }
+
+  /** False for an item of an ancestor that went to another of its descendants. */
+  holds(key: ItemKey): boolean {
+    return this.#options.descent === undefined || holds(this.#options.descent.range, key);
   }
 
   // --- reading -----------------------------------------------------------------------------------------
@@ -349,10 +354,8 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     const isOwn = dot.origin === this.#options.origin;
     // What is too far ahead is not followed after a restart either.
     this.#advance(first.operation, isOwn || this.#options.clock.observe(time));
-    const { descent } = this.#options;
     for (const { itemKey, operation } of changes) {
-      // An ancestor wrote it before the split; the item is in another of its descendants.
-      if (descent !== undefined && !holds(descent.range, itemKey)) this.#applied.noteItem(operation);
+      if (!this.holds(itemKey)) this.#applied.noteItem(operation);
       else this.#apply(itemKey, this.lookup(itemKey), operation);
     }
     this.#items.judge();
@@ -360,7 +363,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
 
   /** Resolves to `outcome` once the entries are durable. One promise, since every write goes this way. */
   #append<T>(expectedTail: Lsn, entries: readonly Uint8Array[], outcome: T): Promise<T> {
-    return this.#log.append(expectedTail, entries).then(
+    return this.history.log.append(expectedTail, entries).then(
       () => {
         this.logAdvanced();
         return outcome;
@@ -426,7 +429,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
 
   /** The log's word that it has more of this partition; before any append of that group resolves. */
   logAdvanced(): void {
-    this.#durable.reach(this.#log.tail());
+    this.#durable.reach(this.history.log.tail());
   }
 
   // --- replication -------------------------------------------------------------------------------------
@@ -440,21 +443,18 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   }
 
   coveredLsn(vector: VersionVector): Lsn {
-    return this.#durable.coveredLsn(vector);
+    const { base } = this.history;
+    return Math.max(this.#durable.coveredLsn(vector), vector.coversAll(base.vector) ? base.lsn : 0);
   }
 
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
-    return this.#log.readWithin(this.#options.descent?.range, fromLsn, bytesMax);
+    return this.history.log.readWithin(this.#options.descent?.range, fromLsn, bytesMax);
   }
 
   // --- recovery, feeding and collection ----------------------------------------------------------------
 
   /** Reads back what earlier processes noted beside the views: the first step of opening. */
   async load(): Promise<void> {
-    assert(
-      this.#flushed.lsn <= this.#log.tail(),
-      'a store ahead of its log is rebuilt before its partitions open',
-    );
     await this.positions.load(this.#options.store, this.number);
     await this.#items.loadUnsettled();
   }
@@ -464,8 +464,8 @@ export class Partition implements ReplicatedPartition, TransactionHost {
    * them, so that the flusher can keep up.
    */
   async recover(pause: () => Promise<void>, chunkBytes = 1 << 20): Promise<void> {
-    while (!this.isEnded && this.#applied.lsn < this.#log.tail()) {
-      const entries = await this.#log.read(this.#applied.lsn + 1, chunkBytes);
+    while (!this.isEnded && this.#applied.lsn < this.history.log.tail()) {
+      const entries = await this.history.log.read(this.#applied.lsn + 1, chunkBytes);
       while (this.rollback.isDue) await this.rollback.run();
       if (this.isEnded) break;
       for (const bytes of entries) this.#applyEntry(decodeEntry(bytes).changes);

@@ -1,6 +1,7 @@
 /** The ordered key-value store for materialized views: its interface and storage engines. */
 export { destroyLevelStore, type LevelStoreOptions, openLevelStore } from './level-store.ts';
 export { createMemoryStore, type MemoryStoreOptions, MemoryStoreState } from './memory-store.ts';
+export { scanBatches } from './scan-batches.ts';
 export {
   type ScanRange,
   type Store,

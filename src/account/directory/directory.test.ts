@@ -30,6 +30,7 @@ const moments = async (count = 5) => {
 
 /** A log in memory whose disk can be told to wait or to break. Trims by segments of ten entries. */
 class TestLog implements Log {
+  readonly startAt = () => Promise.reject(new Error('the directory never skips entries'));
   readonly entries: Buffer[] = [];
   first: Lsn = 1;
   readonly failed: Promise<unknown>;

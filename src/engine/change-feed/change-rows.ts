@@ -16,7 +16,7 @@ export function withLsn(body: Uint8Array, lsn: number): Buffer {
 export function versionRow(handle: ContainerHandle, version: ItemVersion, withDetails = false): Buffer {
   const { kind, lsn, time, body, previous, isExpired, key } = version;
   const metadata: JsonObject = { lsn, crts: Math.floor(unixMs(time) / 1000), operationType: kind };
-  if (previous !== undefined) metadata.previousImageLSN = previous.lsn;
+  if (previous?.lsn !== undefined) metadata.previousImageLSN = previous.lsn;
   if (kind === 'delete') {
     metadata.timeToLiveExpired = isExpired;
     metadata.id = idIn(key);

@@ -5,7 +5,9 @@
  * Where regions wrote at the same time, a write may have lost when it came here. Whoever takes the last
  * change of an item for the item would then be wrong: so what the item shows is told once more behind it.
  */
+
 import { type Dot, type HybridTime, sameDot, type VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { type Incarnation, type ItemOperation, isFenced, type StoredPut } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
@@ -16,7 +18,7 @@ import { holds } from '../host/split-lineage.ts';
 import type { Partition } from '../partition.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { glance, isAhead } from './newest-versions.ts';
-import { lsnOf } from './write-search.ts';
+import { lsnOf, readRetained } from './write-search.ts';
 
 /** One version of an item, or its end. */
 export interface ItemVersion {
@@ -33,8 +35,9 @@ export interface ItemVersion {
   readonly isPatch?: true;
   /**
    * The version before; undefined for a new item, or if unknown. See `withPrevious` for its text.
+   * A trimmed version has an LSN only where one origin wrote all that was trimmed.
    */
-  readonly previous: { readonly lsn: Lsn; readonly body: Uint8Array | undefined } | undefined;
+  readonly previous: { readonly lsn: Lsn | undefined; readonly body: Uint8Array | undefined } | undefined;
 }
 
 export interface ItemVersions extends Scanned {
@@ -103,6 +106,13 @@ class AllVersions implements ChangeScan {
     return this.told.length >= itemCountMax || this.bytes >= bytesMax;
   }
 
+  async takeTrimmed(): Promise<never> {
+    throw new DatabaseError(
+      'BadRequest',
+      'You must read the change feed from within the retention period. Older versions are no longer kept.',
+    );
+  }
+
   take(bytes: Uint8Array, { dot }: EntryHead, lsn: Lsn): number {
     this.#lsns.set(nameOf(dot), lsn);
     const { changes, replaced } = decodeEntry(bytes);
@@ -132,10 +142,17 @@ class AllVersions implements ChangeScan {
   }
 
   async previousOf({ kind, key }: Omit<Told, 'replaced'>, replaced: Dot): Promise<ItemVersion['previous']> {
-    const lsn = this.#lsns.get(nameOf(replaced)) ?? (await lsnOf(this.#partition, replaced));
+    const { history } = this.#partition;
+    const { base } = history;
+    const needsBody = kind === 'delete' || this.#request.withPrevious;
+    if (base.vector.covers(replaced)) {
+      const body = needsBody ? candidateOf(await history.baseItem(key))?.body : undefined;
+      return { lsn: base.vector.get(replaced.origin) === base.lsn ? replaced.n : undefined, body };
+    }
+    const lsn = this.#lsns.get(nameOf(replaced)) ?? (await lsnOf(this.#partition, replaced, base.lsn + 1));
     if (lsn === undefined) return undefined;
-    if (kind !== 'delete' && !this.#request.withPrevious) return { lsn, body: undefined };
-    const [bytes] = await this.#partition.read(lsn, 1);
+    if (!needsBody) return { lsn, body: undefined };
+    const [bytes] = await readRetained(this.#partition, lsn, 1);
     const changes = bytes === undefined ? [] : decodeEntry(bytes).changes;
     const put = changes.findLast((one) => one.itemKey === key && one.operation.kind === 'put')?.operation;
     return { lsn, body: put?.kind === 'put' ? put.body : undefined };
@@ -161,10 +178,11 @@ async function findEnded(
     const others = byKey.get(doubt.key);
     if (others === undefined) byKey.set(doubt.key, [doubt]);
     else others.push(doubt);
-    lsn = Math.min(lsn, partition.coveredLsn(doubt.context));
+    lsn = Math.min(lsn, Math.max(partition.history.base.lsn, partition.coveredLsn(doubt.context)));
+    if (await wasEndedInBase(partition, doubt)) ended.add(doubt);
   }
   for (let left = told.total() - lsn; left > 0 && ended.size < doubts.length; ) {
-    const entries = await partition.read(lsn + 1, READ_BYTES);
+    const entries = await readRetained(partition, lsn + 1, READ_BYTES);
     if (entries.length === 0) break;
     for (const bytes of entries) {
       if (!told.covers(peekDot(bytes))) continue;
@@ -179,6 +197,18 @@ async function findEnded(
     await turn();
   }
   return ended;
+}
+
+/** Whether a trimmed delete ended the item. The checkpoint has its tombstone, since the write came later. */
+async function wasEndedInBase(
+  { history }: Partition,
+  { key, incarnation, context, told }: Doubt,
+): Promise<boolean> {
+  if (context.coversAll(history.base.vector)) return false;
+  const tombstone = (await history.baseItem(key))?.state.tombstones.find(
+    (one) => one.incarnation === incarnation,
+  );
+  return tombstone?.deletes.some((dot) => told.covers(dot) && !context.covers(dot)) === true;
 }
 
 function ends(

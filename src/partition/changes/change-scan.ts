@@ -4,12 +4,15 @@
  * A reader's place is the set of writes that it has been told of, as a version vector, so it means the same
  * in every region, and any region's log can be read on from it. See decision 110.
  */
+
 import { StepCounter } from '../../base/index.ts';
 import { type HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
+import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type EntryHead, peekEntry } from '../codec/entry.ts';
 import type { Partition } from '../partition.ts';
+import { readRetained } from './write-search.ts';
 
 export interface ChangesRequest {
   /** What the reader was told of, all of it applied here. Grows by what is read. */
@@ -36,6 +39,8 @@ export interface ChangeScan {
   readonly isFull: boolean;
   /** The last entry of the log that what was looked at rests on; 0 for none. */
   readonly basedOn: Lsn;
+  /** Handles the writes of `base` that the reader has not seen. False when the page ends before they do. */
+  takeTrimmed(base: LogBase): Promise<boolean>;
   /** `seen` has the entry already. How many items were looked at. */
   take(bytes: Uint8Array, head: EntryHead, lsn: Lsn): number;
 }
@@ -61,12 +66,17 @@ export async function scanChanges(
 ): Promise<Scanned> {
   const { seen, turn, isOverdue } = request;
   const pace = new StepCounter(WORK_AT_ONCE);
+  const { base } = partition.history;
+  if (!seen.coversAll(base.vector) && !(await scan.takeTrimmed(base))) {
+    await partition.settled(scan.basedOn);
+    return { lsn: 0, isAll: false };
+  }
   let lsn = Math.max(request.knownLsn, partition.coveredLsn(seen));
   let tail = partition.durableLsn;
   for (let isLast = false; ; isLast = true) {
     while (lsn < tail && !scan.isFull && !isOverdue()) {
-      const entries = await partition.read(lsn + 1, READ_BYTES);
-      // Only a log that is being dropped ends before its tail.
+      const entries = await readRetained(partition, lsn + 1, READ_BYTES);
+      // The log was trimmed meanwhile, or is being dropped.
       if (entries.length === 0) break;
       for (const bytes of entries) {
         if (lsn === tail || scan.isFull) break;
@@ -99,10 +109,12 @@ const NEAR = 512;
  */
 export async function writesBefore(partition: Partition, time: HybridTime): Promise<VersionVector> {
   const seen = new VersionVector();
-  let [low, high] = [0, partition.durableLsn];
+  for (const { position } of partition.history.checkpoints())
+    if (position.time < time) seen.join(position.vector);
+  let [low, high] = [partition.history.base.lsn, partition.durableLsn];
   while (high - low > NEAR) {
-    const middle = (low + high) >>> 1;
-    const [bytes] = await partition.read(middle, 1);
+    const middle = Math.floor((low + high) / 2);
+    const [bytes] = await readRetained(partition, middle, 1);
     if (bytes === undefined) break;
     const head = peekEntry(bytes);
     if (head.time < time) {

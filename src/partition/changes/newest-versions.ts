@@ -6,16 +6,19 @@
  * itself new to the reader, and so stands further on in the log, is left for then. So whoever reads to the
  * end was shown each item last as it is.
  */
+
 import type { HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { etagOf, type StoredPut } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import { candidateOf, type HeldItem } from '../cache/item-cache.ts';
+import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type EntryHead, itemKeysIn } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { holds } from '../host/split-lineage.ts';
 import type { Partition } from '../partition.ts';
 import { loadItem } from '../read/item-loader.ts';
+import { indexedWrites } from './change-index.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 
 export interface ChangedItem {
@@ -33,7 +36,7 @@ export interface ChangedItems extends Scanned {
 /** The newest versions of what has changed, and all of it durable here. */
 export async function readNewest(
   partition: Partition,
-  store: Pick<Store, 'get'>,
+  store: Store,
   request: ChangesRequest,
 ): Promise<ChangedItems> {
   const scan = new NewestVersions(partition, store, request);
@@ -47,14 +50,14 @@ class NewestVersions implements ChangeScan {
   /** The last entry that what was looked at rests on. */
   basedOn: Lsn = 0;
   readonly #partition: Partition;
-  readonly #store: Pick<Store, 'get'>;
+  readonly #store: Store;
   readonly #request: ChangesRequest;
   /** By item, the version that was shown last. */
   readonly #shown = new Map<ItemKey, string>();
   /** Items as they were when an entry still to come had touched them last. */
   readonly #awaited = new Map<ItemKey, HeldItem>();
 
-  constructor(partition: Partition, store: Pick<Store, 'get'>, request: ChangesRequest) {
+  constructor(partition: Partition, store: Store, request: ChangesRequest) {
     this.#partition = partition;
     this.#store = store;
     this.#request = request;
@@ -63,6 +66,23 @@ class NewestVersions implements ChangeScan {
   get isFull(): boolean {
     const { itemCountMax, bytesMax } = this.#request;
     return this.items.length >= itemCountMax || this.bytes >= bytesMax;
+  }
+
+  async takeTrimmed(base: LogBase): Promise<boolean> {
+    const { seen, range, turn, isOverdue } = this.#request;
+    for await (const { dot, time, keys } of indexedWrites(
+      this.#store,
+      this.#partition.number,
+      seen,
+      base.vector,
+    )) {
+      if (this.isFull || isOverdue()) return false;
+      seen.advance(dot.origin, dot.n);
+      for (const key of keys) if (holds(range, key)) this.#tell(key, time, base.lsn);
+      await turn();
+    }
+    seen.join(base.vector);
+    return true;
   }
 
   take(bytes: Uint8Array, { time }: EntryHead, lsn: Lsn): number {

@@ -2,7 +2,7 @@ import { ByteReader } from '../../base/index.ts';
 import { type Dot, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Store } from '../../store/index.ts';
-import { boundKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
+import { boundKey, checkpointKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 
 interface Checkpoint {
   readonly lsn: Lsn;
@@ -97,6 +97,13 @@ export class Positions {
     // From the end, which is where the flusher is.
     const last = this.#checkpoints.findLastIndex((checkpoint) => checkpoint.lsn <= lsn);
     return this.#checkpoints.slice(last + 1);
+  }
+
+  /** Deletes the stored points before `lsn`, up to which the log is trimmed. */
+  dropBefore(lsn: Lsn, store: Store, partition: PartitionNumber): Promise<void> {
+    this.#checkpoints = this.#checkpoints.filter((checkpoint) => checkpoint.lsn >= lsn);
+    this.#oldSpacing = SPACING;
+    return store.clear(boundKey(partition, 'c'), checkpointKey(partition, lsn));
   }
 
   /** Reads back what earlier processes stored. */

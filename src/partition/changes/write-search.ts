@@ -14,11 +14,13 @@ const PROBE_BYTES_MAX = 128 << 10;
  * Where a write stands in the log of a partition; undefined when it is not there. Looked for by halves: every
  * entry of its origin, and every one by somebody who had seen it, tells on which side of it one is, and how
  * far off at least, since all writes between the two take a place. Where one region writes that is enough.
+ * The write must not lie before `head`.
  */
-export async function lsnOf(partition: Searched, dot: Dot): Promise<Lsn | undefined> {
+export async function lsnOf(partition: Searched, dot: Dot, head: Lsn = 1): Promise<Lsn | undefined> {
   const { vector, positions, durableLsn: lsn } = partition;
   if (!vector.covers(dot)) return undefined;
   let stretch = positions.stretchOf(dot, { lsn, vector });
+  stretch = { ...stretch, first: Math.max(stretch.first, head) };
   // From the end: those who wrote there had seen the most.
   for (let start = stretch.last; stretch.first < stretch.last; start = middleOf(stretch)) {
     const narrower = await look(partition, dot, start, stretch);
@@ -41,7 +43,7 @@ async function look(
 ): Promise<LsnRange | undefined> {
   let lsn = start;
   for (let bytesMax = PROBE_BYTES; lsn <= last; bytesMax = Math.min(2 * bytesMax, PROBE_BYTES_MAX)) {
-    const entries = await partition.read(lsn, bytesMax);
+    const entries = await readRetained(partition, lsn, bytesMax);
     if (entries.length === 0) return undefined;
     for (const bytes of entries) {
       const { dot, context } = peekEntry(bytes);
@@ -54,4 +56,16 @@ async function look(
   }
   // Nobody there knew of it, and it is not there.
   return { first, last: start - 1 };
+}
+
+/** As `Partition.read`, but empty where the log is trimmed. */
+export function readRetained(
+  partition: Pick<Partition, 'read'>,
+  lsn: Lsn,
+  bytesMax: number,
+): Promise<Uint8Array[]> {
+  return partition.read(lsn, bytesMax).catch((error: unknown) => {
+    if (error instanceof RangeError) return [];
+    throw error;
+  });
 }

@@ -18,12 +18,25 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *   r                           the runs that make up the index, oldest first: see index-runs.ts
  *   f <run>                     what a run of several blocks knows of them
  *   x <run> <place>             a block of postings
+ *   z …                         the last writes to each item: see change-index.ts
  *
  * Numbers and LSNs are 8 bytes, runs and places 4, all big-endian, so that keys sort as they count.
  */
-export type KeyKind = 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 'f' | 'x';
+export type KeyKind = 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 'f' | 'x' | 'z';
+
+/**
+ * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
+ * 7: how far the views have forgotten; 8: patches that are conflicts; 9: lineages; 10: no posting twice,
+ * and a chain of marks; 11: record checksums. What an older program left is rebuilt.
+ * Checkpoints outlive the store: all kinds but `c`, `e`, `f`, `r` and `x` must stay readable.
+ */
+export const STORE_FORMAT = 11;
 
 const PREFIX_BYTES = 5;
+
+export function kindOf(key: Buffer): KeyKind {
+  return String.fromCharCode(key[PREFIX_BYTES - 1] as number) as KeyKind;
+}
 
 function begin(partition: PartitionNumber, kind: KeyKind, bodyBytes: number): Buffer {
   const key = Buffer.allocUnsafe(PREFIX_BYTES + bodyBytes);
@@ -101,7 +114,7 @@ export function claimsKey(partition: PartitionNumber, value: string): Buffer {
   return textKey(partition, 'q', value);
 }
 
-function textKey(partition: PartitionNumber, kind: KeyKind, text: string): Buffer {
+export function textKey(partition: PartitionNumber, kind: KeyKind, text: string): Buffer {
   const short = begin(partition, kind, text.length);
   if (writeShortAscii(short, PREFIX_BYTES, text)) return short;
   const key = begin(partition, kind, Buffer.byteLength(text));

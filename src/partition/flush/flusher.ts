@@ -5,28 +5,20 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert, WeightedCache } from '../../base/index.ts';
-import { encodeFences, type Indexer, type PackedTerms, PostingGatherer } from '../../index/index.ts';
+import { type Indexer, type PackedTerms, PostingGatherer } from '../../index/index.ts';
 import { CLAIM_AWAITED, type Runtime, type SpareTime } from '../../runtime/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import type { DirtyItem } from '../cache/dirty-item.ts';
 import { encodePosition, encodeVector, type Position } from '../codec/record.ts';
-import {
-  blockKey,
-  checkpointKey,
-  fencesKey,
-  heardKey,
-  horizonKey,
-  manifestKey,
-  positionKey,
-} from '../codec/store-key.ts';
+import { checkpointKey, heardKey, horizonKey, manifestKey, positionKey } from '../codec/store-key.ts';
 import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
 import { convertSome, indexersByNumber, needsConversion } from '../indexing/index-conversion.ts';
-import { encodeManifest, type IndexRules, type IndexRun, newRun } from '../indexing/index-runs.ts';
+import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
 import type { Partition } from '../partition.ts';
 import type { DirtyKind } from '../partition-options.ts';
 import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
-import { writeViews } from './view-writes.ts';
+import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
 
 /** A batch is due when the first item has waited so long. What is written again meanwhile is fed once. */
 const BATCH_DELAY_MS = 2_000;
@@ -46,8 +38,6 @@ const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
 /** What the flusher claims of a busy event loop when another batch is full before this one is through. */
 const CLAIM_BEHIND = 0.25;
-/** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
-const RUN_POSTINGS = 32_768;
 
 export interface FlusherOptions {
   readonly runtime: Runtime;
@@ -203,6 +193,16 @@ export class Flusher {
     await this.#running;
   }
 
+  /** Resolves when the store has what `partition` has applied by now, even under steady load. */
+  async flush(partition: Partition): Promise<void> {
+    if (partition.isEnded) return;
+    this.markBehind(partition);
+    // A batch that is under way may have been taken before this call.
+    await this.#running;
+    this.#start();
+    await this.#running;
+  }
+
   /** Feeds everything that is dirty now, and what becomes dirty meanwhile. */
   async drain(): Promise<void> {
     while (!this.#isStopped && (this.#running !== undefined || this.#waiting.size > 0)) {
@@ -354,17 +354,13 @@ export class Flusher {
     return rules;
   }
 
-  async #writeRun(
+  #writeRun(
     { number, index }: Partition,
     postings: PostingGatherer,
     batch: StoreBatch,
     turn: Turn,
   ): Promise<IndexRun> {
-    const id = index.takeId();
-    const emit = (place: number, block: Buffer) => batch.set(blockKey(number, id, place), block);
-    const { fences, bytes } = await postings.build(emit, turn);
-    if (fences.terms.length > 1) batch.set(fencesKey(number, id), encodeFences(fences));
-    return newRun(id, fences, bytes);
+    return writeRun({ number, id: index.takeId() }, postings, batch, turn);
   }
 }
 

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { asBuffer, type WeightedCache } from '../../base/index.ts';
 import {
+  encodeFences,
   type Indexer,
   NO_TERMS,
   type PackedTerms,
@@ -15,10 +16,13 @@ import { termsOf } from '../cache/dirty-item.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { epkOf } from '../codec/item-key.ts';
 import { encodeDocument, encodeState } from '../codec/record.ts';
-import { documentKey, stateKey, unsettledKey } from '../codec/store-key.ts';
+import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../codec/store-key.ts';
 import { encodeLeftovers, leftoversOf } from '../gc/leftovers.ts';
-import { ALL_TERM, keyTerm, unindexedTerm } from '../indexing/index-runs.ts';
+import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../indexing/index-runs.ts';
 import { writeExpiry } from '../ttl/expiry.ts';
+
+/** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
+export const RUN_POSTINGS = 32_768;
 
 /** An item on its way into the store: what the store holds of it, and what it should hold. */
 export interface ItemChange {
@@ -170,4 +174,28 @@ export function differingTerms(
 /** Whether nothing at all is known of the item any more. */
 export function isGone({ state }: HeldItem): boolean {
   return isEmpty(state);
+}
+
+/** Adds all postings of an item that the index does not have yet. */
+export function addPostings(
+  key: HeldItem['key'],
+  put: StoredPut,
+  indexer: Indexer,
+  postings: PostingGatherer,
+): void {
+  for (const term of standingTerms(put, key)) postings.add(term, put.incarnation);
+  if (isIndexed(put)) postings.addAll(indexer.termsOf(asBuffer(put.body)), put.incarnation);
+}
+
+/** Appends the store writes that make `postings` the run `id` of a partition's index. */
+export async function writeRun(
+  { number, id }: { readonly number: PartitionNumber; readonly id: number },
+  postings: PostingGatherer,
+  batch: Pick<StoreBatch, 'set'>,
+  turn: () => Promise<void>,
+): Promise<IndexRun> {
+  const emit = (place: number, block: Buffer) => batch.set(blockKey(number, id, place), block);
+  const { fences, bytes } = await postings.build(emit, turn);
+  if (fences.terms.length > 1) batch.set(fencesKey(number, id), encodeFences(fences));
+  return newRun(id, fences, bytes);
 }

@@ -7,11 +7,20 @@ import { heardKey, horizonKey } from '../codec/store-key.ts';
 
 /**
  * An entry came that its origin made without having seen what this region has collected the marks of: the
- * origin went on from an older disk. The views can no longer say what it does; made anew from the log, which
- * has everything, they can.
+ * origin went on from an older disk. The views can no longer say what it does; rebuilt from the whole log, or
+ * from a checkpoint that is old enough, they can.
  */
 export class ViewsForgetfulError extends Error {
   override name = 'ViewsForgetfulError';
+  readonly horizon: CollectionHorizon;
+  /** What the entry's origin had seen. */
+  readonly context: VersionVector;
+
+  constructor(message: string, horizon: CollectionHorizon, context: VersionVector) {
+    super(message);
+    this.horizon = horizon;
+    this.context = context;
+  }
 }
 
 /** What all `origins` had applied, durably, at some moment. */
@@ -98,6 +107,8 @@ export class CollectionHorizon {
       throw new ViewsForgetfulError(
         `write ${dot.origin}.${dot.n} was made by somebody who had (${context}), while all had ` +
           `(${this.#at.vector}) before, and the views at ${lsn} have dropped what that takes`,
+        this,
+        context,
       );
     }
   }
@@ -111,7 +122,7 @@ export function encodeHorizon({ vector, origins }: Horizon): Buffer {
   return writer.finish();
 }
 
-function decodeHorizon(bytes: Uint8Array): Horizon {
+export function decodeHorizon(bytes: Uint8Array): Horizon {
   const reader = new ByteReader(bytes);
   assert(reader.u8() === FORMAT, 'the store checked its format when it was opened');
   const vector = VersionVector.decode(reader);

@@ -4,6 +4,7 @@ import type { Log, PartitionNumber } from '../../log/index.ts';
 import type { ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
 import type { Runtime, SpareTime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
+import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
 import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
 import type { AccountFences } from '../partition-options.ts';
 import type { ExpiryOptions } from '../ttl/expiry.ts';
@@ -17,6 +18,12 @@ export interface PartitionHostOptions
   readonly spareTime?: SpareTime | undefined;
   readonly log: Log;
   readonly store: Store;
+  /** Undefined where the log is never trimmed. */
+  readonly checkpoints?: CheckpointCatalog | undefined;
+  /** Whether a backup still needs the logs of dropped partitions; the caller then drops them later. */
+  readonly keepsLogs?: () => boolean;
+  /** Resolves when the disk has room for entries of other regions; undefined when it has. */
+  readonly awaitSpace?: () => Promise<void> | undefined;
   readonly clock: HybridClock;
   /** Bytes of recently used items kept in memory, over all partitions. */
   readonly cacheBytesMax: number;

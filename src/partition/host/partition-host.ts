@@ -2,7 +2,7 @@ import { assert, WeightedCache } from '../../base/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Indexer } from '../../index/index.ts';
-import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { type Cancel, CooperativeScheduler, SpareTime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
@@ -10,8 +10,9 @@ import { ItemCache } from '../cache/item-cache.ts';
 import { type ItemVersions, readVersions } from '../changes/all-versions.ts';
 import type { ChangesRequest } from '../changes/change-scan.ts';
 import { type ChangedItems, readNewest } from '../changes/newest-versions.ts';
-import { decodePosition } from '../codec/record.ts';
-import { expiryMarkKey, positionKey, stateKey } from '../codec/store-key.ts';
+import { PartitionHistory } from '../checkpoint/partition-history.ts';
+import { recoverViews } from '../checkpoint/recover-views.ts';
+import { expiryMarkKey, stateKey } from '../codec/store-key.ts';
 import { Flusher } from '../flush/flusher.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
@@ -139,12 +140,19 @@ export class PartitionHost implements PartitionTable {
   ): Promise<Growing> {
     const { store, clock, runtime } = this.#options;
     const log = new PartitionLog(this.#options.log, number, descent?.ancestors);
-    await this.#discardFalsePosition(number, log);
+    const history = new PartitionHistory(log, this.#options.checkpoints);
+    await recoverViews(history, {
+      store,
+      number,
+      range: descent?.range,
+      indexer,
+      turn: this.#dependencies.turn,
+    });
     const partition = new Partition({
       number,
       origin,
       descent,
-      log,
+      history,
       store,
       cache: this.#cache.forPartition(),
       clock,
@@ -153,7 +161,7 @@ export class PartitionHost implements PartitionTable {
       vectorViews: { runtime, memory: this.#vectorMemory },
       onBehind: (behind) => this.#flusher.markBehind(behind),
       onDirty: (...change) => this.#flusher.markDirty(...change),
-      backpressure: () => this.#flusher.backpressure(),
+      backpressure: () => this.#options.awaitSpace?.() ?? this.#flusher.backpressure(),
       turn: this.#dependencies.turn,
       admitWrite: this.#options.admitWrite,
       fencing: this.#options.fencing,
@@ -164,11 +172,6 @@ export class PartitionHost implements PartitionTable {
     partition.keepsHistory = keepsHistory;
     // Whatever recovery feeds has to be in the order of deadlines too.
     partition.expiry.isIndexed = hasExpiryIndex(store, number);
-    if (log.head() > partition.flushed.lsn + 1) {
-      throw new LogDamagedError(
-        `partition ${number}: the log starts at ${log.head()}, the store ends at ${partition.flushed.lsn}`,
-      );
-    }
     await partition.load();
     return { partition, log, round: Promise.resolve() };
   }
@@ -184,16 +187,6 @@ export class PartitionHost implements PartitionTable {
     if (needsConversion(partition)) this.#flusher.markConverting(partition);
     // Also one without items says how far it has come: else it would go through all of its log at each start.
     if (parent !== undefined) this.#flusher.markBehind(partition);
-  }
-
-  /**
-   * A store that claims more than the log has belongs to another log, or was being cleared: its views of this
-   * partition are worthless.
-   */
-  async #discardFalsePosition(number: PartitionNumber, log: PartitionLog): Promise<void> {
-    const stored = this.#options.store.get(positionKey(number));
-    if (stored === undefined || decodePosition(stored).lsn <= log.tail()) return;
-    await clearViews(this.#options.store, number);
   }
 
   // --- splits ------------------------------------------------------------------------------------------
@@ -305,7 +298,8 @@ export class PartitionHost implements PartitionTable {
     for (const number of await storedPartitions(store)) {
       if (!serving.has(number)) await clearViews(store, number);
     }
-    for (const number of log.partitions()) if (!isKept(number)) await log.drop(number);
+    for (const number of log.partitions())
+      if (!isKept(number) && !this.#options.keepsLogs?.()) await log.drop(number);
   }
 
   /** Removes partitions with all they hold. Those that came from one another go together. */
@@ -336,7 +330,7 @@ export class PartitionHost implements PartitionTable {
   async forget(number: PartitionNumber): Promise<void> {
     assert(!this.#partitions.has(number), 'an open partition is dropped');
     await clearViews(this.#options.store, number);
-    await this.#options.log.drop(number);
+    if (!this.#options.keepsLogs?.()) await this.#options.log.drop(number);
   }
 
   /** The container's policy may have changed: queries and writes follow it from here on. */
@@ -437,6 +431,11 @@ export class PartitionHost implements PartitionTable {
   /** Resolves when the store has everything that was acknowledged before the call. */
   drain(): Promise<void> {
     return this.#flusher.drain();
+  }
+
+  /** See Flusher.flush. */
+  flush(partition: Partition): Promise<void> {
+    return this.#flusher.flush(partition);
   }
 
   /** Bytes held in memory for items: cached, waiting for the store, and their vectors. */

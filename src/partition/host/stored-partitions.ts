@@ -1,5 +1,5 @@
 import type { PartitionNumber } from '../../log/index.ts';
-import type { Store } from '../../store/index.ts';
+import type { Store, StoreWrite } from '../../store/index.ts';
 import { encodePosition, START } from '../codec/record.ts';
 import { boundKey, kindEnd, partitionBounds, positionKey } from '../codec/store-key.ts';
 
@@ -32,11 +32,15 @@ export async function storedPartitions(store: Store): Promise<PartitionNumber[]>
 export async function clearViews(store: Store, number: PartitionNumber): Promise<void> {
   const { from, to } = partitionBounds(number);
   const key = positionKey(number);
-  const value = encodePosition({ ...START, lsn: Number.MAX_SAFE_INTEGER });
-  if (store.get(key) !== undefined) await store.write([{ key, value }]);
+  if (store.get(key) !== undefined) await store.write([invalidPosition(number)]);
   // States first: whoever still looks an item up must not find one without its document.
   await store.clear(boundKey(number, 'k'), kindEnd(number, 'k'));
   await store.clear(from, key);
   await store.clear(kindEnd(number, 'm'), to);
   await store.clear(key, kindEnd(number, 'm'));
+}
+
+/** Marks a partition's views as incomplete, by a position that no log has. */
+export function invalidPosition(number: PartitionNumber): StoreWrite {
+  return { key: positionKey(number), value: encodePosition({ ...START, lsn: Number.MAX_SAFE_INTEGER }) };
 }

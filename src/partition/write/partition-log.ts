@@ -4,14 +4,20 @@ import type { EpkRange } from '../../resource/index.ts';
 import { withoutOthers } from '../codec/entry.ts';
 import { holds } from '../host/split-lineage.ts';
 
+const SCAN_BYTES = 256 << 10;
+
 /**
  * The log of one partition: for one that came from a split, the whole log of its parent, and its own behind
- * that. Nothing is copied: a parent's log ends with its split and is kept for as long as it has descendants.
+ * that. Nothing is copied: a parent's log ends with its split and is kept until its descendants trim it.
  * So an entry has one place and one content in all of them.
  *
  * While the parent still serves, its log grows, and this one with it; it is appended to only after that.
  */
 export class PartitionLog {
+  /** The ancestors, oldest first, and then the partition itself. */
+  readonly lineage: readonly PartitionNumber[];
+  /** Bytes appended through this object. */
+  appendedBytes = 0;
   readonly #log: Log;
   readonly #number: PartitionNumber;
   /** Oldest first. */
@@ -23,6 +29,7 @@ export class PartitionLog {
     this.#log = log;
     this.#number = number;
     this.#ancestors = ancestors;
+    this.lineage = [...ancestors, number];
     if (ancestors.length === 0) this.#inherited = 0;
   }
 
@@ -46,7 +53,7 @@ export class PartitionLog {
   head(): Lsn {
     let head = 1;
     let before = 0;
-    for (const number of [...this.#ancestors, this.#number]) {
+    for (const number of this.lineage) {
       const kept = this.#log.head(number);
       if (kept > 1) head = before + kept;
       before += this.#log.tail(number);
@@ -75,9 +82,36 @@ export class PartitionLog {
     return entries.map((bytes) => withoutOthers(bytes, (key) => holds(range, key)));
   }
 
+  /** The entries from `first` to `last`, in batches. @throws RangeError when some are trimmed or dropped. */
+  async *scan(first: Lsn, last: Lsn): AsyncGenerator<Uint8Array[]> {
+    for (let lsn = first; lsn <= last; ) {
+      const entries = await this.read(lsn, SCAN_BYTES);
+      if (entries.length === 0)
+        throw new RangeError(`the log of partition ${this.#number} ends before ${lsn}`);
+      yield entries.slice(0, last - lsn + 1);
+      lsn += entries.length;
+    }
+  }
+
+  /** The log of one member of the lineage. */
+  upTo(number: PartitionNumber): PartitionLog {
+    return new PartitionLog(this.#log, number, this.lineage.slice(0, this.lineage.indexOf(number)));
+  }
+
+  /** See Log.trim. Trims only the partition's own part, since siblings share the rest. */
+  trim(lsn: Lsn): Promise<void> {
+    return this.#log.trim(this.#number, Math.max(0, lsn - this.#sumOfTails()));
+  }
+
+  /** See Log.startAt. */
+  startAt(lsn: Lsn): Promise<void> {
+    return this.#log.startAt(this.#number, lsn - this.#sumOfTails());
+  }
+
   /** See Log.append, but for what it resolves with. Only after `settle`. */
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');
+    for (const entry of entries) this.appendedBytes += entry.length;
     return this.#log.append(this.#number, expectedTail - this.#inherited, entries);
   }
 }

@@ -11,13 +11,12 @@ import {
   type ItemState,
   isFenced,
 } from '../../merge/index.ts';
+import { crossedFences } from '../checkpoint/partition-history.ts';
 import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
 import { type ItemKey, idIn } from '../codec/item-key.ts';
-import { holds } from '../host/split-lineage.ts';
 import type { Partition } from '../partition.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 
-const READ_BYTES = 256 << 10;
 const NO_FENCES: readonly Fence[] = [];
 
 /** The state of an item after one more change, fenced or not. */
@@ -32,7 +31,7 @@ type Restore = (states: ReadonlyMap<ItemKey, ItemState>, generation: number) => 
 
 export class Rollback {
   readonly #partition: Partition;
-  readonly #options: Pick<PartitionOptions, 'fencing' | 'descent' | 'turn'>;
+  readonly #options: Pick<PartitionOptions, 'fencing' | 'turn'>;
   readonly #restore: Restore;
   #running: Promise<void> | undefined;
 
@@ -72,9 +71,7 @@ export class Rollback {
   async #rollBack(): Promise<void> {
     const [fences, generation] = [this.fences, this.#generation];
     const { applied } = this.#partition;
-    const crossed = fences.filter(
-      (fence) => fence.generation > applied.fenceGeneration && applied.vector.get(fence.origin) > fence.after,
-    );
+    const crossed = crossedFences(applied, fences);
     const keys = crossed.length === 0 ? [] : await this.#fencedKeys(crossed);
     const states = new Map(keys.map((key) => [key, EMPTY_ITEM]));
     if (states.size > 0) await this.#replay(states, fences);
@@ -91,13 +88,15 @@ export class Rollback {
       const dot = peekDot(entry);
       for (const key of itemKeysIn(entry)) if (isFenced(fences, key, dot)) keys.add(key);
     });
-    const { descent } = this.#options;
-    return [...keys].filter((key) => descent === undefined || holds(descent.range, key));
+    return [...keys].filter((key) => this.#partition.holds(key));
   }
 
-  /** Applies the whole log to the items in `states`. */
-  #replay(states: Map<ItemKey, ItemState>, fences: readonly Fence[]): Promise<void> {
-    return this.#scan(1, (entry) => {
+  /** Computes the items in `states` from a checkpoint without fenced writes, and the log after it. */
+  async #replay(states: Map<ItemKey, ItemState>, fences: readonly Fence[]): Promise<void> {
+    const { history, applied } = this.#partition;
+    const start = await history.unfencedItems([...states.keys()], fences, applied.lsn);
+    for (const [key, { state }] of start.items) states.set(key, state);
+    await this.#scan(start.lsn + 1, (entry) => {
       if (![...itemKeysIn(entry)].some((key) => states.has(key))) return;
       // Copied, or each body would keep a whole chunk of the log in memory.
       for (const change of decodeEntry(Buffer.from(entry)).changes) {
@@ -109,11 +108,10 @@ export class Rollback {
 
   /** Visits the applied entries from `first` on. */
   async #scan(first: Lsn, visit: (entry: Uint8Array) => void): Promise<void> {
-    const last = this.#partition.applied.lsn;
-    for (let lsn = first; lsn <= last && !this.#partition.isEnded; ) {
-      const entries = await this.#partition.read(lsn, READ_BYTES);
-      for (const entry of entries.slice(0, last - lsn + 1)) visit(entry);
-      lsn += entries.length;
+    const { history, applied } = this.#partition;
+    for await (const entries of history.log.scan(Math.max(first, history.log.head()), applied.lsn)) {
+      if (this.#partition.isEnded) return;
+      for (const entry of entries) visit(entry);
       await this.#options.turn();
     }
   }

@@ -1,3 +1,4 @@
+import { VersionVector } from '../../causality/index.ts';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -67,7 +68,7 @@ test('a region that is admitted while it builds its store anew serves once that 
   let onListen = (): void => undefined;
   const { local } = await openAlone(() => onListen());
   onListen = () => local.admit();
-  const forgetful = new ViewsForgetfulError('the views have forgotten too much');
+  const forgetful = new ViewsForgetfulError('the views have forgotten too much', new VersionVector());
   vi.spyOn(PartitionHost.prototype, 'collect').mockRejectedValueOnce(forgetful);
   await vi.waitUntil(() => local.isServing, { timeout: 30_000 });
   const engine = local.region?.engine;

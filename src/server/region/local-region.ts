@@ -21,7 +21,7 @@ import { AssertionError, type Logger, type Settings, Slots } from '../../base/in
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type FileLog, type LogDamagedError, openFileLog } from '../../log/index.ts';
-import { ViewsForgetfulError } from '../../partition/index.ts';
+import { STORE_FORMAT, ViewsForgetfulError } from '../../partition/index.ts';
 import type {
   Disk,
   HttpHandler,
@@ -98,13 +98,6 @@ const DIRTY_BYTES = 96 << 20;
 /** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
 const WRITE_BUFFER_BYTES = 48 << 20;
 const WRITE_BUFFER_BYTES_MIN = 16 << 20;
-
-/**
- * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;
- * 7: how far the views have forgotten; 8: patches that are conflicts; 9: lineages; 10: no posting twice,
- * and a chain of marks; 11: record checksums. What an older program left is built anew from the log.
- */
-const STORE_FORMAT = 11;
 
 /** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
 const AGAIN_MS = 60_000;

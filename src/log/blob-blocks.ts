@@ -1,0 +1,101 @@
+/**
+ * A blob as a sequence of checksummed blocks: length u32, CRC-32 u32, payload. The checksum also covers the
+ * block's offset and length, so a misplaced block and a run of zeros are both detected.
+ */
+import { crc32 } from 'node:zlib';
+import type { BlobStore } from './blob-store.ts';
+
+export const BLOCK_HEADER_BYTES = 8;
+const BLOCK_BYTES_MAX = 256 << 20;
+/** A sync of gigabytes at once would stall the log's syncs on the same disk. */
+const UNSYNCED_BYTES_MAX = 16 << 20;
+
+/** A blob is missing, is too short, or fails a checksum. */
+export class BlobDamagedError extends Error {
+  override name = 'BlobDamagedError';
+}
+
+function checksum(offset: number, payload: Uint8Array): number {
+  return crc32(payload, crc32(`${offset}:${payload.length}`));
+}
+
+/** Appends to one blob. Calls must not overlap. */
+export class BlobWriter {
+  readonly #blobs: BlobStore;
+  readonly #name: string;
+  #size: number;
+  #syncedSize: number;
+
+  /** `size`: how much of an existing blob to keep. */
+  constructor(blobs: BlobStore, name: string, size = 0) {
+    this.#blobs = blobs;
+    this.#name = name;
+    this.#size = size;
+    this.#syncedSize = size;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  appendBlock(payload: Uint8Array): Promise<void> {
+    const header = Buffer.allocUnsafe(BLOCK_HEADER_BYTES);
+    header.writeUInt32BE(payload.length, 0);
+    header.writeUInt32BE(checksum(this.#size, payload), 4);
+    return this.append(Buffer.concat([header, payload]));
+  }
+
+  /** Appends bytes as they are, for copying a blob. */
+  async append(bytes: Uint8Array): Promise<void> {
+    await this.#blobs.write(this.#name, this.#size, bytes);
+    this.#size += bytes.length;
+    if (this.#size - this.#syncedSize >= UNSYNCED_BYTES_MAX) await this.sync();
+  }
+
+  async sync(): Promise<void> {
+    await this.#blobs.sync(this.#name);
+    this.#syncedSize = this.#size;
+  }
+}
+
+/** The payload of the block at `offset`. @throws BlobDamagedError */
+export async function readBlock(blobs: BlobStore, name: string, offset: number): Promise<Buffer> {
+  const header = await blobs.read(name, offset, BLOCK_HEADER_BYTES);
+  if (header.length < BLOCK_HEADER_BYTES) {
+    throw new BlobDamagedError(
+      `${name} is ${offset === 0 ? 'missing or empty' : `cut short at byte ${offset}`}`,
+    );
+  }
+  const length = header.readUInt32BE(0);
+  if (length <= BLOCK_BYTES_MAX) {
+    const payload = await blobs.read(name, offset + BLOCK_HEADER_BYTES, length);
+    if (payload.length === length && checksum(offset, payload) === header.readUInt32BE(4)) return payload;
+  }
+  throw new BlobDamagedError(`${name} is damaged in the block at byte ${offset}`);
+}
+
+/** The payloads of all blocks before `end`. @throws BlobDamagedError */
+export async function* readBlocks(blobs: BlobStore, name: string, end: number): AsyncGenerator<Buffer> {
+  for (let offset = 0; offset < end; ) {
+    const payload = await readBlock(blobs, name, offset);
+    offset += BLOCK_HEADER_BYTES + payload.length;
+    yield payload;
+  }
+}
+
+/** How many of the first `size` bytes are intact blocks, and the damage that follows them, if any. */
+export async function verifyBlocks(
+  blobs: BlobStore,
+  name: string,
+  size: number,
+): Promise<{ readonly intactBytes: number; readonly damage?: BlobDamagedError }> {
+  let intactBytes = 0;
+  try {
+    for await (const payload of readBlocks(blobs, name, size))
+      intactBytes += BLOCK_HEADER_BYTES + payload.length;
+    return { intactBytes };
+  } catch (error) {
+    if (error instanceof BlobDamagedError) return { intactBytes, damage: error };
+    throw error;
+  }
+}

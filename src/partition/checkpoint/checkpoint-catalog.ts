@@ -1,0 +1,122 @@
+import {
+  BlobDamagedError,
+  type BlobStore,
+  type Lsn,
+  type PartitionNumber,
+  verifyBlocks,
+} from '../../log/index.ts';
+import { Checkpoint } from './checkpoint-file.ts';
+
+/**
+ * The parts of a blob's name. A `checkpoint` equals a prefix of this region's log. A `seed` came from another
+ * region and replaces the log when the partition opens. `writing` and `download` are their unfinished forms.
+ */
+export interface CheckpointName {
+  readonly partition: PartitionNumber;
+  readonly lsn: Lsn;
+  /** Identifies the content: copies keep it. */
+  readonly id: string;
+  readonly stage: 'checkpoint' | 'seed' | 'writing' | 'download';
+}
+
+const NAME = /^(\d+)-(\d+)-(\w+)\.(checkpoint|seed|writing|download)$/;
+
+export function checkpointName({ partition, lsn, id, stage }: CheckpointName): string {
+  return `${partition}-${lsn}-${id}.${stage}`;
+}
+
+/** Undefined for a blob that is no checkpoint. */
+export function parseCheckpointName(name: string): CheckpointName | undefined {
+  const [, partition, lsn, id, stage] = NAME.exec(name) ?? [];
+  if (id === undefined) return undefined;
+  return { partition: Number(partition), lsn: Number(lsn), id, stage: stage as CheckpointName['stage'] };
+}
+
+/** The name of a checkpoint's copy, or of its next stage. */
+export function renamedCheckpoint(name: string, changes: Partial<CheckpointName>): string {
+  const parts = parseCheckpointName(name);
+  if (parts === undefined) throw new RangeError(`${name} is not the name of a checkpoint`);
+  return checkpointName({ ...parts, ...changes });
+}
+
+/** The finished checkpoints and seeds of one node. */
+export class CheckpointCatalog {
+  readonly blobs: BlobStore;
+  readonly #onDamage: (damage: BlobDamagedError) => void;
+  readonly #byPartition = new Map<PartitionNumber, Checkpoint[]>();
+
+  constructor(blobs: BlobStore, onDamage: (damage: BlobDamagedError) => void) {
+    this.blobs = blobs;
+    this.#onDamage = onDamage;
+  }
+
+  /** Reads all manifests, and deletes what a crash left half-written. */
+  async load(): Promise<void> {
+    for (const name of await this.blobs.list()) {
+      const stage = parseCheckpointName(name)?.stage;
+      if (stage === 'writing') await this.blobs.remove(name);
+      else if (stage === 'checkpoint' || stage === 'seed') await this.#add(name);
+    }
+  }
+
+  async #add(name: string): Promise<void> {
+    try {
+      const checkpoint = await Checkpoint.open(this.blobs, name);
+      const all = [...(this.#byPartition.get(ownerOf(name)) ?? []), checkpoint];
+      all.sort((a, b) => a.position.lsn - b.position.lsn || a.createdMs - b.createdMs);
+      this.#byPartition.set(ownerOf(name), all);
+    } catch (error) {
+      if (!(error instanceof BlobDamagedError)) throw error;
+      this.#onDamage(error);
+      await this.blobs.remove(name);
+    }
+  }
+
+  partitions(): PartitionNumber[] {
+    return [...this.#byPartition.keys()];
+  }
+
+  /** Oldest first. */
+  of(partition: PartitionNumber, stage: 'checkpoint' | 'seed' = 'checkpoint'): Checkpoint[] {
+    return this.#byPartition.get(partition)?.filter(({ name }) => name.endsWith(stage)) ?? [];
+  }
+
+  /** Turns a synced blob of another stage into a checkpoint. */
+  async publish(name: string): Promise<void> {
+    const published = renamedCheckpoint(name, { stage: 'checkpoint' });
+    await this.blobs.rename(name, published);
+    this.#forget(name);
+    await this.#add(published);
+  }
+
+  async remove({ name }: Checkpoint): Promise<void> {
+    if (this.#forget(name)) await this.blobs.remove(name);
+  }
+
+  /** Reports and deletes a checkpoint that could not be read; rethrows any other error. */
+  async discard(checkpoint: Checkpoint, error: unknown): Promise<void> {
+    if (!(error instanceof BlobDamagedError)) throw error;
+    // A checkpoint that was deleted under its reader is not damaged.
+    if (this.#byPartition.get(ownerOf(checkpoint.name))?.includes(checkpoint)) this.#onDamage(error);
+    await this.remove(checkpoint);
+  }
+
+  /** Reads the whole checkpoint. A damaged one is discarded, and the result is false. */
+  async verify(checkpoint: Checkpoint): Promise<boolean> {
+    const { damage } = await verifyBlocks(this.blobs, checkpoint.name, checkpoint.sizeBytes);
+    if (damage !== undefined) await this.discard(checkpoint, damage);
+    return damage === undefined;
+  }
+
+  #forget(name: string): boolean {
+    const all = this.#byPartition.get(ownerOf(name)) ?? [];
+    const others = all.filter((checkpoint) => checkpoint.name !== name);
+    if (others.length === 0) this.#byPartition.delete(ownerOf(name));
+    else this.#byPartition.set(ownerOf(name), others);
+    return others.length < all.length;
+  }
+}
+
+function ownerOf(name: string): PartitionNumber {
+  return Number.parseInt(name, 10);
+}

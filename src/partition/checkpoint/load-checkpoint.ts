@@ -1,0 +1,133 @@
+import { type Indexer, PostingGatherer } from '../../index/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
+import type { Store, StoreBatch, StoreWrite } from '../../store/index.ts';
+import { indexedItemKey } from '../changes/change-index.ts';
+import { decodeDocument, encodePosition } from '../codec/record.ts';
+import {
+  keyText,
+  kindOf,
+  manifestKey,
+  positionKey,
+  STORE_FORMAT,
+  trailingNumber,
+} from '../codec/store-key.ts';
+import { addPostings, RUN_POSTINGS, writeRun } from '../flush/view-writes.ts';
+import { holds } from '../host/split-lineage.ts';
+import { clearViews, invalidPosition } from '../host/stored-partitions.ts';
+import { encodeManifest, type IndexRun } from '../indexing/index-runs.ts';
+import type { Checkpoint, StoreRecord } from './checkpoint-file.ts';
+
+/** The partition that a checkpoint is loaded into. */
+export interface LoadTarget {
+  readonly store: Store;
+  readonly number: PartitionNumber;
+  /** Undefined for a partition that did not come from a split. */
+  readonly range: EpkRange | undefined;
+  readonly indexer: Indexer;
+  /** Yields to the event loop. */
+  readonly turn: () => Promise<void>;
+}
+
+const RECORDS_PER_TURN = 64;
+
+/**
+ * Replaces a partition's views by a checkpoint. The position is written last, so an interrupted load is
+ * repeated. @throws BlobDamagedError
+ */
+export async function loadCheckpoint(checkpoint: Checkpoint, target: LoadTarget): Promise<void> {
+  const { store, number, turn } = target;
+  await clearViews(store, number);
+  await store.write([invalidPosition(number)]);
+  const isExactCopy = checkpoint.source === number && checkpoint.storeFormat === STORE_FORMAT;
+  const reindexer = isExactCopy ? undefined : new Reindexer(target);
+  let writing: Promise<void> | undefined;
+  for await (const records of checkpoint.chunks(number)) {
+    const kept = records.filter(([key]) => kindOf(key) !== 'm');
+    const writes = (await reindexer?.convert(kept)) ?? kept.map(([key, value]) => ({ key, value }));
+    // The store writes one chunk while the next is read.
+    await writing;
+    writing = store.write(writes);
+    writing.catch(() => undefined);
+    await turn();
+  }
+  await writing;
+  const value = encodePosition({ ...checkpoint.position, ...reindexer?.counts });
+  await store.write([...((await reindexer?.finish()) ?? []), { key: positionKey(number), value }]);
+}
+
+/** Selects the records of one key range, and builds their index. */
+class Reindexer {
+  readonly counts = { itemCount: 0, itemBytes: 0, unsettled: 0 };
+  readonly #target: LoadTarget;
+  readonly #postings = new PostingGatherer();
+  readonly #runs: IndexRun[] = [];
+  readonly #writes: StoreWrite[] = [];
+  readonly #batch: Pick<StoreBatch, 'set'> = {
+    set: (key, value) => void this.#writes.push({ key, value: value && Buffer.from(value) }),
+  };
+
+  constructor(target: LoadTarget) {
+    this.#target = target;
+  }
+
+  async convert(records: readonly StoreRecord[]): Promise<StoreWrite[]> {
+    for (const [place, [key, value]] of records.entries()) {
+      if (this.#accept(key, value)) this.#writes.push({ key, value });
+      if (this.#postings.size >= RUN_POSTINGS) await this.#endRun();
+      if (place % RECORDS_PER_TURN === 0) await this.#target.turn();
+    }
+    return this.#writes.splice(0);
+  }
+
+  async finish(): Promise<StoreWrite[]> {
+    const { number, indexer } = this.#target;
+    if (!this.#postings.isEmpty) await this.#endRun();
+    const manifest = { version: 1, runs: this.#runs, rules: { rules: indexer.rules } };
+    return [...this.#writes, { key: manifestKey(number), value: encodeManifest(manifest) }];
+  }
+
+  #accept(key: Buffer, value: Buffer): boolean {
+    switch (kindOf(key)) {
+      case 'd':
+        return this.#acceptDocument(key, value);
+      case 'u': {
+        const isHeld = this.#holds(keyText(key));
+        if (isHeld) this.counts.unsettled += 1;
+        return isHeld;
+      }
+      case 'k':
+      case 'q':
+        return this.#holds(keyText(key));
+      case 'z':
+        return this.#holds(indexedItemKey(key));
+      case 'e':
+      case 'f':
+      case 'r':
+      case 'x':
+        return false;
+      default:
+        return true;
+    }
+  }
+
+  #acceptDocument(storeKey: Buffer, value: Buffer): boolean {
+    const { key, put } = decodeDocument(value, trailingNumber(storeKey));
+    if (!this.#holds(key)) return false;
+    this.counts.itemCount += 1;
+    this.counts.itemBytes += put.body.length;
+    addPostings(key, put, this.#target.indexer, this.#postings);
+    return true;
+  }
+
+  /** A record that is about no item belongs to every range. */
+  #holds(key: string | undefined): boolean {
+    const { range } = this.#target;
+    return range === undefined || key === undefined || holds(range, key);
+  }
+
+  async #endRun(): Promise<void> {
+    const { number, turn } = this.#target;
+    this.#runs.push(await writeRun({ number, id: this.#runs.length }, this.#postings, this.#batch, turn));
+  }
+}

@@ -1,0 +1,126 @@
+import { assert } from '../../base/index.ts';
+import { VersionVector } from '../../causality/index.ts';
+import { LogDamagedError, type Lsn } from '../../log/index.ts';
+import type { Fence } from '../../merge/index.ts';
+import type { HeldItem } from '../cache/item-cache.ts';
+import { peekDot } from '../codec/entry.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+import { decodeState, type Position, START } from '../codec/record.ts';
+import { documentKey, stateKey } from '../codec/store-key.ts';
+import { loadItem } from '../read/item-loader.ts';
+import type { PartitionLog } from '../write/partition-log.ts';
+import type { CheckpointCatalog } from './checkpoint-catalog.ts';
+import type { Checkpoint } from './checkpoint-file.ts';
+
+/** The writes that were trimmed from a log. */
+export type LogBase = Pick<Position, 'lsn' | 'vector'>;
+
+/** The fences that were set after `position`, and cancel writes that it had applied. */
+export function crossedFences(position: Position, fences: readonly Fence[]): Fence[] {
+  return fences.filter(
+    (fence) => fence.generation > position.fenceGeneration && position.vector.get(fence.origin) > fence.after,
+  );
+}
+
+/** What a region keeps of a partition's past: checkpoints, and the log from the oldest of them on. */
+export class PartitionHistory {
+  readonly log: PartitionLog;
+  readonly catalog: CheckpointCatalog | undefined;
+  /** The last base, and those that trims under way will lead to. */
+  #bases: LogBase[] = [START];
+
+  constructor(log: PartitionLog, catalog: CheckpointCatalog | undefined) {
+    this.log = log;
+    this.catalog = catalog;
+  }
+
+  /** The position just before the oldest entry in the log. A log is only ever trimmed to a checkpoint. */
+  get base(): LogBase {
+    const lsn = this.log.head() - 1;
+    for (const base of this.#bases) if (base.lsn === lsn) return base;
+    const base = this.checkpoints()[0]?.position;
+    assert(base?.lsn === lsn, 'a log begins at a checkpoint');
+    this.expectBase(base);
+    return base;
+  }
+
+  /** Call before a trim, so that the base is known even if its checkpoint is lost. */
+  expectBase(base: LogBase): void {
+    const lsn = this.log.head() - 1;
+    this.#bases = [...this.#bases.filter((known) => known.lsn >= lsn && known.lsn !== base.lsn), base];
+  }
+
+  /** Determines the base on opening; without its checkpoint, by subtracting the log from `stored`. */
+  async findBase(stored: Position): Promise<void> {
+    const lsn = this.log.head() - 1;
+    if (lsn === 0) return;
+    const oldest = this.checkpoints()[0]?.position ?? stored;
+    const counts = new Map(oldest.vector.entries());
+    for await (const entries of this.log.scan(lsn + 1, oldest.lsn)) {
+      for (const { origin } of entries.map(peekDot)) counts.set(origin, (counts.get(origin) ?? 0) - 1);
+    }
+    this.expectBase({ lsn, vector: new VersionVector(counts) });
+  }
+
+  /** The checkpoints, including those of ancestors, from which the log leads on. Oldest first. */
+  checkpoints(): Checkpoint[] {
+    const head = this.log.head();
+    const all = this.log.lineage.flatMap((number) => this.catalog?.of(number) ?? []);
+    return all.filter(({ position }) => position.lsn >= head - 1);
+  }
+
+  /** An item as the oldest checkpoint has it; undefined also if that checkpoint is lost. */
+  async baseItem(key: ItemKey): Promise<HeldItem | undefined> {
+    const [oldest] = this.checkpoints();
+    return oldest && (await this.#itemsIn(oldest, [key]))?.get(key);
+  }
+
+  /**
+   * Items at an LSN up to `last` where they showed no fenced write, and from which the log leads on.
+   * @throws LogDamagedError when no checkpoint is left for that.
+   */
+  async unfencedItems(
+    keys: readonly ItemKey[],
+    fences: readonly Fence[],
+    last: Lsn,
+  ): Promise<{ readonly lsn: Lsn; readonly items: ReadonlyMap<ItemKey, HeldItem> }> {
+    for (const checkpoint of this.checkpoints().reverse()) {
+      const { position } = checkpoint;
+      if (position.lsn > last || crossedFences(position, fences).length > 0) continue;
+      const items = await this.#itemsIn(checkpoint, keys);
+      if (items !== undefined) return { lsn: position.lsn, items };
+    }
+    if (this.log.head() === 1) return { lsn: 0, items: new Map() };
+    throw new LogDamagedError(
+      'no checkpoint is old enough to roll back the writes that a failover cancelled',
+    );
+  }
+
+  async #itemsIn(
+    checkpoint: Checkpoint,
+    keys: readonly ItemKey[],
+  ): Promise<Map<ItemKey, HeldItem> | undefined> {
+    try {
+      const items = new Map<ItemKey, HeldItem>();
+      for (const key of keys) {
+        const item = await readItem(checkpoint, key);
+        if (item !== undefined) items.set(key, item);
+      }
+      return items;
+    } catch (error) {
+      await this.catalog?.discard(checkpoint, error);
+      return undefined;
+    }
+  }
+}
+
+async function readItem(checkpoint: Checkpoint, key: ItemKey): Promise<HeldItem | undefined> {
+  const { source } = checkpoint;
+  const recordKey = stateKey(source, key);
+  const record = await checkpoint.get(recordKey);
+  if (record === undefined) return undefined;
+  const state = decodeState(record);
+  const number = typeof state === 'number' ? state : state.siblings[0]?.incarnation;
+  const document = number === undefined ? undefined : await checkpoint.get(documentKey(source, number));
+  return loadItem({ get: (wanted) => (recordKey.equals(wanted) ? record : document) }, source, key);
+}

@@ -1,0 +1,84 @@
+import type { VersionVector } from '../../causality/index.ts';
+import { LogDamagedError } from '../../log/index.ts';
+import { indexedLsn } from '../changes/change-index.ts';
+import { peekDot } from '../codec/entry.ts';
+import { decodePosition, type Position, START } from '../codec/record.ts';
+import { positionKey } from '../codec/store-key.ts';
+import { clearViews } from '../host/stored-partitions.ts';
+import type { CheckpointCatalog } from './checkpoint-catalog.ts';
+import { type LoadTarget, loadCheckpoint } from './load-checkpoint.ts';
+import type { PartitionHistory } from './partition-history.ts';
+
+/**
+ * Before a partition opens, brings its views to a position from which its log leads on. Installs a seed if
+ * there is one, and replaces missing or unusable views by the newest intact checkpoint.
+ * @throws LogDamagedError when the log is trimmed and no intact checkpoint is left.
+ */
+export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {
+  const { log, catalog } = history;
+  if (catalog !== undefined) await reconcile(history, catalog, target);
+  const { lsn } = storedPosition(target);
+  // A store that is ahead of its log belongs to another log, or was being cleared or loaded.
+  if (lsn > log.tail()) await clearViews(target.store, target.number);
+  const isUsable = lsn > 0 && lsn <= log.tail() && indexedLsn(target.store, target.number) >= log.head() - 1;
+  if (!isUsable && !(await loadNewest(history, target)) && log.head() > 1) {
+    throw new LogDamagedError(
+      `partition ${target.number}: the log starts at ${log.head()}, and neither the store nor an intact ` +
+        'checkpoint reaches that far',
+    );
+  }
+  await history.findBase(storedPosition(target));
+}
+
+function storedPosition({ store, number }: LoadTarget): Position {
+  const stored = store.get(positionKey(number));
+  return stored === undefined ? START : decodePosition(stored);
+}
+
+async function loadNewest(history: PartitionHistory, target: LoadTarget): Promise<boolean> {
+  for (;;) {
+    const newest = history.checkpoints().at(-1);
+    if (newest === undefined) return false;
+    try {
+      await loadCheckpoint(newest, target);
+      return true;
+    } catch (error) {
+      await history.catalog?.discard(newest, error);
+      await clearViews(target.store, target.number);
+    }
+  }
+}
+
+/** Installs or deletes seeds, and deletes checkpoints that are ahead of the log. Repeatable after a crash. */
+async function reconcile(
+  history: PartitionHistory,
+  catalog: CheckpointCatalog,
+  target: LoadTarget,
+): Promise<void> {
+  for (const number of history.log.lineage) {
+    const log = history.log.upTo(number);
+    for (const checkpoint of catalog.of(number)) {
+      if (checkpoint.position.lsn > log.tail()) await catalog.remove(checkpoint);
+    }
+    for (const seed of catalog.of(number, 'seed')) {
+      const { lsn, vector } = seed.position;
+      // An ancestor's log must keep its length, on which the LSNs of its descendants rest.
+      const isAhead = number === target.number && lsn > log.tail();
+      if (isAhead && (await coversHistory(vector, history)) && (await catalog.verify(seed)))
+        await log.startAt(lsn);
+      if (log.head() === lsn + 1) await catalog.publish(seed.name);
+      else await catalog.remove(seed);
+    }
+  }
+}
+
+/** Whether `vector` has every write that this region has, so that replacing the log loses none. */
+async function coversHistory(vector: VersionVector, history: PartitionHistory): Promise<boolean> {
+  const { log } = history;
+  const start = history.checkpoints().at(-1)?.position ?? START;
+  if (start.lsn < log.head() - 1 || !vector.coversAll(start.vector)) return false;
+  for await (const entries of log.scan(start.lsn + 1, log.tail())) {
+    if (!entries.every((entry) => vector.covers(peekDot(entry)))) return false;
+  }
+  return true;
+}

@@ -1,0 +1,91 @@
+import { VersionVector } from '../../causality/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { type Store, type StoreSnapshot, scanBatches } from '../../store/index.ts';
+import { extendChangeIndex } from '../changes/change-index.ts';
+import { decodePosition } from '../codec/record.ts';
+import {
+  boundKey,
+  horizonKey,
+  kindEnd,
+  partitionBounds,
+  positionKey,
+  STORE_FORMAT,
+} from '../codec/store-key.ts';
+import { decodeHorizon } from '../gc/horizon.ts';
+import type { Partition } from '../partition.ts';
+import { type CheckpointCatalog, checkpointName } from './checkpoint-catalog.ts';
+import { type StoreRecord, writeCheckpointFile } from './checkpoint-file.ts';
+
+export interface CheckpointRequest {
+  readonly runtime: Pick<Runtime, 'nowMs' | 'uuid'>;
+  readonly store: Store;
+  readonly catalog: CheckpointCatalog;
+  readonly partition: Partition;
+  /** The causally stable writes, determined before the partition's last flush. */
+  readonly stable: VersionVector;
+  /** Yields to the event loop. */
+  readonly turn: () => Promise<void>;
+}
+
+/**
+ * Writes a checkpoint of what the store has of a partition, while writes go on. One call at a time for a
+ * partition. Rejects with the partition's error if it ends meanwhile.
+ */
+export async function writeCheckpoint(request: CheckpointRequest): Promise<void> {
+  const { runtime, store, catalog, partition } = request;
+  const { number } = partition;
+  partition.demandOpen();
+  const snapshot = store.snapshot();
+  try {
+    const stored = snapshot.get(positionKey(number));
+    const position = stored && decodePosition(stored);
+    if (position === undefined || position.lsn === 0) return;
+    await extendChangeIndex({ ...request, snapshot, last: position.lsn });
+    const collected = snapshot.get(horizonKey(number));
+    const horizon = collected === undefined ? new VersionVector() : decodeHorizon(collected).vector;
+    const manifest = {
+      source: number,
+      position,
+      horizon,
+      createdMs: runtime.nowMs(),
+      storeFormat: STORE_FORMAT,
+    };
+    const id = runtime.uuid().replaceAll('-', '');
+    const name = checkpointName({ partition: number, lsn: position.lsn, id, stage: 'writing' });
+    try {
+      await writeCheckpointFile(catalog.blobs, name, manifest, recordsOf(request, snapshot));
+      await catalog.publish(name);
+    } catch (error) {
+      await catalog.blobs.remove(name);
+      throw error;
+    }
+  } finally {
+    await snapshot.close();
+  }
+}
+
+async function* recordsOf(
+  { store, partition, turn }: CheckpointRequest,
+  snapshot: StoreSnapshot,
+): AsyncGenerator<StoreRecord[]> {
+  const { number } = partition;
+  // The change index was brought up to the snapshot's position only after the snapshot was taken.
+  const later = store.snapshot();
+  // Kind `c` describes the order of this region's log, which a copy does not share.
+  const sections = [
+    scanBatches(snapshot, { from: partitionBounds(number).from, to: boundKey(number, 'c') }),
+    scanBatches(snapshot, { from: kindEnd(number, 'c'), to: boundKey(number, 'z') }),
+    scanBatches(later, { from: boundKey(number, 'z'), to: kindEnd(number, 'z') }),
+  ];
+  try {
+    for (const section of sections) {
+      for await (const records of section) {
+        partition.demandOpen();
+        yield records;
+        await turn();
+      }
+    }
+  } finally {
+    await later.close();
+  }
+}
