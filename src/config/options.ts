@@ -100,6 +100,14 @@ export const OPTIONS = {
     default: undefined,
     help: 'File or folder of databases, containers and items; what is missing is created at the start.',
   },
+  checkpointBytes: {
+    type: 'integer',
+    placeholder: 'N',
+    default: undefined,
+    min: 16_384,
+    max: 2 ** 39,
+    help: 'Least growth of the log between two checkpoints; 16 MiB unless given.',
+  },
   restored: {
     type: 'switch',
     default: false,

@@ -96,6 +96,7 @@ export function readOptions(
   const topology = readTopology(values.topology, regions, problems);
   const settings: Settings = {
     strict: values.strict,
+    checkpointBytes: values.checkpointBytes,
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
   const apis = readApiPorts(reading, problems);

@@ -40,6 +40,8 @@ export interface FileLog extends Log {
 export interface LogRetention {
   readonly segments: number;
   readonly sizeBytes: number;
+  /** Without the space that is allocated ahead. */
+  readonly usedBytes: number;
 }
 
 const SEGMENT_BYTES = 64 << 20;
@@ -181,6 +183,7 @@ class SegmentLog implements FileLog {
     return {
       segments: sealed.length + 1,
       sizeBytes: sealed.reduce((sum, segment) => sum + segment.sizeBytes, active.capacity),
+      usedBytes: sealed.reduce((sum, segment) => sum + segment.sizeBytes, active.end),
     };
   }
 

@@ -334,7 +334,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
       // What is here already may still be on its way into the log.
       if (fresh.length < some.length) basedOn = this.#applied.lsn;
       if (fresh.length === 0) continue;
-      this.horizon.admit(fresh, this.#applied.lsn);
+      this.horizon.admit(fresh, this.#applied.lsn, this.number);
       const expectedTail = this.#applied.lsn;
       for (const { changes } of fresh) this.#applyEntry(changes);
       const appended = fresh.map((entry) => entry.bytes);

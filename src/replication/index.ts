@@ -12,3 +12,4 @@ export {
   type LinkFault,
   type ListedLinkFault,
 } from './transport/links.ts';
+export { TransferClient, TransferError } from './transport/transfer.ts';

@@ -20,9 +20,9 @@ import type { PartitionTable } from '../partition/index.ts';
 import type { Cancel, Channel, Network, NetworkListener, Runtime } from '../runtime/index.ts';
 import type { Levels } from './consistency/levels.ts';
 import { Visibility } from './consistency/visibility.ts';
-import { Feed } from './pull/feed.ts';
+import { Feed, type FeedOptions } from './pull/feed.ts';
 import { Intake } from './pull/intake.ts';
-import { type Member, PullLink, type Reply } from './pull/pull-link.ts';
+import { type Member, PullLink, type PullLinkOptions, type Reply } from './pull/pull-link.ts';
 import type { Question, Told } from './pull/pull-session.ts';
 import { Reach } from './pull/reach.ts';
 import { Repair } from './pull/repair.ts';
@@ -59,6 +59,7 @@ export interface ReplicationOptions {
   /** Origins whose homes are gone, but whose entries may not be everywhere yet. */
   readonly retired: () => readonly Origin[];
   readonly table: PartitionTable;
+  readonly seeding?: (Pick<FeedOptions, 'onTransfer'> & Pick<PullLinkOptions, 'onUnavailable'>) | undefined;
   /** Hears the other regions' wall clocks here. */
   readonly clocks?: PeerClocks;
   /** What this region does for the account's consistency level; it hears here what the others have. */
@@ -254,6 +255,7 @@ export class Replication {
       onCommitted: (rows) => {
         for (const { partition, vector } of rows) levels.learnCommitted(partition, vector);
       },
+      onUnavailable: this.#options.seeding?.onUnavailable,
       needsLease: () => levels.needsLeases,
       onChange: () => this.#updateWants(),
     });
@@ -281,6 +283,7 @@ export class Replication {
       answer: (origin, question) => this.#answer(origin, question),
       onTold: (partition, n) => this.#told.note(partition, n),
       committedOf: (partition) => levels.committedVector(partition),
+      onTransfer: this.#options.seeding?.onTransfer,
       onMet: (met) => this.#endOlderFeeds(met),
       onRows: (origin, rows) => {
         for (const row of rows) this.#learn(row, origin, this.#visibility.wayMs(origin));

@@ -3,6 +3,7 @@ export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustabl
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
 export type { Disk, DiskFile, Readers } from './disk/disk.ts';
+export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
 export { createHardLink, createNodeDisk } from './disk/node-disk.ts';
 export type {

@@ -12,3 +12,4 @@ export { RegionApis } from './region/region-apis.ts';
 export type { Region, RegionOptions } from './region/region-interface.ts';
 export type { RunningServer } from './running-server.ts';
 export { type ServerConsole, startServer } from './start-server.ts';
+export { SeedsReadyError } from './storage/seeder.ts';

@@ -9,7 +9,7 @@
  */
 import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
-import { createNodeDisk, GradualDeletion } from '../runtime/index.ts';
+import { createNodeDisk, GradualDeletion, isDiskFull } from '../runtime/index.ts';
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
 import { clearRange } from './range-clearing.ts';
 import {
@@ -182,6 +182,8 @@ class LevelStore implements Store {
   readonly #batches: LevelBatches;
   /** Number of the last batch; see write-marks.ts. */
   #lastBatch: number;
+  /** A write failed for lack of space. Until the store is reopened it takes no write, but can be read. */
+  #full: StoreFailedError | undefined;
   #deletion: GradualDeletion | undefined;
   #stopWatching: (() => Promise<void>) | undefined;
 
@@ -300,6 +302,7 @@ class LevelStore implements Store {
     if (batch.bytes === 0) return;
     // A batch that was waiting behind one that failed must not reach the disk: it would leave a hole.
     this.#life.checkFailure();
+    if (this.#full !== undefined) throw this.#full;
     try {
       const n = this.#lastBatch + 1;
       batch.set(markKey(n - 1), undefined);
@@ -307,7 +310,9 @@ class LevelStore implements Store {
       await batch.write();
       this.#lastBatch = n;
     } catch (error) {
-      throw this.#life.fail(error);
+      if (!isDiskFull(error)) throw this.#life.fail(error);
+      this.#full = new StoreFailedError('the store failed: the disk is full', { cause: error });
+      throw this.#full;
     }
   }
 }

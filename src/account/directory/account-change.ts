@@ -15,6 +15,8 @@ export interface Edits<T extends { readonly rid: string }> {
 export interface AccountChange {
   /** Of the state that it leads to. */
   readonly revision: number;
+  /** When it was logged, in Unix milliseconds; earlier releases did not record that. */
+  readonly atMs?: number | undefined;
   readonly fields?: Partial<
     Pick<
       AccountState,

@@ -44,7 +44,27 @@ function frame(kind: number, body: Uint8Array, numbers: readonly number[] = []):
   return writer.raw(body).finish();
 }
 
+/** The account's changes after some revision, or after `start` if the log does not reach back so far. */
+export interface AccountHistory {
+  readonly start?: AccountState;
+  readonly changes: readonly AccountChange[];
+}
+
+/** What the directory's log has after `revision`; -1 for all. @throws as `recoverState`. */
+export async function readAccountHistory(log: Log, revision: number): Promise<AccountHistory> {
+  const history = (await recoverState(log))?.history;
+  assert(history?.start !== undefined, 'an open directory has logged its state');
+  if (revision < history.start.revision) return history;
+  return { changes: history.changes.filter((change) => change.revision > revision) };
+}
+
+/** The state that a part of a history leads to, with defaults for what an earlier release did not know. */
+export function stateAfter(start: AccountState, changes: readonly AccountChange[]): AccountState {
+  return withPlaces(withChanges(withDefaults(start), changes));
+}
+
 export interface RecoveredState {
+  readonly history?: AccountHistory;
   readonly state: AccountState;
   /** Of all changes since the snapshot that the state was made from. */
   readonly changeBytes: number;
@@ -131,8 +151,8 @@ class Recovery {
       throw new LogDamagedError(`the directory log lacks what leads to revision ${revision}`);
     }
     const changeBytes = this.#changes.reduce((sum, bytes) => sum + bytes.length, 0);
-    const state = withPlaces(withChanges(withDefaults(snapshot), changes));
-    return { state, changeBytes, snapshotBytes: body.length };
+    const state = stateAfter(snapshot, changes);
+    return { state, history: { start: snapshot, changes }, changeBytes, snapshotBytes: body.length };
   }
 }
 

@@ -16,7 +16,7 @@ import {
 } from './directory-log.ts';
 
 export interface EmbeddedDirectoryOptions {
-  readonly runtime: Pick<Runtime, 'soon'>;
+  readonly runtime: Pick<Runtime, 'soon'> & Partial<Pick<Runtime, 'nowMs'>>;
   /**
    * Its partition 1 belongs to the directory, which is the only one to append to it. Not closed by the
    * directory.
@@ -116,7 +116,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
       return { refusal };
     }
     const { change, result } = decision;
-    const entry = encodeChange(change);
+    const entry = encodeChange({ ...change, atMs: this.#runtime.nowMs?.() });
     // An append that fails ends the directory, and a body can grow severalfold when it is written anew.
     if (entry.length > ENTRY_BYTES_MAX)
       return { refusal: new DatabaseError('RequestEntityTooLarge', 'Request size is too large') };

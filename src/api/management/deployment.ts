@@ -3,6 +3,7 @@ import type { HistogramSnapshot } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { OperationCounts } from '../../engine/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
+import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 
 /** Management operations on a deployment, however its regions are hosted. Callers validate region names. */
 export interface Deployment {
@@ -23,6 +24,8 @@ export interface Deployment {
   start(region: string): Promise<void>;
   wipe(region: string): Promise<void>;
   collect(region: string): Promise<void>;
+  /** Passes a backup's request to a region. Undefined if the region is down. */
+  backup?(region: string, request: BackupRequest): Promise<Buffer | undefined>;
   /** Undefined if the region is down or unresponsive. */
   status(region: string): Promise<RegionStatus | undefined>;
   /** Undefined if the region is down or unresponsive. */
@@ -82,6 +85,7 @@ export interface RegionStatus {
   /** Whether nothing waits to be sent, received or applied. */
   readonly isIdle: boolean;
   readonly partitions: readonly PartitionStatus[];
+  readonly storage?: StorageStatus | undefined;
 }
 
 export interface PartitionStatus {
@@ -91,6 +95,8 @@ export interface PartitionStatus {
   /** The LSN of the last durable entry; `applied` is the last LSN flushed to the store. */
   readonly lsn: number;
   readonly applied: number;
+  /** The LSN up to which the log is trimmed. */
+  readonly trimmed?: number;
   /** The total size of the visible items as JSON text. */
   readonly bytes: number;
   readonly siblings: number;
@@ -123,6 +129,7 @@ export interface RegionMetrics {
   readonly dirtyBytes: number;
   /** The log's size on disk, and the number of corrupt segments found by the last scrub. */
   readonly log: { readonly sizeBytes: number; readonly damagedSegments: number };
+  readonly storage?: StorageStatus | undefined;
   /** The process that hosts the region, possibly along with other regions. */
   readonly process: { readonly id: number; readonly residentBytes: number; readonly heapBytes: number };
 }

@@ -11,3 +11,12 @@ export type {
   RegionStatus,
 } from './deployment.ts';
 export { awaitConvergence, createManagementApi, type ManagementOptions } from './management-api.ts';
+export type {
+  BackupListing,
+  BackupQuery,
+  BackupRequest,
+  ListedCheckpoint,
+  RegionListing,
+  SeedingProgress,
+  StorageStatus,
+} from './storage-protocol.ts';

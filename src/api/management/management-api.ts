@@ -56,6 +56,7 @@ const ROUTES: readonly Route[] = [
     isFault: false,
     run: actOnRegion,
   },
+  { method: 'GET', pattern: /^\/storage$/, isFault: false, run: storage },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   { method: 'GET', pattern: /^\/replication$/, isFault: false, run: replication },
   { method: 'GET', pattern: /^\/faults$/, isFault: true, run: listFaults },
@@ -148,6 +149,11 @@ async function showApis({ endpoints }: ManagementOptions): Promise<HttpResponse>
   return json(200, endpoints?.() ?? {});
 }
 
+async function storage({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  const rows = (await statuses(deployment)).map((status) => ({ region: status.region, ...status.storage }));
+  return json(200, rows as unknown as Json);
+}
+
 async function showAccount({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, accountBody(deployment.directory.state));
 }
@@ -219,6 +225,7 @@ function replicationRow(
     ),
     lsn,
     applied,
+    trimmed: partition.trimmed ?? 0,
     bytes,
     siblings,
     tombstones,

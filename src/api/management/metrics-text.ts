@@ -137,10 +137,20 @@ function addLevels(page: Page, found: readonly RegionMetrics[]): void {
 }
 
 function addLogs(page: Page, found: readonly RegionMetrics[]): void {
-  page.family('orrery_log_bytes', 'gauge', 'What the log takes on disk; it is not trimmed.');
+  page.family('orrery_log_bytes', 'gauge', 'What the log takes on disk.');
   page.each(found, ({ region, log }) => page.sample({ region }, log.sizeBytes));
   page.family('orrery_log_damaged_segments', 'gauge', 'Segments in which the last scrub found damage.');
   page.each(found, ({ region, log }) => page.sample({ region }, log.damagedSegments));
+  page.family('orrery_checkpoint_bytes', 'gauge', 'What checkpoints take on disk.');
+  page.each(found, ({ region, storage }) => page.sample({ region }, storage?.checkpointBytes ?? 0));
+  page.family('orrery_trim_held', 'gauge', 'Whether the peer keeps the region from trimming its log.');
+  page.each(found, ({ region, peers, storage }) => {
+    const holders = storage?.trimHeldBy ?? [];
+    for (const peer of new Set([...peers.map((one) => one.region), ...holders]))
+      page.sample({ region, peer }, holders.includes(peer) ? 1 : 0);
+  });
+  page.family('orrery_disk_full', 'gauge', 'Whether the region refuses writes for lack of space.');
+  page.each(found, ({ region, storage }) => page.sample({ region }, storage?.isDiskFull ? 1 : 0));
 }
 
 function addMemory(page: Page, found: readonly RegionMetrics[]): void {

@@ -96,8 +96,10 @@ class Reindexer {
         if (isHeld) this.counts.unsettled += 1;
         return isHeld;
       }
-      case 'k':
       case 'q':
+        // The record without a text says which unique keys the claims are for.
+        return this.#holds(keyText(key) || undefined);
+      case 'k':
         return this.#holds(keyText(key));
       case 'z':
         return this.#holds(indexedItemKey(key));

@@ -12,13 +12,13 @@ import { heardKey, horizonKey } from '../codec/store-key.ts';
  */
 export class ViewsForgetfulError extends Error {
   override name = 'ViewsForgetfulError';
-  readonly horizon: CollectionHorizon;
+  readonly partition: PartitionNumber;
   /** What the entry's origin had seen. */
   readonly context: VersionVector;
 
-  constructor(message: string, horizon: CollectionHorizon, context: VersionVector) {
+  constructor(message: string, partition: PartitionNumber, context: VersionVector) {
     super(message);
-    this.horizon = horizon;
+    this.partition = partition;
     this.context = context;
   }
 }
@@ -98,7 +98,7 @@ export class CollectionHorizon {
   }
 
   /** @throws ViewsForgetfulError when the views cannot take in these entries of others. */
-  admit(entries: readonly Entry[], lsn: Lsn): void {
+  admit(entries: readonly Entry[], lsn: Lsn, partition: PartitionNumber): void {
     if (this.#at === undefined) return;
     for (const { changes } of entries) {
       const [first] = changes;
@@ -107,7 +107,7 @@ export class CollectionHorizon {
       throw new ViewsForgetfulError(
         `write ${dot.origin}.${dot.n} was made by somebody who had (${context}), while all had ` +
           `(${this.#at.vector}) before, and the views at ${lsn} have dropped what that takes`,
-        this,
+        partition,
         context,
       );
     }

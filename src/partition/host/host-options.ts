@@ -20,8 +20,8 @@ export interface PartitionHostOptions
   readonly store: Store;
   /** Undefined where the log is never trimmed. */
   readonly checkpoints?: CheckpointCatalog | undefined;
-  /** Whether a backup still needs the logs of dropped partitions; the caller then drops them later. */
-  readonly keepsLogs?: () => boolean;
+  /** Replaces Log.drop, so that a backup can finish copying a deleted container. */
+  readonly dropLog?: (partition: PartitionNumber) => Promise<void>;
   /** Resolves when the disk has room for entries of other regions; undefined when it has. */
   readonly awaitSpace?: () => Promise<void> | undefined;
   readonly clock: HybridClock;

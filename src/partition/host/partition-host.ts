@@ -294,12 +294,12 @@ export class PartitionHost implements PartitionTable {
     serving: ReadonlySet<PartitionNumber>,
     isKept: (number: PartitionNumber) => boolean,
   ): Promise<void> {
-    const { log, store } = this.#options;
+    const { log, store, checkpoints } = this.#options;
     for (const number of await storedPartitions(store)) {
       if (!serving.has(number)) await clearViews(store, number);
     }
-    for (const number of log.partitions())
-      if (!isKept(number) && !this.#options.keepsLogs?.()) await log.drop(number);
+    for (const number of new Set([...log.partitions(), ...(checkpoints?.partitions() ?? [])]))
+      if (!isKept(number)) await this.forget(number);
   }
 
   /** Removes partitions with all they hold. Those that came from one another go together. */
@@ -330,7 +330,7 @@ export class PartitionHost implements PartitionTable {
   async forget(number: PartitionNumber): Promise<void> {
     assert(!this.#partitions.has(number), 'an open partition is dropped');
     await clearViews(this.#options.store, number);
-    if (!this.#options.keepsLogs?.()) await this.#options.log.drop(number);
+    await (this.#options.dropLog?.(number) ?? this.#options.log.drop(number));
   }
 
   /** The container's policy may have changed: queries and writes follow it from here on. */

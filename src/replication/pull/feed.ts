@@ -2,6 +2,7 @@ import type { Origin } from '../../causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
 import type { Channel, Runtime } from '../../runtime/index.ts';
 import { ProtocolError } from '../transport/frame-sequence.ts';
+import { answerTransfer, isTransferFrame, type TransferHandler } from '../transport/transfer.ts';
 import type { PositionRow } from '../transport/wire.ts';
 import { SourceSession, type SourceSessionOptions } from './source-session.ts';
 
@@ -16,6 +17,7 @@ const GATHER_MS = 5;
 const AWAITED_GATHER_MS = 2;
 /** So many need not wait for more. */
 const GATHERED_ENTRIES = 64;
+const TRANSFER_IDLE_MS = 600_000;
 
 export interface FeedOptions extends SourceSessionOptions {
   readonly runtime: Runtime;
@@ -23,6 +25,8 @@ export interface FeedOptions extends SourceSessionOptions {
   /** The puller said who it is. */
   readonly onMet: (feed: Feed) => void;
   readonly onRows: (origin: Origin, rows: readonly PositionRow[]) => void;
+  /** Serves a channel that carries a transfer in place of a session. */
+  readonly onTransfer?: TransferHandler | undefined;
   readonly onEnd: (feed: Feed) => void;
   /** The log of this region could not be read. */
   readonly onFailure: (error: unknown) => void;
@@ -36,6 +40,7 @@ export class Feed {
   #isTelling = false;
   #isGathering = false;
   #isClosed = false;
+  #isTransfer = false;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #heardAtMs: number;
 
@@ -59,6 +64,15 @@ export class Feed {
   #handle(frame: Buffer): void {
     if (this.#isClosed) return;
     this.#heardAtMs = this.#options.runtime.monotonicMs();
+    const { onTransfer, channel } = this.#options;
+    if (onTransfer !== undefined && isTransferFrame(frame)) {
+      this.#isTransfer = true;
+      answerTransfer(frame, onTransfer).then(
+        (response) => channel.send(response),
+        () => this.end(),
+      );
+      return;
+    }
     this.#guard(() => {
       const wasMet = this.#session.peer !== undefined;
       const rows = this.#session.handle(frame, this.#heardAtMs);
@@ -93,7 +107,9 @@ export class Feed {
   }
 
   tick(): void {
-    this.#guard(() => this.#session.tick(this.#options.runtime.monotonicMs()));
+    const nowMs = this.#options.runtime.monotonicMs();
+    if (!this.#isTransfer) this.#guard(() => this.#session.tick(nowMs));
+    else if (nowMs - this.#heardAtMs > TRANSFER_IDLE_MS) this.end();
   }
 
   /** Does `work`, sends what comes of it; a broken protocol ends this feed. */

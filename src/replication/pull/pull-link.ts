@@ -50,6 +50,8 @@ export interface PullLinkOptions {
   readonly onCommitted: (rows: readonly PositionRow[]) => void;
   /** Whether a lease is wanted, which has to be asked for more often than the rest needs. */
   readonly needsLease: () => boolean;
+  /** The log of the member at `address` begins after this region's position. */
+  readonly onUnavailable?: ((partition: PartitionNumber, address: string) => void) | undefined;
   /** The session became live, or is no longer. */
   readonly onChange: () => void;
 }
@@ -155,6 +157,7 @@ export class PullLink {
         return;
       case 'unavailable':
         this.#unavailable.add(event.partition);
+        this.#options.onUnavailable?.(event.partition, this.member.address);
     }
   }
 

@@ -346,6 +346,12 @@ export class SourceSession {
   /** The log no longer holds what was to be read: the puller needs a copy of the partition. */
   failRead(read: SourceRead): void {
     const { number } = read.partition;
+    const subscription = this.#subscriptions.get(number);
+    // The puller may have got the trimmed entries from other regions.
+    if (subscription !== undefined && read.partition.coveredLsn(subscription.sent) >= read.fromLsn) {
+      this.#restart(number, subscription);
+      return;
+    }
     this.#forget(number);
     this.#send({ kind: 'unavailable', partition: number });
   }

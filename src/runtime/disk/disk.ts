@@ -23,6 +23,8 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /** Removes a directory recursively; no error when it is missing. */
   removeTree(directory: string): Promise<void>;
+  /** The space that this process may still use in the directory's file system. */
+  freeBytes?(directory: string): Promise<number>;
   syncDirectory(directory: string): Promise<void>;
   /**
    * Acquires an exclusive lock, which is released if its holder crashes. Returns a function that releases it,

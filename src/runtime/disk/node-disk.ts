@@ -42,6 +42,11 @@ export function createNodeDisk(): Disk {
     removeTree: (directory) => fs.promises.rm(directory, { recursive: true, force: true, maxRetries: 3 }),
     syncDirectory,
     lock: lockFile,
+    freeBytes: async (directory) => {
+      const { blocks, bavail, bsize } = await fs.promises.statfs(directory);
+      // Some virtual file systems report no size at all.
+      return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+    },
   };
 }
 

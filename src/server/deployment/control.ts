@@ -1,6 +1,6 @@
 /** What the parent asks of a region's process, and what that process is told at birth. */
 
-import type { RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { BackupRequest, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import type { Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -49,6 +49,7 @@ export type ControlRequest =
   | { readonly kind: 'status' }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'collect' }
+  | { readonly kind: 'backup'; readonly request: BackupRequest }
   | { readonly kind: 'close' };
 
 export interface RegionLocation {
@@ -62,6 +63,7 @@ export type ControlResult =
   | { readonly kind: 'place'; readonly place: RegionLocation }
   | { readonly kind: 'status'; readonly status: RegionStatus }
   | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
+  | { readonly kind: 'bytes'; readonly base64: string }
   | { readonly kind: 'done' }
   /** See RegionDamagedError; the process ends after it. */
   | { readonly kind: 'damaged'; readonly finding: string }

@@ -10,6 +10,7 @@ import type { Disk, Runtime } from '../../runtime/index.ts';
  *   account/            log of the embedded directory; who has it open uses the whole data directory
  *   tls/                the development certificate authority, its key and the server's certificate
  *   regions/<name>/log    the region's partition logs
+ *   regions/<name>/checkpoints  what was trimmed from the logs
  *   regions/<name>/store  the region's views; may be deleted at any time
  */
 export class DataDirectory {
@@ -61,9 +62,14 @@ export class DataDirectory {
     return `${this.path}/tls`;
   }
 
-  region(name: string): { readonly root: string; readonly log: string; readonly store: string } {
+  region(name: string): {
+    readonly root: string;
+    readonly log: string;
+    readonly store: string;
+    readonly data: string;
+  } {
     const root = `${this.path}/regions/${slug(name)}`;
-    return { root, log: `${root}/log`, store: `${root}/store` };
+    return { root, log: `${root}/log`, store: `${root}/store`, data: this.path };
   }
 
   /** Deletes the directory, once all in it is closed: for state that was ephemeral from the start. */
@@ -79,20 +85,27 @@ export class DataDirectoryError extends Error {
 
 /** A directory keeps this format until it first holds data that needs a later one. */
 const FORMAT_INITIAL = 1;
-/** The latest format. 2: databases and containers may have a model. */
+/** The latest format. 2: databases and containers may have a model, and logs may be trimmed. */
 const FORMAT = 2;
 
+const FORMAT_TRIMMED = 2;
+
+/** Makes releases without checkpoints refuse the directory. Processes may race, each with its own `uuid`. */
+export async function allowTrimming(disk: Disk, path: string, uuid: string): Promise<void> {
+  if ((await checkFormat(disk, path)) < FORMAT_TRIMMED) await writeFormat(disk, path, FORMAT_TRIMMED, uuid);
+}
+
 /** Replaces the format file atomically. */
-async function writeFormat(disk: Disk, path: string, format: number): Promise<void> {
-  await disk.remove(`${path}/format.new`);
-  const file = await disk.open(`${path}/format.new`, 'create');
+async function writeFormat(disk: Disk, path: string, format: number, suffix = 'new'): Promise<void> {
+  await disk.remove(`${path}/format.${suffix}`);
+  const file = await disk.open(`${path}/format.${suffix}`, 'create');
   try {
     await file.write(0, [Buffer.from(`${format}\n`)]);
     await file.sync();
   } finally {
     await file.close();
   }
-  await disk.rename(`${path}/format.new`, `${path}/format`);
+  await disk.rename(`${path}/format.${suffix}`, `${path}/format`);
   await disk.syncDirectory(path);
 }
 

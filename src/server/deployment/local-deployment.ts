@@ -1,6 +1,7 @@
 /** All regions in this process: one local network between them, one set of link conditions. */
+
 import { type Directory, servingRegions } from '../../account/index.ts';
-import type { Deployment, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LinkConditions } from '../../replication/index.ts';
 import {
@@ -214,6 +215,10 @@ export class LocalDeployment implements Deployment {
     const node = this.#member(region).region;
     if (node === undefined) throw new DatabaseError('Conflict', `The region '${region}' is not running.`);
     await node.collect();
+  }
+
+  async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
+    return this.#member(region).region?.storage?.backup(request);
   }
 
   async status(region: string): Promise<RegionStatus | undefined> {

@@ -2,8 +2,9 @@
  * One child process for each region; this one keeps the directory, hands out the faults, and passes the
  * global endpoint on.
  */
+
 import { type Directory, isGone, regionGone, serveDirectory, servingRegions } from '../../account/index.ts';
-import type { Deployment, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -427,6 +428,11 @@ export class ProcessDeployment implements Deployment {
     if (this.faults.isPaused(region))
       throw new DatabaseError('Conflict', `The region '${region}' is paused.`);
     await ask(this.#runningOf(region).control, { kind: 'collect' }, ORDER_TIMEOUT_MS);
+  }
+
+  async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
+    const answer = await ask(this.#runningOf(region).control, { kind: 'backup', request }, ORDER_TIMEOUT_MS);
+    return answer.kind === 'bytes' ? Buffer.from(answer.base64, 'base64') : undefined;
   }
 
   async status(region: string): Promise<RegionStatus | undefined> {

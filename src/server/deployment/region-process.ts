@@ -112,6 +112,10 @@ class RegionProcess {
       case 'collect':
         await this.#region?.region?.collect();
         return { kind: 'done' };
+      case 'backup': {
+        const bytes = await this.#region?.region?.storage?.backup(question.request);
+        return bytes === undefined ? { kind: 'done' } : { kind: 'bytes', base64: bytes.toString('base64') };
+      }
       case 'close':
         await Promise.all([this.#listener?.close(), this.#apiListeners?.close()]);
         await this.#region?.close();

@@ -1,10 +1,10 @@
-import { VersionVector } from '../../causality/index.ts';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { loggerOf } from '../../base/index.ts';
+import { VersionVector } from '../../causality/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
 import { PartitionHost, ViewsForgetfulError } from '../../partition/index.ts';
 import { createLocalNetwork, createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
@@ -68,7 +68,7 @@ test('a region that is admitted while it builds its store anew serves once that 
   let onListen = (): void => undefined;
   const { local } = await openAlone(() => onListen());
   onListen = () => local.admit();
-  const forgetful = new ViewsForgetfulError('the views have forgotten too much', new VersionVector());
+  const forgetful = new ViewsForgetfulError('the views have forgotten too much', 2, new VersionVector());
   vi.spyOn(PartitionHost.prototype, 'collect').mockRejectedValueOnce(forgetful);
   await vi.waitUntil(() => local.isServing, { timeout: 30_000 });
   const engine = local.region?.engine;

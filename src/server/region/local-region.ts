@@ -2,6 +2,7 @@
  * One region inside this process, with its durable state: opened, killed, wiped and opened again while its
  * listener's port stays the same.
  */
+
 import {
   type AccountState,
   type Directory,
@@ -20,8 +21,8 @@ import {
 import { AssertionError, type Logger, type Settings, Slots } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type FileLog, type LogDamagedError, openFileLog } from '../../log/index.ts';
-import { STORE_FORMAT, ViewsForgetfulError } from '../../partition/index.ts';
+import type { LogDamagedError } from '../../log/index.ts';
+import { ViewsForgetfulError } from '../../partition/index.ts';
 import type {
   Disk,
   HttpHandler,
@@ -32,10 +33,10 @@ import type {
   Runtime,
   SpareTime,
 } from '../../runtime/index.ts';
+import { isDiskFull } from '../../runtime/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import {
   destroyLevelStore,
-  openLevelStore,
   type Store,
   StoreDamagedError,
   StoreFailedError,
@@ -43,9 +44,11 @@ import {
 } from '../../store/index.ts';
 import { SerialQueue } from '../deployment/serial-queue.ts';
 import { LogScrub } from '../jobs/log-scrub.ts';
+import { SeedsReadyError } from '../storage/seeder.ts';
 import { openRegion } from './region.ts';
 import { type ApiAddressOf, RegionApis } from './region-apis.ts';
 import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
+import { openRegionDisk, openRegionStore, type RegionDisk } from './region-disk.ts';
 import { wipeRegion } from './region-files.ts';
 import type { Region, RegionAddresses } from './region-interface.ts';
 
@@ -61,7 +64,12 @@ export interface LocalRegionOptions {
   readonly region: string;
   /** What runs the scripts of users; others may use it too. */
   readonly runner: ScriptRunner;
-  readonly paths: { readonly root: string; readonly log: string; readonly store: string };
+  readonly paths: {
+    readonly root: string;
+    readonly log: string;
+    readonly store: string;
+    readonly data?: string;
+  };
   readonly listenAddresses: RegionAddresses;
   readonly addressesOf: (region: string) => RegionAddresses | undefined;
   readonly keys: AccountKeys;
@@ -79,9 +87,8 @@ export interface LocalRegionOptions {
   readonly onFatal: (reason: unknown) => void;
 }
 
-interface Open {
+interface Open extends RegionDisk {
   readonly region: Region;
-  readonly log: FileLog;
   readonly store: Store;
   readonly api: SqlApi;
   readonly apis: RegionApis;
@@ -95,9 +102,6 @@ interface Open {
 /** Over all regions of a process. */
 const CACHE_BYTES = 96 << 20;
 const DIRTY_BYTES = 96 << 20;
-/** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
-const WRITE_BUFFER_BYTES = 48 << 20;
-const WRITE_BUFFER_BYTES_MIN = 16 << 20;
 
 /** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
 const AGAIN_MS = 60_000;
@@ -107,6 +111,8 @@ export class LocalRegion {
   readonly #options: LocalRegionOptions;
   readonly #turns = new SerialQueue();
   #open: Open | undefined;
+  /** The other regions know these, so the region listens there again when it reopens. */
+  #addresses: RegionAddresses | undefined;
   #life = 0;
   #damage: string | undefined;
   #failedAtMs = Number.NEGATIVE_INFINITY;
@@ -174,29 +180,30 @@ export class LocalRegion {
   }
 
   async #begin(rebuild = false): Promise<Open> {
-    const { runtime, disk, paths } = this.#options;
-    const log = await openFileLog({ runtime, disk, directory: paths.log });
+    const { paths } = this.#options;
+    const files = await openRegionDisk(this.#options);
     try {
       if (rebuild) await destroyLevelStore(paths.store);
       try {
-        return await this.#beginOver(log, await this.#openStore());
+        return await this.#beginOver(files, await openRegionStore(this.#options));
       } catch (error) {
         if (!(error instanceof StoreFailedError)) throw error;
         this.#options.logger.warn(
           `region ${this.name}: the store is damaged (${error.message}); building it anew from the log`,
         );
         await destroyLevelStore(paths.store);
-        return await this.#beginOver(log, await this.#openStore());
+        return await this.#beginOver(files, await openRegionStore(this.#options));
       }
     } catch (error) {
       // Left open, its lock would be in the way of the next attempt.
-      await log.close();
+      files.storage.space.stop();
+      await files.log.close();
       throw error;
     }
   }
 
   /** Closes `store` when it fails. */
-  async #beginOver(log: FileLog, store: Store): Promise<Open> {
+  async #beginOver({ log, storage }: RegionDisk, store: Store): Promise<Open> {
     const regionCount = this.#options.regionsInProcess();
     let open: Open | undefined;
     let failure: unknown;
@@ -211,6 +218,8 @@ export class LocalRegion {
         ...this.#options,
         log,
         store,
+        storage,
+        listenAddresses: this.#addresses ?? this.#options.listenAddresses,
         memory: {
           cacheBytesMax: CACHE_BYTES / regionCount,
           dirtyBytesMax: DIRTY_BYTES / regionCount,
@@ -228,7 +237,8 @@ export class LocalRegion {
       const { runtime, disk, paths } = this.#options;
       const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
-      open = { region, log, store, api, apis, scrub, stopTableScrub, waiting: new Slots() };
+      this.#addresses = region.addresses;
+      open = { region, storage, log, store, api, apis, scrub, stopTableScrub, waiting: new Slots() };
       return open;
     } catch (error) {
       await store.close();
@@ -264,30 +274,18 @@ export class LocalRegion {
     return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
   }
 
-  /** The store is only a view: one that cannot be opened is thrown away and made again from the log. */
-  async #openStore(): Promise<Store> {
-    const { disk, paths } = this.#options;
-    const share = Math.floor(WRITE_BUFFER_BYTES / this.#options.regionsInProcess());
-    const writeBufferBytes = Math.max(WRITE_BUFFER_BYTES_MIN, share);
-    const options = { directory: paths.store, formatVersion: STORE_FORMAT, writeBufferBytes };
-    const open = () => disk.makeDirectory(paths.store, 'owner').then(() => openLevelStore(options));
-    try {
-      return await open();
-    } catch (error) {
-      if (!(error instanceof StoreFailedError)) throw error;
-      this.#options.logger.warn(
-        `region ${this.name}: the store cannot be opened (${error.message}); building it anew from the log`,
-      );
-      await destroyLevelStore(paths.store);
-      return open();
-    }
-  }
-
   /** Closes and opens the region: a failed store recovers so, a failed log cannot. */
   #failed(open: Open, reason: unknown): void {
     const damage = this.#damageAmongOthers(reason);
     if (damage !== undefined) {
       this.#goDown(open, damage);
+      return;
+    }
+    const isFull = reason instanceof StoreFailedError && isDiskFull(reason);
+    if (isFull || reason instanceof SeedsReadyError) {
+      // Until there is room, the region serves reads from the store as it is.
+      const room = isFull ? open.storage.space.markFull() : undefined;
+      void Promise.resolve(room).then(() => this.#reopen(open, () => false));
       return;
     }
     const needsRebuild = reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError;
@@ -300,15 +298,21 @@ export class LocalRegion {
       this.#options.onFatal(reason);
       return;
     }
+    this.#reopen(open, () => {
+      const nowMs = this.#options.runtime.monotonicMs();
+      const isAgain = nowMs - this.#failedAtMs < AGAIN_MS;
+      this.#failedAtMs = nowMs;
+      return isAgain || needsRebuild;
+    });
+  }
+
+  #reopen(open: Open, mustRebuild: () => boolean): void {
     open.hasStoreFailed = true;
     const recovery = this.#turns.take(async () => {
       // A failure is often told more than once.
       if (this.#open !== open) return;
-      const nowMs = this.#options.runtime.monotonicMs();
-      const isAgain = nowMs - this.#failedAtMs < AGAIN_MS;
-      this.#failedAtMs = nowMs;
       await this.#abandon(open);
-      this.#open = await this.#begin(isAgain || needsRebuild);
+      this.#open = await this.#begin(mustRebuild());
       // The word may have come while there was no region to hear it.
       if (this.#isAdmitted) this.#open.region.admit();
     });
@@ -431,10 +435,11 @@ export class LocalRegion {
     });
   }
 
-  async #abandon({ region, log, store, apis, waiting, scrub, stopTableScrub }: Open): Promise<void> {
+  async #abandon({ region, storage, log, store, apis, waiting, scrub, stopTableScrub }: Open): Promise<void> {
     this.#open = undefined;
     apis.close();
     scrub.stop();
+    storage.space.stop();
     stopTableScrub();
     // What was paused is gone, and whoever waited for it with it.
     this.#paused?.end();
@@ -454,6 +459,7 @@ export class LocalRegion {
       this.#open = undefined;
       open.apis.close();
       open.scrub.stop();
+      open.storage.space.stop();
       open.stopTableScrub();
       await open.region.close();
       await open.log.close();

@@ -10,6 +10,8 @@ import type { PartitionTable } from '../../partition/index.ts';
 import type { Network, Runtime, SpareTime } from '../../runtime/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import type { Store } from '../../store/index.ts';
+import type { RegionStorage } from '../storage/region-storage.ts';
+import type { StorageOptions } from '../storage/storage-options.ts';
 
 export interface RegionOptions {
   /** Absent: every setting is off. */
@@ -19,6 +21,8 @@ export interface RegionOptions {
   readonly network: Network;
   readonly log: Log;
   readonly store: Store;
+  /** Absent: the region keeps its whole log, and can be neither seeded nor backed up. */
+  readonly storage?: StorageOptions | undefined;
   readonly directory: Directory;
   readonly region: string;
   /** Runs user scripts. The region does not close it. */
@@ -64,6 +68,7 @@ export interface Region {
   readonly engine: Engine;
   /** The host's runtime, with the wall clock corrected to stay close to those of the other regions. */
   readonly runtime: Runtime;
+  readonly storage: Pick<RegionStorage, 'backup'> | undefined;
   readonly partitions: PartitionTable;
   /** The bound addresses, with their actual ports. */
   readonly addresses: RegionAddresses;

@@ -2,6 +2,7 @@
  * One region's node: its partitions over one log and one store, its engine, its replication. Everything that
  * touches the world is handed in, so the simulator opens exactly this.
  */
+
 import {
   type AccountChange,
   type AccountState,
@@ -10,7 +11,6 @@ import {
   hubOf,
   takesWrites,
 } from '../../account/index.ts';
-import type { PartitionStatus } from '../../api/management/index.ts';
 import { assert } from '../../base/index.ts';
 import { HybridClock, type Origin } from '../../causality/index.ts';
 import {
@@ -22,7 +22,6 @@ import {
   numbersOf,
   type Peer,
   serveForwarding,
-  servingPartition,
 } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Partition, PartitionHost, type PartitionTable } from '../../partition/index.ts';
@@ -31,7 +30,9 @@ import type { NetworkListener, Runtime } from '../../runtime/index.ts';
 import { ExpiryRounds } from '../jobs/expiry-rounds.ts';
 import { Merges } from '../jobs/merges.ts';
 import { RANGE_BYTES_MAX, Splits } from '../jobs/splits.ts';
+import { RegionStorage } from '../storage/region-storage.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { partitionStatuses } from './partition-status.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
 import { RegionClock } from './region-clock.ts';
 import type {
@@ -66,6 +67,7 @@ export async function openRegion(options: RegionOptions): Promise<Region> {
 class RegionNode implements Region {
   readonly name: string;
   readonly origin: Origin;
+  readonly storage: RegionStorage | undefined;
   readonly #options: RegionOptions;
   readonly #host: PartitionHost;
   readonly #parts: EngineParts;
@@ -90,7 +92,7 @@ class RegionNode implements Region {
   #isStopped = false;
 
   constructor(options: RegionOptions) {
-    const { log, store, directory, region, onFailed } = options;
+    const { log, directory, region, onFailed } = options;
     this.#options = options;
     this.#isAdmitted = options.awaitsAdmission !== true;
     this.#clock = new RegionClock(options.runtime);
@@ -99,21 +101,8 @@ class RegionNode implements Region {
     this.#hybridClock = new HybridClock(runtime);
     this.name = region;
     this.origin = originOf(directory.state, region);
-    const memory = options.memory ?? MEMORY_DEFAULT;
-    this.#host = new PartitionHost({
-      runtime,
-      spareTime: options.spareTime,
-      log,
-      store,
-      clock: this.#hybridClock,
-      expiryMs: () => this.#clock.peers.earliestMs(),
-      endsByEntry: () => directory.state.consistency.level === 'Strong',
-      mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
-      ...memory,
-      fencing: () => directory.state.fencing,
-      admitWrite: (partition, head) => this.#admitWrite(partition, head),
-      onFailed,
-    });
+    this.storage = options.storage && new RegionStorage(options, options.storage);
+    this.#host = this.#createHost();
     const isAdmitted = () => this.#isAdmitted && this.#replication !== undefined;
     this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
     this.#levels = this.#createLevels();
@@ -159,6 +148,25 @@ class RegionNode implements Region {
     this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
     this.#book = new StabilityTable(this.origin, directory.state);
     this.#neighbours = neighboursOf(directory.state, region);
+  }
+
+  #createHost(): PartitionHost {
+    const { log, store, directory, spareTime, onFailed, memory = MEMORY_DEFAULT } = this.#options;
+    return new PartitionHost({
+      runtime: this.runtime,
+      spareTime,
+      log,
+      store,
+      clock: this.#hybridClock,
+      expiryMs: () => this.#clock.peers.earliestMs(),
+      endsByEntry: () => directory.state.consistency.level === 'Strong',
+      mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
+      ...memory,
+      ...this.storage?.hostOptions,
+      fencing: () => directory.state.fencing,
+      admitWrite: (partition, head) => this.#admitWrite(partition, head),
+      onFailed,
+    });
   }
 
   #createLevels(): Levels {
@@ -210,6 +218,9 @@ class RegionNode implements Region {
   async open(): Promise<void> {
     const { directory, network, listenAddresses } = this.#options;
     try {
+      const { runtime, origin } = this;
+      const replication = () => this.#replication;
+      await this.storage?.open({ runtime, origin, host: this.#host, stableIn: this.#stableIn, replication });
       // First, so that no container is missed that comes or goes while the others are opened.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Until then others report their positions in it.
@@ -273,7 +284,8 @@ class RegionNode implements Region {
       clocks: this.#clock.peers,
       onReport: (partition, origin, vector) =>
         this.#book.observe(partition, origin, directory.state.epoch, vector.clone()),
-      onFailure: onFailed,
+      seeding: this.storage,
+      onFailure: this.storage?.onFailure ?? onFailed,
     });
   }
 
@@ -322,6 +334,7 @@ class RegionNode implements Region {
    */
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
+    this.#options.storage?.space?.demandRoom();
     if (!this.#takeover.allowsWrites)
       throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
     if (this.#levels.kind !== 'bounded') return;
@@ -383,23 +396,17 @@ class RegionNode implements Region {
     return this.#replication?.status().peers.find((peer) => peer.region === region)?.lastHeardMs;
   }
 
+  readonly #stableIn = (partition: Partition) => this.#book.stable(partition.number, partition.vector);
+
   collect(): Promise<void> {
     const isOurs = (origin: Origin) =>
       this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
-    const stableIn = (partition: Partition) => this.#book.stable(partition.number, partition.vector);
     // The directory may already name a newcomer, who has reported nothing yet.
-    return this.#host.collect(stableIn, isOurs, () => this.#book.members);
+    return this.#host.collect(this.#stableIn, isOurs, () => this.#book.members);
   }
 
   status(): NodeStatus {
     const { directory } = this.#options;
-    const partitions: PartitionStatus[] = [];
-    for (const record of Object.values(directory.state.containers)) {
-      for (const range of record.partitions) {
-        const partition = servingPartition(this.#host, range);
-        if (partition !== undefined) partitions.push(this.#partitionStatus(record.rid, range.id, partition));
-      }
-    }
     const isOwing = owesDecisions(directory.state, this.name, this.#host) || !this.#takeover.allowsWrites;
     return {
       region: this.name,
@@ -408,7 +415,8 @@ class RegionNode implements Region {
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
       isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
-      partitions,
+      partitions: partitionStatuses(directory.state, this.#host, this.#replication, this.#levels.lease()),
+      storage: this.storage?.status(),
     };
   }
 
@@ -423,25 +431,8 @@ class RegionNode implements Region {
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
       clockCorrectionMs: this.#clock.peers.correctionMs,
       clockRefusals: this.#hybridClock.refused,
+      storage: this.storage?.status(),
       ...this.#host.memory(),
-    };
-  }
-
-  #partitionStatus(container: string, pkRangeId: string, partition: Partition): PartitionStatus {
-    const { siblings, tombstones, conflicts } = partition.unsettled.counts;
-    const lag = Object.fromEntries(this.#replication?.lag(partition.number) ?? []);
-    return {
-      container,
-      pkRangeId,
-      vector: [...partition.vector.entries()],
-      lsn: partition.durableLsn,
-      applied: partition.flushed.lsn,
-      bytes: partition.applied.itemBytes,
-      siblings,
-      tombstones,
-      conflicts,
-      lag,
-      lease: this.#levels.lease(),
     };
   }
 
@@ -467,12 +458,14 @@ class RegionNode implements Region {
     await this.#stop();
     await this.#replication?.close();
     await this.#host.close();
+    await this.storage?.settled();
   }
 
   async abandon(): Promise<void> {
     await this.#stop();
     this.#replication?.abandon();
     await this.#host.abandon();
+    await this.storage?.settled();
   }
 
   async #stop(): Promise<void> {
@@ -480,6 +473,7 @@ class RegionNode implements Region {
     this.#cancelCollection();
     for (const remove of this.#removals) remove();
     this.#clock.endCheck();
+    this.storage?.stop();
     this.#splits.stop();
     this.#merges.stop();
     this.#takeover.stop();

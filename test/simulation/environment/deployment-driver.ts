@@ -205,7 +205,10 @@ export class DeploymentDriver {
     const onFailed = (reason: unknown) => {
       if (machine.isHalted) return;
       if (this.#failing.has(machine)) this.crash(name);
-      else if (isExpected(driven, reason)) void this.replace(name);
+      else if (reason instanceof Error && reason.name === 'SeedsReadyError') {
+        this.crash(name);
+        void this.start(name);
+      } else if (isExpected(driven, reason)) void this.replace(name);
       else if (reason instanceof ViewsForgetfulError && this.#hasOldDisks) void this.#remember(name);
       else violations.report('the process goes on', `${name} failed: ${textOf(reason)}`);
     };

@@ -1,4 +1,6 @@
 import {
+  type BlobStore,
+  createFileBlobStore,
   createMemoryLog,
   type Log,
   type MemoryLog,
@@ -109,6 +111,8 @@ class DiskMedium implements Medium {
 /** What outlives the processes of all regions, by region. */
 export class Media {
   readonly #options: { readonly random: SeededRandom; readonly hasFileLogs: boolean };
+  /** Apart from the log's disk, since logs in memory have none. */
+  readonly #checkpointDisks = new Map<string, SimulatedDisk>();
   readonly #media = new Map<string, Medium>();
   /** How often crashes met writes that were not synced, by what became of those. */
   readonly counts = new Map<string, number>();
@@ -127,7 +131,20 @@ export class Media {
     return medium;
   }
 
+  checkpointDisk(region: string): SimulatedDisk {
+    const disk =
+      this.#checkpointDisks.get(region) ??
+      DiskMedium.empty(this.#options.random.split(`${region} checkpoints`)).disk;
+    this.#checkpointDisks.set(region, disk);
+    return disk;
+  }
+
+  blobs(region: string, machine: SimulatedMachine): BlobStore {
+    return createFileBlobStore(this.checkpointDisk(region).mount(machine), 'checkpoints');
+  }
+
   crash(region: string): void {
+    this.#checkpointDisks.get(region)?.crash();
     for (const fate of this.of(region).crash()) {
       const name = `unsynced writes ${fate}, ${this.#options.hasFileLogs ? 'file' : 'memory'} log`;
       this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
@@ -137,11 +154,16 @@ export class Media {
   /** Copies what is safe now; what it returns puts that in the place of what the region has. */
   copy(region: string): () => void {
     const copy = this.of(region).copy();
-    return () => void this.#media.set(region, copy);
+    const checkpoints = this.checkpointDisk(region).copy();
+    return () => {
+      this.#media.set(region, copy);
+      this.#checkpointDisks.set(region, checkpoints);
+    };
   }
 
   /** From now on the region has an empty one. */
   lose(region: string): void {
     this.#media.delete(region);
+    this.#checkpointDisks.delete(region);
   }
 }

@@ -38,6 +38,7 @@ import type {
   ItemName,
   RegionUnderTest,
 } from './region-under-test.ts';
+import { SimulatedStorage } from './simulated-storage.ts';
 import type { DeploymentContext } from './simulation.ts';
 import { UnhurriedRunner } from './unhurried-runner.ts';
 
@@ -89,6 +90,7 @@ export async function makeProductDeployment(
   const ranges = new RangeChanges(directory, container);
   const tokens = new ClientTokens(present, () => directory.state.epoch);
   const media = new Media({ random, hasFileLogs: swarm.hasFileLogs });
+  const storage = new SimulatedStorage(media, swarm);
   const roster = new RegionRoster({
     directory,
     machine,
@@ -112,7 +114,7 @@ export async function makeProductDeployment(
       const region = await openRegion({
         runtime: opening,
         network: network.forRegion(opening),
-        log: wrapLog(log),
+        ...storage.mount(name, opening, wrapLog(log)),
         store: wrapStore(store),
         directory: reachedFrom(opening, directory),
         region: name,
@@ -124,6 +126,7 @@ export async function makeProductDeployment(
         onFailed,
       });
       rarePaths.enter(region);
+      storage.enter(region);
       await roster.enter(region, opening);
       const unmount = async () => {
         runner.close();
@@ -131,7 +134,9 @@ export async function makeProductDeployment(
         await store.close();
       };
       const members = swarm.hasPatchShapes ? BOX : {};
-      return wrapRegion(new ProductRegion({ region, cells, tokens, members, unmount, container: present }));
+      return wrapRegion(
+        new ProductRegion({ region, storage, cells, tokens, members, unmount, container: present }),
+      );
     },
     crash(name) {
       roster.leave(name);
@@ -147,6 +152,7 @@ export async function makeProductDeployment(
     relink: (kind) => directory.execute({ kind: 'changeTopology', topology: { kind } }),
     runsOver: (value) => rarePaths.runsOver(value),
     tally: () => new Map([...ranges.tally(), ...tokens.tally(), ...rarePaths.tally(), ...media.counts]),
+    onSeeded: (listener) => storage.onSeeded(listener),
     async wipe(name) {
       media.lose(name);
       if (planted.keepsOrigins === true || findRegion(directory.state, name) === undefined) return;
@@ -237,6 +243,7 @@ interface VersionRow {
 class ProductRegion implements RegionUnderTest {
   readonly origin: number;
   readonly #region: Region;
+  readonly #storage: SimulatedStorage;
   readonly #container: () => ContainerRecord;
   readonly #cells: readonly Cell[];
   readonly #tokens: ClientTokens;
@@ -247,6 +254,7 @@ class ProductRegion implements RegionUnderTest {
 
   constructor(parts: {
     readonly region: Region;
+    readonly storage: SimulatedStorage;
     /** As it is now. */
     readonly container: () => ContainerRecord;
     readonly cells: readonly Cell[];
@@ -257,6 +265,7 @@ class ProductRegion implements RegionUnderTest {
   }) {
     this.origin = parts.region.origin;
     this.#region = parts.region;
+    this.#storage = parts.storage;
     this.#container = parts.container;
     this.#cells = parts.cells;
     this.#tokens = parts.tokens;
@@ -409,7 +418,7 @@ class ProductRegion implements RegionUnderTest {
       tail: () => partition.tail(),
       // A range tells of what is in it; what it was split from told more.
       read: async (fromLsn, bytesMax) => {
-        const entries = await partition.read(fromLsn, bytesMax);
+        const entries = await this.#storage.read(partition, fromLsn, bytesMax);
         return entries.map((bytes) => withoutOthers(bytes, (key) => cell.holds(key)));
       },
       lookup: (key) => partition.lookup(key),

@@ -121,6 +121,8 @@ export interface RegionPower {
  * crashes and restarts regions through this face and knows nothing else of them.
  */
 export interface DeploymentUnderTest {
+  /** Tells when a checkpoint of another region replaces a region's log, whose order may differ. */
+  onSeeded?(listener: (region: string) => void): void;
   /** All that there are now; where only one writes it is the first. */
   readonly regions: readonly string[];
   /** Whether clients are told of the region; they are of all unless given. */

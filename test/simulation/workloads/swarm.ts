@@ -140,6 +140,8 @@ export interface Swarm {
   readonly memory: 'tight' | 'ample';
   /** Real log files on a simulated disk, which costs time; else logs in memory. */
   readonly hasFileLogs: boolean;
+  /** Growth of a log between two checkpoints; 0: regions keep their whole logs. */
+  readonly checkpointBytes: number;
   /** Of the container: decides how many physical partitions it has. */
   readonly throughput: number;
   /** Clients in each region. */
@@ -290,6 +292,7 @@ function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
     topology: random.pick(TOPOLOGIES),
     conflictPath: random.pick(['/_ts', '/priority']),
     hasFileLogs,
+    checkpointBytes: random.split('checkpoints').pick([0, 2_000, 20_000]),
     throughput: random.pick([400, 400, 15_000, 25_000]),
     clients,
     requests,

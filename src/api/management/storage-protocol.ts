@@ -1,0 +1,62 @@
+/** What the management listener tells about storage, and what a backup asks of it. */
+import type { AccountHistory } from '../../account/index.ts';
+import type { Origin } from '../../causality/index.ts';
+
+export interface SeedingProgress {
+  readonly copiedBytes: number;
+  /** Of the checkpoints that were offered so far. */
+  readonly totalBytes: number;
+}
+
+export interface StorageStatus {
+  readonly checkpointBytes: number;
+  /** The regions that lack entries which could otherwise be trimmed. */
+  readonly trimHeldBy: readonly string[];
+  /** Whether entries are kept until a running backup has copied them. */
+  readonly hasBackup: boolean;
+  readonly isDiskFull: boolean;
+  /** Undefined unless the region is copying checkpoints from others. */
+  readonly seeding: SeedingProgress | undefined;
+}
+
+/** What a backup asks. LSNs count a partition's own entries, without those of its ancestors. */
+export type BackupQuery =
+  /** Gives a BackupListing as JSON. `tails` and `revision` say what the backup has stored. */
+  | { readonly kind: 'list'; readonly tails: Readonly<Record<number, number>>; readonly revision: number }
+  /** Gives log entries, each after its length. */
+  | { readonly kind: 'entries'; readonly partition: number; readonly fromLsn: number }
+  /** Gives a piece of a checkpoint, or nothing if the checkpoint is gone. */
+  | { readonly kind: 'checkpoint'; readonly name: string; readonly offset: number }
+  /** Ends the backup's hold on the log. */
+  | { readonly kind: 'release' };
+
+export type BackupRequest = BackupQuery & {
+  /** Names the backup: letters and digits. */
+  readonly id: string;
+  /** Of the region whose log is copied, since each region has its own order; 0 before the first listing. */
+  readonly origin: Origin;
+};
+
+export interface ListedCheckpoint {
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+/** What one region holds at one moment. */
+export interface RegionListing {
+  readonly logs: readonly { readonly partition: number; readonly head: number; readonly tail: number }[];
+  /** The checkpoints at which trimmed logs begin. */
+  readonly bases: readonly ListedCheckpoint[];
+  readonly newest: readonly ListedCheckpoint[];
+}
+
+export interface BackupListing extends RegionListing {
+  /** Tells this account from all others. */
+  readonly fingerprint: string;
+  readonly origin: Origin;
+  /** The logs have every write that was acknowledged before this Unix millisecond, except in `unreached`. */
+  readonly atMs: number;
+  /** The regions that may have acknowledged writes which the listed logs lack. */
+  readonly unreached: readonly string[];
+  readonly account: AccountHistory;
+}

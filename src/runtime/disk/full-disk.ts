@@ -1,0 +1,40 @@
+import type { Disk, DiskFile } from './disk.ts';
+
+/** Whether an error, or its cause, says that the disk is full. LevelDB gives only the system's text. */
+export function isDiskFull(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  if ('code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT')) return true;
+  return /No space left on device|quota exceeded/.test(error.message) || isDiskFull(error.cause);
+}
+
+/**
+ * A disk that repeats what fails for lack of space. `onFull` resolves when to try again, or returns undefined
+ * to give up. A failed sync is never repeated, since the kernel may have dropped the pages.
+ */
+export function retryWhenFull(disk: Disk, onFull: () => Promise<void> | undefined): Disk {
+  const retry = <T>(attempt: () => Promise<T>): Promise<T> =>
+    attempt().catch((error: unknown) => {
+      const room = isDiskFull(error) ? onFull() : undefined;
+      if (room === undefined) throw error;
+      return room.then(() => retry(attempt));
+    });
+  const wrap = (file: DiskFile): DiskFile => ({
+    write: (position, chunks) => retry(() => file.write(position, chunks)),
+    writeDurably: (position, bytes) => retry(() => file.writeDurably(position, bytes)),
+    truncate: (length) => retry(() => file.truncate(length)),
+    read: (position, length) => file.read(position, length),
+    sync: () => file.sync(),
+    size: () => file.size(),
+    close: () => file.close(),
+  });
+  return {
+    open: (path, mode, readers) => retry(() => disk.open(path, mode, readers)).then(wrap),
+    rename: (from, to) => retry(() => disk.rename(from, to)),
+    list: (directory) => disk.list(directory),
+    makeDirectory: (directory, readers) => disk.makeDirectory(directory, readers),
+    remove: (path) => disk.remove(path),
+    removeTree: (directory) => disk.removeTree(directory),
+    syncDirectory: (directory) => disk.syncDirectory(directory),
+    lock: (path) => disk.lock(path),
+  };
+}

@@ -1,0 +1,45 @@
+import type { BackupRequest, RegionListing } from '../../api/management/index.ts';
+import { ByteWriter } from '../../base/index.ts';
+import { numbersOf } from '../../engine/index.ts';
+import type { Checkpoint } from '../../partition/index.ts';
+import type { BackupHold } from './backup-hold.ts';
+import { PIECE_BYTES, type SeedSource } from './seed-source.ts';
+import type { StorageContext } from './storage-options.ts';
+import type { Trimmer } from './trimmer.ts';
+
+/** A region's answer to one request of a backup; see BackupRequest. */
+export async function answerBackup(
+  context: StorageContext,
+  {
+    hold,
+    source,
+    trimmer,
+  }: { readonly trimmer: Trimmer; readonly hold: BackupHold; readonly source: SeedSource },
+  request: BackupRequest,
+): Promise<Buffer> {
+  if (request.kind === 'release') {
+    await hold.release(request.id);
+    return Buffer.alloc(0);
+  }
+  await hold.renew(request.id, request.kind === 'list' ? request : undefined);
+  if (request.kind === 'list') return Buffer.from(JSON.stringify(listingOf(context, trimmer)));
+  if (request.kind === 'checkpoint') return source.read(request.name, request.offset);
+  const writer = new ByteWriter(4096);
+  for (const entry of await context.log.read(request.partition, request.fromLsn, PIECE_BYTES))
+    writer.bytes(entry);
+  return writer.take();
+}
+
+function listingOf({ directory, log, host }: StorageContext, { deleted }: Trimmer): RegionListing {
+  const listed = Object.values(directory.state.containers).flatMap((container) => [...numbersOf(container)]);
+  const numbers = [...new Set([...listed, ...deleted.keys(), ...log.partitions()])];
+  const describe = ({ name, sizeBytes }: Checkpoint) => ({ name, sizeBytes });
+  const histories = numbers.flatMap((number) => host.get(number)?.history ?? []);
+  return {
+    logs: numbers.map((partition) => ({ partition, head: log.head(partition), tail: log.tail(partition) })),
+    bases: histories
+      .flatMap((history) => (history.base.lsn > 0 ? history.checkpoints().slice(0, 1) : []))
+      .map(describe),
+    newest: histories.flatMap((history) => history.checkpoints().slice(-1)).map(describe),
+  };
+}

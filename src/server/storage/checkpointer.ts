@@ -1,0 +1,88 @@
+import { type Partition, writeCheckpoint } from '../../partition/index.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
+import { SerialQueue } from '../deployment/serial-queue.ts';
+import type { StorageContext } from './storage-options.ts';
+
+/**
+ * Decides when checkpoints are written. All partitions share the log's segments, so one idle partition could
+ * pin them all: checkpoints are therefore written in rounds, for every partition that has changed. A round
+ * begins when the log has grown by as much as the round will write, which bounds write amplification.
+ */
+export class Checkpointer {
+  readonly #context: StorageContext;
+  readonly #queue = new SerialQueue();
+  readonly #scheduler: CooperativeScheduler;
+  readonly #counted = new WeakMap<Partition, number>();
+  /** Bytes of log that no round has paid for yet. */
+  #growth: number;
+
+  constructor(context: StorageContext) {
+    this.#context = context;
+    this.#scheduler = new CooperativeScheduler(context.runtime);
+    this.#growth = context.initialLogBytes ?? 0;
+  }
+
+  /** Makes a round due, because a checkpoint was lost. */
+  hurry(): void {
+    this.#growth = Number.POSITIVE_INFINITY;
+  }
+
+  /** Runs a round if one is due. `afterEach` can free space between two checkpoints. */
+  async tick(afterEach: (partition: Partition) => Promise<void>): Promise<void> {
+    const { host, checkpointBytes, isStopped, warn } = this.#context;
+    const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
+    for (const partition of partitions) {
+      const { appendedBytes } = partition.history.log;
+      this.#growth += appendedBytes - (this.#counted.get(partition) ?? 0);
+      this.#counted.set(partition, appendedBytes);
+    }
+    if (this.#growth < checkpointBytes) return;
+    const changed = partitions.filter((partition) => this.#hasChanged(partition));
+    const cost = Math.max(
+      checkpointBytes,
+      changed.reduce((sum, partition) => sum + this.#cost(partition), 0),
+    );
+    if (this.#growth < cost) return;
+    for (const partition of changed) {
+      if (isStopped()) return;
+      if (await this.write(partition)) await afterEach(partition);
+      else warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
+    }
+    // What remains of a long log pays for the second round, which it takes to trim that log.
+    this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, 2 * cost);
+  }
+
+  /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */
+  #hasChanged({ number, durableLsn }: Partition): boolean {
+    return (this.#context.catalog.of(number).at(-2)?.position.lsn ?? 0) < durableLsn;
+  }
+
+  /** New items do not count: a log that only inserts would otherwise never pay for a round. */
+  #cost({ number, applied }: Partition): number {
+    const last = this.#context.catalog.of(number).at(-1);
+    return Math.min(last?.position.itemBytes ?? 0, applied.itemBytes);
+  }
+
+  /** Checkpoints what the partition has applied by now. False when the disk has no room for that. */
+  write(partition: Partition): Promise<boolean> {
+    const { host, space, stableIn, isStopped } = this.#context;
+    return this.#queue.take(async () => {
+      if (partition.isEnded || isStopped()) return true;
+      // Keys and indexes take about half as much again as the items.
+      if (space?.hasRoomFor(1.5 * partition.applied.itemBytes) === false) return false;
+      try {
+        const stable = stableIn(partition);
+        await host.flush(partition);
+        await writeCheckpoint({ ...this.#context, partition, stable, turn: this.#scheduler.begin() });
+      } catch (error) {
+        if (!partition.isEnded) throw error;
+      }
+      return true;
+    });
+  }
+
+  /** Resolves when no checkpoint is being written. */
+  settled(): Promise<void> {
+    return this.#queue.take(async () => undefined);
+  }
+}

@@ -1,0 +1,151 @@
+import type { SeedingProgress } from '../../api/management/index.ts';
+import { BlobWriter, type PartitionNumber, verifyBlocks } from '../../log/index.ts';
+import { parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
+import { TransferClient, TransferError } from '../../replication/index.ts';
+import { type Network, sleep } from '../../runtime/index.ts';
+import { type Offer, PIECE_BYTES, type SeedRequest } from './seed-source.ts';
+import type { StorageContext } from './storage-options.ts';
+
+/** Not a failure: the region has copied checkpoints, and installs them when it is opened again. */
+export class SeedsReadyError extends Error {
+  override name = 'SeedsReadyError';
+}
+
+const PARALLEL_PARTITIONS = 8;
+const PIECES_IN_FLIGHT = 8;
+const POLL_MS = 50;
+
+/** Copies checkpoints of the partitions for which another region's log no longer reaches back far enough. */
+export class Seeder {
+  readonly #context: StorageContext;
+  readonly #network: Network;
+  /** By partition: the addresses of the regions that could not serve it from their logs. */
+  readonly #wanted = new Map<PartitionNumber, Set<string>>();
+  readonly #progress = new Map<PartitionNumber, SeedingProgress>();
+  readonly #clients = new Set<TransferClient>();
+  readonly #seeded = new Set<PartitionNumber>();
+
+  constructor(context: StorageContext, network: Network) {
+    this.#context = context;
+    this.#network = network;
+  }
+
+  want(partition: PartitionNumber, address: string): void {
+    this.#wanted.set(partition, (this.#wanted.get(partition) ?? new Set<string>()).add(address));
+  }
+
+  get isDue(): boolean {
+    return this.#wanted.size > 0;
+  }
+
+  /** Undefined when nothing is being copied. */
+  get progress(): SeedingProgress | undefined {
+    if (this.#progress.size === 0) return undefined;
+    return [...this.#progress.values()].reduce((sum, one) => ({
+      copiedBytes: sum.copiedBytes + one.copiedBytes,
+      totalBytes: sum.totalBytes + one.totalBytes,
+    }));
+  }
+
+  /** Tries every wanted partition once; whether any seed is ready to be installed. */
+  async run(): Promise<boolean> {
+    // The workers share one iterator, which also reaches the partitions that are wanted meanwhile.
+    const queue = this.#wanted.entries();
+    const work = async () => {
+      for (const [partition, addresses] of queue) {
+        for (const address of addresses)
+          if (!this.#seeded.has(partition)) await this.#seed(partition, address);
+      }
+    };
+    const outcomes = await Promise.allSettled(Array.from({ length: PARALLEL_PARTITIONS }, work));
+    this.#wanted.clear();
+    if (this.#seeded.size > 0) return true;
+    this.#progress.clear();
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+    return false;
+  }
+
+  stop(): void {
+    for (const client of this.#clients) client.close();
+  }
+
+  /** Deletes unfinished copies: all, or those of one partition except `kept`. */
+  async removeDownloads(partition?: PartitionNumber, kept?: string): Promise<void> {
+    for (const name of await this.#downloads(partition))
+      if (name !== kept) await this.#context.blobs.remove(name);
+  }
+
+  async #downloads(partition: PartitionNumber | undefined): Promise<string[]> {
+    return (await this.#context.blobs.list()).filter((name) => {
+      const parts = parseCheckpointName(name);
+      return parts?.stage === 'download' && parts.partition === (partition ?? parts.partition);
+    });
+  }
+
+  async #seed(partition: PartitionNumber, address: string): Promise<void> {
+    if (this.#context.isStopped()) return;
+    const client = new TransferClient<SeedRequest>(this.#context.runtime, this.#network, address);
+    this.#clients.add(client);
+    try {
+      const offer = await this.#negotiate(client, partition);
+      if (offer.kind === 'checkpoint') await this.#download(client, partition, offer);
+    } catch (error) {
+      // The next attempt resumes the copy.
+      if (!(error instanceof TransferError)) throw error;
+    } finally {
+      client.close();
+      this.#clients.delete(client);
+    }
+  }
+
+  async #negotiate(client: TransferClient<SeedRequest>, partition: PartitionNumber): Promise<Offer> {
+    const { runtime, directory, host, origin } = this.#context;
+    const [begun = ''] = await this.#downloads(partition);
+    const resumes = parseCheckpointName(begun)?.id;
+    for (;;) {
+      const has = host.get(partition)?.applied.vector;
+      if (has === undefined) return { kind: 'none' };
+      const { epoch } = directory.state;
+      const answer = await client.ask({
+        kind: 'offer',
+        partition,
+        origin,
+        epoch,
+        vector: [...has.entries()],
+        resumes,
+      });
+      const offer = JSON.parse(answer.toString()) as Offer;
+      if (offer.kind !== 'wait') return offer;
+      await sleep(runtime, POLL_MS);
+    }
+  }
+
+  async #download(
+    client: TransferClient<SeedRequest>,
+    partition: PartitionNumber,
+    { name, sizeBytes }: Extract<Offer, { kind: 'checkpoint' }>,
+  ): Promise<void> {
+    const { blobs, beforeTrim } = this.#context;
+    const download = renamedCheckpoint(name, { partition, stage: 'download' });
+    await this.removeDownloads(partition, download);
+    const writer = new BlobWriter(
+      blobs,
+      download,
+      (await verifyBlocks(blobs, download, sizeBytes)).intactBytes,
+    );
+    const pieces: Promise<Buffer>[] = [];
+    for (let offset = writer.size; writer.size < sizeBytes; ) {
+      for (; offset < sizeBytes && pieces.length < PIECES_IN_FLIGHT; offset += PIECE_BYTES) {
+        pieces.push(client.ask({ kind: 'read', name, offset }));
+      }
+      const piece = await pieces.shift();
+      if (piece?.length !== Math.min(PIECE_BYTES, sizeBytes - writer.size)) return;
+      await writer.append(piece);
+      this.#progress.set(partition, { copiedBytes: writer.size, totalBytes: sizeBytes });
+    }
+    await writer.sync();
+    await beforeTrim?.();
+    await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
+    this.#seeded.add(partition);
+  }
+}

@@ -1,0 +1,36 @@
+import type { Directory } from '../../account/index.ts';
+import type { Origin, VersionVector } from '../../causality/index.ts';
+import type { BlobStore, Log, PartitionNumber } from '../../log/index.ts';
+import type { CheckpointCatalog, Partition, PartitionHost } from '../../partition/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { Store } from '../../store/index.ts';
+import type { DiskSpace } from './disk-space.ts';
+
+/** What a region needs for checkpoints, and so for trimming, seeding and backups. */
+export interface StorageOptions {
+  readonly blobs: BlobStore;
+  /** The least growth of the log between two rounds of checkpoints. */
+  readonly checkpointBytes: number;
+  /** The size of the log that earlier processes left. */
+  readonly initialLogBytes?: number;
+  /** Awaited before the log loses entries, from when on earlier releases cannot read the directory. */
+  readonly beforeTrim?: () => Promise<void>;
+  readonly space?: DiskSpace;
+}
+
+/** The parts of an open region that its storage jobs share. */
+export interface StorageContext extends StorageOptions {
+  readonly runtime: Runtime;
+  readonly directory: Pick<Directory, 'state'>;
+  readonly origin: Origin;
+  readonly log: Log;
+  readonly store: Store;
+  readonly host: PartitionHost;
+  readonly catalog: CheckpointCatalog;
+  /** The causally stable writes: every region has them. */
+  readonly stableIn: (partition: Partition) => VersionVector;
+  /** What the other regions have reported to hold. */
+  readonly reports: (partition: PartitionNumber) => ReadonlyMap<Origin, VersionVector> | undefined;
+  readonly warn: (line: string) => void;
+  readonly isStopped: () => boolean;
+}

@@ -1,0 +1,9 @@
+export function wrapped<T extends object>(subject: T, replaced: Partial<T>): T {
+  return new Proxy(subject, {
+    get: (_, name) => {
+      if (name in replaced) return Reflect.get(replaced, name);
+      const value: unknown = Reflect.get(subject, name, subject);
+      return typeof value === 'function' ? value.bind(subject) : value;
+    },
+  });
+}

@@ -1,0 +1,85 @@
+import { assert } from '../../../src/base/index.ts';
+import type { Log } from '../../../src/log/index.ts';
+import { type Partition, parseCheckpointName } from '../../../src/partition/index.ts';
+import type { Region, RegionOptions } from '../../../src/server/index.ts';
+import { wrapped } from '../../kit/wrapped.ts';
+import type { Swarm } from '../workloads/swarm.ts';
+import type { Media } from './media.ts';
+import type { SimulatedMachine } from './simulated-runtime.ts';
+
+/**
+ * Gives regions their checkpoint storage. The checkers judge a region by its whole log, so this keeps the
+ * entries that each checkpoint stands for. The product never sees them.
+ */
+export class SimulatedStorage {
+  readonly #media: Media;
+  readonly #swarm: Swarm;
+  readonly #regions = new Map<string, Region>();
+  /** By checkpoint id. */
+  readonly #entries = new Map<string | undefined, Uint8Array[]>();
+  #onSeeded: (region: string) => void = () => undefined;
+
+  constructor(media: Media, swarm: Swarm) {
+    this.#media = media;
+    this.#swarm = swarm;
+  }
+
+  onSeeded(listener: (region: string) => void): void {
+    this.#onSeeded = listener;
+  }
+
+  enter(region: Region): void {
+    this.#regions.set(region.name, region);
+  }
+
+  mount(region: string, machine: SimulatedMachine, log: Log): Pick<RegionOptions, 'log' | 'storage'> {
+    const { checkpointBytes } = this.#swarm;
+    if (checkpointBytes === 0) return { log };
+    const blobs = this.#media.blobs(region, machine);
+    const rename = async (from: string, to: string) => {
+      if (from.endsWith('.writing')) await this.#record(region, from);
+      await blobs.rename(from, to);
+    };
+    const trim: Log['trim'] = (partition, lsn) => {
+      if (lsn >= log.head(partition)) this.#count('logs trimmed');
+      return log.trim(partition, lsn);
+    };
+    const startAt: Log['startAt'] = (partition, lsn) => {
+      this.#count('partitions seeded');
+      this.#onSeeded(region);
+      return log.startAt(partition, lsn);
+    };
+    return {
+      log: wrapped(log, { trim, startAt }),
+      storage: { blobs: { ...blobs, rename }, checkpointBytes },
+    };
+  }
+
+  async #record(region: string, name: string): Promise<void> {
+    const { partition: number = 0, lsn = 0, id } = parseCheckpointName(name) ?? {};
+    const partition = this.#regions.get(region)?.partitions.get(number) as Partition | undefined;
+    if (partition === undefined) throw new RangeError('the partition was split meanwhile');
+    const entries: Uint8Array[] = [];
+    while (entries.length < lsn) entries.push(...(await this.read(partition, entries.length + 1, 1 << 20)));
+    this.#entries.set(id, entries.slice(0, lsn));
+    this.#count('checkpoints written');
+  }
+
+  /** As Partition.read, of a log that was never trimmed. */
+  async read(partition: Partition, fromLsn: number, bytesMax: number): Promise<Uint8Array[]> {
+    try {
+      return await partition.read(fromLsn, bytesMax);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      if (partition.isEnded) return [];
+      const [base] = partition.history.checkpoints();
+      const entries = this.#entries.get(parseCheckpointName(base?.name ?? '')?.id);
+      assert(entries !== undefined, 'a trimmed log begins at a checkpoint');
+      return entries.slice(fromLsn - 1);
+    }
+  }
+
+  #count(name: string): void {
+    this.#media.counts.set(name, (this.#media.counts.get(name) ?? 0) + 1);
+  }
+}
