@@ -3,9 +3,6 @@ import { createRequire } from 'node:module';
 import { CLIENT_OPTIONS, describeOptions, EXPLAIN_OPTIONS, OPTIONS } from '../config/index.ts';
 import { messageOf, type Terminal } from './terminal.ts';
 
-/** Promised by INTERFACE.md, and not written yet: said clearly, rather than "unknown command". */
-const LATER = ['backup', 'restore'];
-
 const HELP = `orrery: a globally distributed, multi-master database with the protocols of Azure Cosmos DB
 
 orrery start [flags]      run a server
@@ -24,6 +21,9 @@ orrery split DATABASE/CONTAINER [--range ID] [flags]
                           split a range of a container, the largest unless told which
 orrery merge DATABASE/CONTAINER [--range ID] [flags]
                           merge a range with the one above it, the two smallest unless told which
+orrery backup --to DIR [--continuous]
+orrery restore --from DIR [--at TIME] --data NEW
+                          back up a running server, or restore it to any moment; see orrery backup --help
 orrery --help | --version
 
 Flags of start (a flag beats its variable):
@@ -47,6 +47,8 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 const DATA_COMMANDS = new Map([
   ['query', async () => (await import('./data/query-command.ts')).query],
   ['import', async () => (await import('./data/import-command.ts')).importItems],
+  ['backup', async () => (await import('./backup-commands.ts')).backup],
+  ['restore', async () => (await import('./backup-commands.ts')).restore],
   ['export', async () => (await import('./data/export-command.ts')).exportItems],
 ]);
 
@@ -84,8 +86,7 @@ async function run(command: string | undefined, argv: readonly string[]): Promis
   if (command === 'regions') return (await import('./region-command.ts')).regions(argv, terminal);
   if (command === 'failover') return (await import('./region-command.ts')).failover(argv, terminal);
   if (command === 'explain') return (await import('./explain-command.ts')).explain(argv, terminal);
-  if (LATER.includes(command)) terminal.err(`orrery: ${command} is not available in this version`);
-  else terminal.err(`orrery: unknown command '${command}'; see orrery --help`);
+  terminal.err(`orrery: unknown command '${command}'; see orrery --help`);
   return 2;
 }
 

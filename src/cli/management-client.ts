@@ -26,19 +26,10 @@ export async function askManagement(
   path: string,
   body?: unknown,
 ): Promise<ManagementResult> {
-  let response: Response;
-  let text: string;
-  try {
-    response = await fetch(base + path, {
-      method,
-      ...(body === undefined
-        ? {}
-        : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
-    });
-    text = await response.text();
-  } catch (error) {
-    throw new ManagementError(`no server answers at ${base} (${reasonOf(error)}); is it running there?`);
-  }
+  const content =
+    body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
+  const response = await fetchManagement(base, path, { method, ...content });
+  const text = response.bytes.toString();
   if (text === '') return { status: response.status, body: undefined };
   try {
     return { status: response.status, body: JSON.parse(text) };
@@ -59,6 +50,20 @@ export async function demandManagement(
   const said = answer.body as { message?: unknown } | undefined;
   const detail = typeof said?.message === 'string' ? said.message : JSON.stringify(answer.body ?? {});
   throw new ManagementError(`the server answered ${answer.status}: ${detail}`, answer.status);
+}
+
+/** As `askManagement`, for a response that need not be JSON. */
+export async function fetchManagement(
+  base: string,
+  path: string,
+  request: RequestInit,
+): Promise<{ readonly status: number; readonly bytes: Buffer }> {
+  try {
+    const response = await fetch(base + path, request);
+    return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
+  } catch (error) {
+    throw new ManagementError(`no server answers at ${base} (${reasonOf(error)}); is it running there?`);
+  }
 }
 
 /** `fetch` wraps what happened: the cause names it. */

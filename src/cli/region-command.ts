@@ -1,6 +1,7 @@
 import type { OptionTable, Values } from '../config/index.ts';
-import { CLIENT_OPTIONS, describeOptions, environment, readFlags } from '../config/index.ts';
+import { CLIENT_OPTIONS, describeOptions, environment, managementUrl, readFlags } from '../config/index.ts';
 import { carryOut, type Order } from './order.ts';
+import { followSeeding } from './storage-status.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
 const REGION_OPTIONS = {
@@ -71,7 +72,9 @@ async function run(
     refuse(terminal, values.json, found);
     return 2;
   }
-  return carryOut(order, values, terminal);
+  const outcome = carryOut(order, values, terminal);
+  const showsProgress = order.path === '/regions/add' && !values.json;
+  return showsProgress ? followSeeding(managementUrl(values), outcome, terminal) : outcome;
 }
 
 function readRegionsOrder(

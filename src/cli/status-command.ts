@@ -1,6 +1,7 @@
 import { CLIENT_OPTIONS, environment, managementUrl, readFlags } from '../config/index.ts';
 import { askManagement, demandManagement, ManagementError } from './management-client.ts';
 import { describeList, type Listed } from './region-command.ts';
+import { describeStorage, readStorage } from './storage-status.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
 
 /** A line of `/replication`, as far as `status` looks at it. */
@@ -28,14 +29,23 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     const regions = (await demandManagement(base, 'GET', '/regions')) as Listed[];
     // A server of an earlier version answers 404.
     const { containers = [] } = Object((await askManagement(base, 'GET', '/overview')).body);
+    const storage = await readStorage(base);
     if (values.json)
       terminal.out(
-        JSON.stringify({ ready: ready.status === 200, reason: ready.body, replication, regions, containers }),
+        JSON.stringify({
+          ready: ready.status === 200,
+          reason: ready.body,
+          replication,
+          regions,
+          containers,
+          storage,
+        }),
       );
     else {
       terminal.out(ready.status === 200 ? 'ready' : `not ready: ${JSON.stringify(ready.body)}`);
       for (const line of describeReplication(linesOf(replication))) terminal.out(line);
       terminal.out(section('Regions', describeList(regions)));
+      if (storage.length > 0) terminal.out(section('Storage', describeStorage(storage)));
       terminal.out(section('Containers', describeContainers(containers)));
     }
     return ready.status === 200 ? 0 : 1;

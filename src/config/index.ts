@@ -1,6 +1,7 @@
 /** Configuration: the option tables, parsed once. The only module that reads environment variables. */
 
 export type { ApiPort } from './api-options.ts';
+export { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
 export { DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS } from './data-options.ts';
 export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';

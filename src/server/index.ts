@@ -1,5 +1,11 @@
 /** The composition root. */
 
+export { signBackupRequest } from '../api/management/index.ts';
+export { BackupError } from './backup/backup-catalog.ts';
+export { type BackupProgress, backUpToFolder, restoreFromFolder } from './backup/backup-folders.ts';
+export { serveBackup } from './backup/backup-service.ts';
+export { type BackupSummary, BackupWriter } from './backup/backup-writer.ts';
+export { planRestore, restoreRegion } from './backup/restore.ts';
 export { DataDirectoryError } from './deployment/data-directory.ts';
 export { RegionChanges, type RegionHosts } from './deployment/region-changes.ts';
 export { runRegionProcess } from './deployment/region-process.ts';

@@ -9,9 +9,11 @@ import {
   initialAccountState,
   openEmbeddedDirectory,
 } from '../account/index.ts';
+import type { BackupEndpoint } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
+import type { Log } from '../log/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -21,6 +23,7 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
+import { serveBackup } from './backup/backup-service.ts';
 import { DataDirectory } from './deployment/data-directory.ts';
 import { latencyOf } from './deployment/latency.ts';
 import { LocalDeployment } from './deployment/local-deployment.ts';
@@ -95,7 +98,8 @@ class Server {
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
     const { port, isolation, allowFaults } = this.#options;
-    const directory = await this.#openDirectory();
+    const accountLog = await data.openAccount(runtime);
+    const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
     const { logger, seed } = this.#around.terminal;
     const storage = { disk, directory: data.tls, nowMs: runtime.nowMs(), logger };
@@ -122,10 +126,14 @@ class Server {
       await seed(this.#url(globalPort));
       await awaitConvergence({ runtime, deployment });
     }
+    const backup: BackupEndpoint = {
+      keys: () => [this.#options.key],
+      serve: (request) => serveBackup({ runtime, deployment, accountLog }, request),
+    };
     const management = await this.#listen(
       port === 0 ? 0 : port + MANAGEMENT_OFFSET,
       tls,
-      createManagementApi({ runtime, deployment, allowFaults, globalPort, endpoints }),
+      createManagementApi({ runtime, deployment, allowFaults, globalPort, endpoints, backup }),
     );
     this.#isReady = true;
     return {
@@ -264,9 +272,8 @@ class Server {
     return this.#options.port === 0 ? undefined : MANAGEMENT_OFFSET - 1;
   }
 
-  async #openDirectory(): Promise<Directory> {
+  async #openDirectory(log: Log): Promise<Directory> {
     const { runtime, data } = this.#around;
-    const log = await data.openAccount(runtime);
     this.#closers.push(() => log.close());
     const directory = await openEmbeddedDirectory({
       raiseFormat: () => data.raiseFormat(2),

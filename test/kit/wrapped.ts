@@ -1,3 +1,6 @@
+/**
+ * `subject` with some methods replaced; the others still run on the object itself, private fields and all.
+ */
 export function wrapped<T extends object>(subject: T, replaced: Partial<T>): T {
   return new Proxy(subject, {
     get: (_, name) => {

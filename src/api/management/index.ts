@@ -1,5 +1,6 @@
 /** The management API: status, metrics, regions, ranges and fault injection. */
 
+export { type BackupEndpoint, signBackupRequest } from './backup-route.ts';
 export type {
   ClockFault,
   Deployment,

@@ -1,4 +1,5 @@
 /** The management listener: health, replication status, and (when allowed) the fault interface. */
+
 import { applyCommand, hubOf, servingRegions } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -10,6 +11,7 @@ import {
   sleep,
 } from '../../runtime/index.ts';
 import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
+import { type BackupEndpoint, backupRoute } from './backup-route.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
 import { metricsText } from './metrics-text.ts';
@@ -21,6 +23,7 @@ export interface ManagementOptions {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly allowFaults: boolean;
+  readonly backup?: BackupEndpoint;
   /** The port of the SQL API's global endpoint on the same host. */
   readonly globalPort?: number;
   /** The body of `GET /apis`: `endpoint`, `apis` and `regions` of the ready line, as they are now. */
@@ -57,6 +60,7 @@ const ROUTES: readonly Route[] = [
     run: actOnRegion,
   },
   { method: 'GET', pattern: /^\/storage$/, isFault: false, run: storage },
+  { method: 'POST', pattern: /^\/backup$/, isFault: false, run: backup },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   { method: 'GET', pattern: /^\/replication$/, isFault: false, run: replication },
   { method: 'GET', pattern: /^\/faults$/, isFault: true, run: listFaults },
@@ -147,6 +151,10 @@ async function replication({ deployment }: ManagementOptions): Promise<HttpRespo
 
 async function showApis({ endpoints }: ManagementOptions): Promise<HttpResponse> {
   return json(200, endpoints?.() ?? {});
+}
+
+async function backup(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return backupRoute(options.backup, request, bodyOf(request));
 }
 
 async function storage({ deployment }: ManagementOptions): Promise<HttpResponse> {

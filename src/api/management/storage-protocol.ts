@@ -24,9 +24,11 @@ export type BackupQuery =
   /** Gives a BackupListing as JSON. `tails` and `revision` say what the backup has stored. */
   | { readonly kind: 'list'; readonly tails: Readonly<Record<number, number>>; readonly revision: number }
   /** Gives log entries, each after its length. */
-  | { readonly kind: 'entries'; readonly partition: number; readonly fromLsn: number }
+  | { readonly kind: 'entries'; readonly partition: number; readonly fromLsn: number; readonly toLsn: number }
   /** Gives a piece of a checkpoint, or nothing if the checkpoint is gone. */
   | { readonly kind: 'checkpoint'; readonly name: string; readonly offset: number }
+  /** A copy failed its checksums: the server checks its own, and replaces it if that is damaged. */
+  | { readonly kind: 'verify'; readonly name: string }
   /** Ends the backup's hold on the log. */
   | { readonly kind: 'release' };
 

@@ -81,6 +81,10 @@ export class CheckpointCatalog {
     return this.#byPartition.get(partition)?.filter(({ name }) => name.endsWith(stage)) ?? [];
   }
 
+  find(name: string): Checkpoint | undefined {
+    return this.of(ownerOf(name)).find((checkpoint) => checkpoint.name === name);
+  }
+
   /** Turns a synced blob of another stage into a checkpoint. */
   async publish(name: string): Promise<void> {
     const published = renamedCheckpoint(name, { stage: 'checkpoint' });

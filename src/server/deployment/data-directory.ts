@@ -29,8 +29,38 @@ export class DataDirectory {
   /** The account's log is to be opened next. @throws DataDirectoryError when a newer version wrote it. */
   static async open(disk: Disk, path: string): Promise<DataDirectory> {
     await disk.makeDirectory(path);
+    if ((await disk.list(path)).includes(RESTORING))
+      throw new DataDirectoryError(`the restore into ${path} has not finished; run it again`);
     await ignoreInGit(disk, path);
     return new DataDirectory(path, disk, await checkFormat(disk, path));
+  }
+
+  /** @throws DataDirectoryError unless `path` is new, empty, or holds only an unfinished restore. */
+  static async demandVacant(disk: Disk, path: string): Promise<void> {
+    const names = (await disk.list(path)).filter((name) => name !== 'lost+found');
+    if (names.length > 0 && !names.includes(RESTORING))
+      throw new DataDirectoryError(`${path} is not empty; a restore never overwrites existing data`);
+  }
+
+  /** Makes a directory that no server opens before `fill` has finished. @throws as `demandVacant`. */
+  static async restore(
+    disk: Disk,
+    path: string,
+    fill: (directory: DataDirectory) => Promise<void>,
+  ): Promise<void> {
+    await DataDirectory.demandVacant(disk, path);
+    await disk.makeDirectory(`${path}/${RESTORING}`);
+    const unlock = await disk.lock(`${path}/${RESTORING}/lock`);
+    if (unlock === undefined) throw new DataDirectoryError(`another restore is writing to ${path}`);
+    try {
+      for (const folder of ['account', 'regions']) await disk.removeTree(`${path}/${folder}`);
+      await writeFormat(disk, path, FORMAT);
+      await fill(new DataDirectory(path, disk, FORMAT));
+    } finally {
+      await unlock();
+    }
+    await disk.removeTree(`${path}/${RESTORING}`);
+    await disk.syncDirectory(path);
   }
 
   /** Makes versions that do not know `format` refuse the directory. Await it before storing such data. */
@@ -89,6 +119,8 @@ const FORMAT_INITIAL = 1;
 const FORMAT = 2;
 
 const FORMAT_TRIMMED = 2;
+/** A folder that exists while a restore fills the directory. */
+const RESTORING = 'unfinished-orrery-restore';
 
 /** Makes releases without checkpoints refuse the directory. Processes may race, each with its own `uuid`. */
 export async function allowTrimming(disk: Disk, path: string, uuid: string): Promise<void> {

@@ -3,7 +3,8 @@ import { ByteWriter } from '../../base/index.ts';
 import { numbersOf } from '../../engine/index.ts';
 import type { Checkpoint } from '../../partition/index.ts';
 import type { BackupHold } from './backup-hold.ts';
-import { PIECE_BYTES, type SeedSource } from './seed-source.ts';
+import { PIECE_BYTES } from './copy-blob.ts';
+import type { SeedSource } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
 import type { Trimmer } from './trimmer.ts';
 
@@ -24,9 +25,15 @@ export async function answerBackup(
   await hold.renew(request.id, request.kind === 'list' ? request : undefined);
   if (request.kind === 'list') return Buffer.from(JSON.stringify(listingOf(context, trimmer)));
   if (request.kind === 'checkpoint') return source.read(request.name, request.offset);
+  if (request.kind === 'verify') {
+    const checkpoint = context.catalog.find(request.name);
+    if (checkpoint !== undefined) await context.catalog.verify(checkpoint);
+    return Buffer.alloc(0);
+  }
+  const { partition, fromLsn, toLsn } = request;
+  const entries = await context.log.read(partition, fromLsn, PIECE_BYTES);
   const writer = new ByteWriter(4096);
-  for (const entry of await context.log.read(request.partition, request.fromLsn, PIECE_BYTES))
-    writer.bytes(entry);
+  for (const entry of entries.slice(0, toLsn - fromLsn + 1)) writer.bytes(entry);
   return writer.take();
 }
 

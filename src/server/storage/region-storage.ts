@@ -194,7 +194,12 @@ export class RegionStorage {
   }
 
   backup(request: BackupRequest): Promise<Buffer> {
-    return answerBackup(this.#jobs.context, { ...this.#jobs, hold: this.#hold }, request);
+    return answerBackup(this.#jobs.context, { ...this.#jobs, hold: this.#hold }, request).catch(
+      (error: unknown) => {
+        if (error instanceof LogDamagedError) this.#jobFailed(error);
+        throw error;
+      },
+    );
   }
 
   status(): StorageStatus {

@@ -4,6 +4,7 @@ import type { Checkpoint, Partition } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { Checkpointer } from './checkpointer.ts';
+import { PIECE_BYTES } from './copy-blob.ts';
 import type { StorageContext } from './storage-options.ts';
 import type { Trimmer } from './trimmer.ts';
 
@@ -29,8 +30,6 @@ export type Offer =
   /** The log will do, or this region cannot help now. */
   | { readonly kind: 'none' };
 
-/** Checkpoints are copied in pieces of this size. */
-export const PIECE_BYTES = 1 << 20;
 /** Replaying an entry costs about as much as copying this many items. */
 const REPLAY_COST = 8;
 const POLL_MS = 50;
@@ -53,7 +52,7 @@ export class SeedSource {
   /** A piece of a checkpoint; empty when the checkpoint is gone. */
   async read(name: string, offset: number): Promise<Buffer> {
     const { catalog } = this.#context;
-    const checkpoint = catalog.of(Number.parseInt(name, 10)).find((one) => one.name === name);
+    const checkpoint = catalog.find(name);
     if (checkpoint === undefined) return Buffer.alloc(0);
     this.#trimmer.pin(checkpoint);
     return catalog.blobs.read(name, offset, PIECE_BYTES);

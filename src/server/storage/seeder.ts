@@ -1,9 +1,10 @@
 import type { SeedingProgress } from '../../api/management/index.ts';
-import { BlobWriter, type PartitionNumber, verifyBlocks } from '../../log/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
 import { parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
 import { TransferClient, TransferError } from '../../replication/index.ts';
 import { type Network, sleep } from '../../runtime/index.ts';
-import { type Offer, PIECE_BYTES, type SeedRequest } from './seed-source.ts';
+import { copyBlob } from './copy-blob.ts';
+import type { Offer, SeedRequest } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
 
 /** Not a failure: the region has copied checkpoints, and installs them when it is opened again. */
@@ -12,7 +13,6 @@ export class SeedsReadyError extends Error {
 }
 
 const PARALLEL_PARTITIONS = 8;
-const PIECES_IN_FLIGHT = 8;
 const POLL_MS = 50;
 
 /** Copies checkpoints of the partitions for which another region's log no longer reaches back far enough. */
@@ -128,22 +128,14 @@ export class Seeder {
     const { blobs, beforeTrim } = this.#context;
     const download = renamedCheckpoint(name, { partition, stage: 'download' });
     await this.removeDownloads(partition, download);
-    const writer = new BlobWriter(
+    const isCopied = await copyBlob({
       blobs,
-      download,
-      (await verifyBlocks(blobs, download, sizeBytes)).intactBytes,
-    );
-    const pieces: Promise<Buffer>[] = [];
-    for (let offset = writer.size; writer.size < sizeBytes; ) {
-      for (; offset < sizeBytes && pieces.length < PIECES_IN_FLIGHT; offset += PIECE_BYTES) {
-        pieces.push(client.ask({ kind: 'read', name, offset }));
-      }
-      const piece = await pieces.shift();
-      if (piece?.length !== Math.min(PIECE_BYTES, sizeBytes - writer.size)) return;
-      await writer.append(piece);
-      this.#progress.set(partition, { copiedBytes: writer.size, totalBytes: sizeBytes });
-    }
-    await writer.sync();
+      name: download,
+      sizeBytes,
+      read: (offset) => client.ask({ kind: 'read', name, offset }),
+      onProgress: (copiedBytes) => this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes }),
+    });
+    if (!isCopied) return;
     await beforeTrim?.();
     await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
     this.#seeded.add(partition);

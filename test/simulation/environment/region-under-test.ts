@@ -121,6 +121,11 @@ export interface RegionPower {
  * crashes and restarts regions through this face and knows nothing else of them.
  */
 export interface DeploymentUnderTest {
+  /** See SimulatedBackup.restore; undefined without a backup. `before`: the hybrid time of the cut. */
+  restore?(
+    name: string,
+    share: number | undefined,
+  ): Promise<{ region: RegionUnderTest; before: number; fences: readonly Fence[] } | undefined>;
   /** Tells when a checkpoint of another region replaces a region's log, whose order may differ. */
   onSeeded?(listener: (region: string) => void): void;
   /** All that there are now; where only one writes it is the first. */

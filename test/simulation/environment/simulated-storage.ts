@@ -32,6 +32,14 @@ export class SimulatedStorage {
     this.#regions.set(region.name, region);
   }
 
+  leave(name: string): void {
+    this.#regions.delete(name);
+  }
+
+  regionOf(name: string): Region | undefined {
+    return this.#regions.get(name);
+  }
+
   mount(region: string, machine: SimulatedMachine, log: Log): Pick<RegionOptions, 'log' | 'storage'> {
     const { checkpointBytes } = this.#swarm;
     if (checkpointBytes === 0) return { log };
@@ -41,11 +49,11 @@ export class SimulatedStorage {
       await blobs.rename(from, to);
     };
     const trim: Log['trim'] = (partition, lsn) => {
-      if (lsn >= log.head(partition)) this.#count('logs trimmed');
+      if (lsn >= log.head(partition)) this.count('logs trimmed');
       return log.trim(partition, lsn);
     };
     const startAt: Log['startAt'] = (partition, lsn) => {
-      this.#count('partitions seeded');
+      this.count('partitions seeded');
       this.#onSeeded(region);
       return log.startAt(partition, lsn);
     };
@@ -62,7 +70,7 @@ export class SimulatedStorage {
     const entries: Uint8Array[] = [];
     while (entries.length < lsn) entries.push(...(await this.read(partition, entries.length + 1, 1 << 20)));
     this.#entries.set(id, entries.slice(0, lsn));
-    this.#count('checkpoints written');
+    this.count('checkpoints written');
   }
 
   /** As Partition.read, of a log that was never trimmed. */
@@ -79,7 +87,7 @@ export class SimulatedStorage {
     }
   }
 
-  #count(name: string): void {
+  count(name: string): void {
     this.#media.counts.set(name, (this.#media.counts.get(name) ?? 0) + 1);
   }
 }

@@ -3,6 +3,7 @@ import { judgeClients } from '../checks/client-verdicts.ts';
 import { Ledger } from '../checks/ledger.ts';
 import { Lifetimes } from '../checks/lifetimes.ts';
 import { Observer } from '../checks/observer.ts';
+import { judgeRestores } from '../checks/restores.ts';
 import { type Invariant, type Violation, Violations } from '../checks/violations.ts';
 import { Nemesis } from '../faults/nemesis.ts';
 import type { Excerpt } from '../runner/excerpt.ts';
@@ -156,6 +157,8 @@ async function live(world: World, makeDeployment: MakeDeployment): Promise<void>
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
     judgeClients(world, { driver, ledger, workload, observer, deployment });
+    for (const { region } of driver.open().slice(0, 1))
+      await judgeRestores({ ...world, deployment, ledger }, region);
   }
   for (const { region } of driver.open()) await region.close();
 

@@ -62,9 +62,6 @@ const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'a write forgets what its origin saw lose': 2,
 };
 
-/**
- * `subject` with some methods replaced; the others still run on the object itself, private fields and all.
- */
 export { wrapped } from '../../kit/wrapped.ts';
 
 /** The product is whole again. */
@@ -160,6 +157,14 @@ async function loadSimulation(options: ProductDeploymentOptions) {
   const { simulate } = await import('../environment/simulation.ts');
   const { makeProductDeployment } = await import('../environment/product-deployment.ts');
   const makeDeployment = (context: DeploymentContext) => makeProductDeployment(context, options);
+  // Only the faults that are about checkpoints ask for them.
   return async (seed: number, adjust: Adjust, scale: Scale) =>
-    (await simulate({ seed, makeDeployment, adjust, scale })).violations;
+    (
+      await simulate({
+        seed,
+        makeDeployment,
+        adjust: (swarm) => adjust({ ...swarm, checkpointBytes: 0 }),
+        scale,
+      })
+    ).violations;
 }

@@ -1,0 +1,164 @@
+import {
+  BACKUP_OPTIONS,
+  describeOptions,
+  environment,
+  managementUrl,
+  RESTORE_OPTIONS,
+  readFlags,
+} from '../config/index.ts';
+import {
+  BackupError,
+  type BackupProgress,
+  type BackupSummary,
+  backUpToFolder,
+  restoreFromFolder,
+  signBackupRequest,
+} from '../server/index.ts';
+import { fetchManagement, ManagementError } from './management-client.ts';
+import { megabytes } from './storage-status.ts';
+import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
+
+const HELP = `orrery backup --to DIR [--continuous]            copy a running server to a folder
+orrery restore --from DIR [--at TIME] --data NEW  make a data directory from a backup
+
+Flags of backup:
+${describeOptions(BACKUP_OPTIONS)}
+
+Flags of restore:
+${describeOptions(RESTORE_OPTIONS)}`;
+
+const REQUEST_TIMEOUT_MS = 60_000;
+/** A continuous backup that finds nothing new reports this often. */
+const IDLE_REPORT_MS = 60_000;
+const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+
+const iso = (ms: number) => new Date(ms).toISOString();
+
+/** Results go to standard output; progress and warnings to standard error. */
+class Reporter {
+  readonly #terminal: Terminal;
+  readonly #asJson: boolean;
+  #lastWarning = '';
+
+  constructor(terminal: Terminal, asJson: boolean) {
+    this.#terminal = terminal;
+    this.#asJson = asJson;
+  }
+
+  result(fields: object, text: string): void {
+    this.#terminal.out(this.#asJson ? JSON.stringify(fields) : text);
+  }
+
+  warn(message: string): void {
+    if (message === this.#lastWarning) return;
+    this.#lastWarning = message;
+    this.#terminal.err(
+      this.#asJson ? JSON.stringify({ event: 'warning', message }) : `orrery: ${printable(message)}`,
+    );
+  }
+
+  readonly progress = (progress: BackupProgress): void => {
+    const { phase, doneBytes, totalBytes } = progress;
+    const text = `${phase}: ${megabytes(doneBytes)}${totalBytes === undefined ? '' : ` of ${megabytes(totalBytes)}`}`;
+    this.#terminal.err(this.#asJson ? JSON.stringify({ event: 'progress', ...progress }) : text);
+  };
+
+  /** Gives the exit code: 2 for wrong arguments, 1 when `work` fails. */
+  async run(
+    argv: readonly string[],
+    problems: readonly string[],
+    work: () => Promise<void>,
+  ): Promise<number> {
+    if (argv.includes('--help') || argv.includes('-h')) {
+      this.#terminal.out(HELP);
+      return 0;
+    }
+    const failures =
+      problems.length > 0
+        ? problems
+        : await work().then(
+            () => [],
+            (error) => [messageOf(error)],
+          );
+    if (failures.length === 0) return 0;
+    refuse(this.#terminal, this.#asJson, failures);
+    return problems.length > 0 ? 2 : 1;
+  }
+}
+
+const unexpected = (word: string) => `unexpected argument '${word}'`;
+
+/** Runs `orrery backup`. An interrupted continuous backup makes one last pass. */
+export function backup(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const { values, positionals, problems } = readFlags(BACKUP_OPTIONS, argv, environment());
+  const { to = '', key } = values;
+  const reporter = new Reporter(terminal, values.json);
+  let goesOn = values.continuous;
+  const stop = () => {
+    goesOn = false;
+  };
+  if (goesOn) process.once('SIGINT', stop).once('SIGTERM', stop);
+  let reportedMs = 0;
+  const onPass = ({ fromMs, untilMs, copiedBytes, unreached }: BackupSummary) => {
+    if (unreached.length > 0) reporter.warn(`the backup may lack the last writes of ${unreached.join(', ')}`);
+    if (goesOn && copiedBytes === 0 && untilMs - reportedMs < IDLE_REPORT_MS) return;
+    reportedMs = untilMs;
+    const [from, until] = [iso(fromMs), iso(untilMs)];
+    reporter.result(
+      { event: 'backup', from, until, copiedBytes, unreached },
+      `copied ${megabytes(copiedBytes)}; the backup covers ${from} to ${until}`,
+    );
+  };
+  const found = [
+    ...problems,
+    ...positionals.map(unexpected),
+    ...(to === '' ? ['backup needs --to DIR'] : []),
+  ];
+  return reporter.run(argv, found, () =>
+    backUpToFolder({
+      to,
+      ask: (request) => askServer(managementUrl(values), key, JSON.stringify(request)),
+      goesOn: () => goesOn,
+      onProgress: reporter.progress,
+      onPass,
+      onRetry: (error) => reporter.warn(`${messageOf(error)} Trying again.`),
+    }),
+  );
+}
+
+async function askServer(base: string, key: string, body: string): Promise<Buffer> {
+  const headers = { authorization: signBackupRequest(key, body) };
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const { status, bytes } = await fetchManagement(base, '/backup', { method: 'POST', body, headers, signal });
+  if (status === 200) return bytes;
+  const message = `the server answered ${status}: ${/"message":"(.*)"/.exec(bytes.toString())?.[1] ?? ''}`;
+  throw [401, 403, 404].includes(status) ? new BackupError(message) : new ManagementError(message, status);
+}
+
+/** Runs `orrery restore`. */
+export function restore(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const { values, positionals, problems } = readFlags(RESTORE_OPTIONS, argv, environment());
+  const { from = '', data = '', at } = values;
+  const found = [...problems, ...positionals.map(unexpected)];
+  if (from === '' || data === '') found.push('restore needs --from DIR and --data NEW');
+  const atMs = at === undefined ? undefined : parseTime(at);
+  if (Number.isNaN(atMs))
+    found.push(`--at must be a time with a zone, like 2027-01-05T10:00:00Z, not '${at}'`);
+  const reporter = new Reporter(terminal, values.json);
+  return reporter.run(argv, found, async () => {
+    const plan = await restoreFromFolder({ from, data, atMs, onProgress: reporter.progress });
+    for (const warning of plan.warnings) reporter.warn(warning);
+    const containers = Object.keys(plan.state.containers).length;
+    reporter.result(
+      { event: 'restored', data, at: iso(plan.atMs), containers, warnings: plan.warnings },
+      `restored ${containers} container(s) as of ${iso(plan.atMs)}; open them with orrery start --data ${data}`,
+    );
+  });
+}
+
+/** NaN also for 30 February, which `Date.parse` would move into March. */
+function parseTime(text: string): number {
+  const day = TIME.exec(text)?.[1];
+  const ms = Date.parse(text);
+  return day !== undefined && !Number.isNaN(ms) && iso(Date.parse(day)).startsWith(day) ? ms : Number.NaN;
+}

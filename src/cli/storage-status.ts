@@ -1,0 +1,63 @@
+import { createNodeRuntime, sleep } from '../runtime/index.ts';
+import { askManagement } from './management-client.ts';
+import type { Terminal } from './terminal.ts';
+
+/** A row of `/storage`. */
+interface StorageRow {
+  readonly region: string;
+  readonly checkpointBytes?: number;
+  readonly trimHeldBy?: readonly string[];
+  readonly hasBackup?: boolean;
+  readonly isDiskFull?: boolean;
+  readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
+}
+
+const POLL_MS = 250;
+
+export function megabytes(bytes: number): string {
+  return `${(bytes / 1e6).toFixed(1)} MB`;
+}
+
+/** Empty for a server of an earlier version. */
+export async function readStorage(base: string): Promise<StorageRow[]> {
+  const { body } = await askManagement(base, 'GET', '/storage');
+  return Array.isArray(body) ? body : [];
+}
+
+export function describeStorage(rows: readonly StorageRow[]): string[] {
+  const width = Math.max(0, ...rows.map(({ region }) => region.length));
+  return rows.map(({ region, checkpointBytes = 0, trimHeldBy = [], hasBackup, isDiskFull, seeding }) => {
+    const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
+    if (isDiskFull) parts.push('DISK FULL: writes are refused');
+    if (trimHeldBy.length > 0) parts.push(`trimming held back by ${trimHeldBy.join(', ')}`);
+    if (hasBackup) parts.push('log kept for a backup');
+    if (seeding !== undefined) parts.push(describeSeeding(seeding));
+    return parts.join('  ');
+  });
+}
+
+function describeSeeding({ copiedBytes, totalBytes }: NonNullable<StorageRow['seeding']>): string {
+  return `seeding: copied ${megabytes(copiedBytes)} of ${megabytes(totalBytes)}`;
+}
+
+/** Shows the progress of seeding while a region is being added, and then for as long as it still copies. */
+export async function followSeeding(
+  base: string,
+  adding: Promise<number>,
+  terminal: Terminal,
+): Promise<number> {
+  const runtime = createNodeRuntime();
+  let shown = '';
+  for (let code: number | undefined; ; ) {
+    const tick = sleep(runtime, POLL_MS).then(() => undefined);
+    if (code === undefined) code = await Promise.race([adding, tick]);
+    else await tick;
+    const rows = await readStorage(base).catch(() => []);
+    const text = rows
+      .flatMap(({ region, seeding }) => (seeding ? `${region}  ${describeSeeding(seeding)}` : []))
+      .join('; ');
+    if (code !== undefined && (code !== 0 || text === '')) return code;
+    if (text !== '' && text !== shown) terminal.err(text);
+    shown = text;
+  }
+}

@@ -1,0 +1,29 @@
+import type { OptionTable } from './option.ts';
+import { CLIENT_OPTIONS, OPTIONS } from './options.ts';
+
+const FOLDER = { type: 'text', placeholder: 'DIR', default: undefined, variable: false } as const;
+
+/** What `orrery backup` takes. */
+export const BACKUP_OPTIONS = {
+  to: { ...FOLDER, help: 'Folder of the backup: a new one, or an earlier backup of this account to extend.' },
+  continuous: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Copy new writes every second until interrupted.',
+  },
+  key: OPTIONS.key,
+  ...CLIENT_OPTIONS,
+} as const satisfies OptionTable;
+
+/** What `orrery restore` takes. */
+export const RESTORE_OPTIONS = {
+  from: { ...FOLDER, help: 'Folder of the backup.' },
+  data: { ...FOLDER, help: 'The data directory to make; it must be new or empty.' },
+  at: {
+    ...FOLDER,
+    placeholder: 'TIME',
+    help: 'Moment to restore, like 2027-01-05T10:00:00Z; the end unless given.',
+  },
+  json: OPTIONS.json,
+} as const satisfies OptionTable;

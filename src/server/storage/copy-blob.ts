@@ -1,0 +1,34 @@
+import { type BlobStore, BlobWriter, verifyBlocks } from '../../log/index.ts';
+
+/** Checkpoints are copied in pieces of this size. */
+export const PIECE_BYTES = 1 << 20;
+const PIECES_IN_FLIGHT = 8;
+
+export interface BlobCopy {
+  readonly blobs: BlobStore;
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** A piece of the original. */
+  readonly read: (offset: number) => Promise<Buffer>;
+  readonly onProgress: (copiedBytes: number) => void;
+}
+
+/** Copies and syncs a blob of blocks, resuming after the last intact one. False if the original is gone. */
+export async function copyBlob({ blobs, name, sizeBytes, read, onProgress }: BlobCopy): Promise<boolean> {
+  const writer = new BlobWriter(blobs, name, (await verifyBlocks(blobs, name, sizeBytes)).intactBytes);
+  const pieces: Promise<Buffer>[] = [];
+  for (let offset = writer.size; writer.size < sizeBytes; ) {
+    for (; offset < sizeBytes && pieces.length < PIECES_IN_FLIGHT; offset += PIECE_BYTES) {
+      const piece = read(offset);
+      // After one failure the other pieces are never awaited.
+      piece.catch(() => undefined);
+      pieces.push(piece);
+    }
+    const piece = await pieces.shift();
+    if (piece?.length !== Math.min(PIECE_BYTES, sizeBytes - writer.size)) return false;
+    await writer.append(piece);
+    onProgress(writer.size);
+  }
+  await writer.sync();
+  return true;
+}
