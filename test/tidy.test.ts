@@ -60,7 +60,7 @@ interface Ban {
 }
 
 /** Client-side code, which the simulator does not run. */
-const CLIENTS = ['cli/data', 'cli/library', 'cli/start-command.ts'];
+const CLIENTS = ['cli/data', 'cli/library', 'cli/start-command.ts', 'cli/storage-status.ts'];
 
 const BANNED: readonly Ban[] = [
   {

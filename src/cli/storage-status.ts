@@ -1,4 +1,4 @@
-import { createNodeRuntime, sleep } from '../runtime/index.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { askManagement } from './management-client.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -46,10 +46,9 @@ export async function followSeeding(
   adding: Promise<number>,
   terminal: Terminal,
 ): Promise<number> {
-  const runtime = createNodeRuntime();
   let shown = '';
   for (let code: number | undefined; ; ) {
-    const tick = sleep(runtime, POLL_MS).then(() => undefined);
+    const tick = sleep(POLL_MS, undefined);
     if (code === undefined) code = await Promise.race([adding, tick]);
     else await tick;
     const rows = await readStorage(base).catch(() => []);

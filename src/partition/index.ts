@@ -7,6 +7,7 @@ export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { indexedLsn } from './changes/change-index.ts';
 export { type ChangesRequest, writesBefore } from './changes/change-scan.ts';
+export { readRetained } from './changes/write-search.ts';
 export {
   CheckpointCatalog,
   parseCheckpointName,

@@ -7,7 +7,13 @@ import { assert, murmur3x86Hash32 } from '../../base/index.ts';
 import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
-import { type Partition, type PartitionHost, peekEntry, writesBefore } from '../../partition/index.ts';
+import {
+  type Partition,
+  type PartitionHost,
+  peekEntry,
+  readRetained,
+  writesBefore,
+} from '../../partition/index.ts';
 import { type EpkRange, historyMinutes } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
@@ -206,9 +212,9 @@ export class ChangeFeed {
         throw new DatabaseError('BadRequest', `Invalid Continuation Token: the range has no LSN ${lsn}.`);
       }
       if (identity.mode === 'latest' || lsn >= partition.durableLsn) continue;
-      const [next] = await partition
-        .read(lsn + 1, 1)
-        .catch((error) => this.#fail({ handle, record, partition }, error));
+      const [next] = await readRetained(partition, lsn + 1, 1).catch((error) =>
+        this.#fail({ handle, record, partition }, error),
+      );
       if (next !== undefined) madeMs = Math.min(madeMs, unixMs(peekEntry(next).time));
     }
     return { madeMs, places };

@@ -68,7 +68,10 @@ export class SimulatedStorage {
     const partition = this.#regions.get(region)?.partitions.get(number) as Partition | undefined;
     if (partition === undefined) throw new RangeError('the partition was split meanwhile');
     const entries: Uint8Array[] = [];
-    while (entries.length < lsn) entries.push(...(await this.read(partition, entries.length + 1, 1 << 20)));
+    while (entries.length < lsn) {
+      partition.demandOpen();
+      entries.push(...(await this.read(partition, entries.length + 1, 1 << 20)));
+    }
     this.#entries.set(id, entries.slice(0, lsn));
     this.count('checkpoints written');
   }

@@ -269,6 +269,8 @@ function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
   const strikes = Math.round(random.split('strikes').logarithmic(Math.max(5, scale.strikesMin + 2), 80));
   const durationMs = random.logarithmic(...scale.durationMs);
   const faultMs = random.logarithmic(200, Math.min(20_000, durationMs / 4));
+  // The retention of all versions outlasts a world, so only the other worlds trim their logs.
+  const keepsHistory = random.split('history').chance(0.5);
   const hasFileLogs = random.chance(0.3);
   const account = random.weighted<AccountKind>({ multi: 7, single: 1, strong: 1, bounded: 1 });
   // At these levels `varied` draws them: the checkers of registers need worlds without.
@@ -292,7 +294,7 @@ function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
     topology: random.pick(TOPOLOGIES),
     conflictPath: random.pick(['/_ts', '/priority']),
     hasFileLogs,
-    checkpointBytes: random.split('checkpoints').pick([0, 2_000, 20_000]),
+    checkpointBytes: keepsHistory ? random.split('checkpoints').pick([0, 0, 50_000]) : 10 * requests,
     throughput: random.pick([400, 400, 15_000, 25_000]),
     clients,
     requests,
@@ -329,7 +331,7 @@ function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
     collectEveryMs: random.logarithmic(20, 5_000),
     faultMs,
     leavesLinksCut: account !== 'strong' && account !== 'bounded' && random.chance(0.3),
-    keepsHistory: random.split('history').chance(0.5),
+    keepsHistory,
     // Drawn last, so that seeds from before there were any have the worlds they had.
     uniqueValues: account === 'multi' && random.chance(0.3) ? random.integer(2, 8) : 0,
   };
