@@ -59,7 +59,8 @@ class Reporter {
 
   readonly progress = (progress: BackupProgress): void => {
     const { phase, doneBytes, totalBytes } = progress;
-    const text = `${phase}: ${megabytes(doneBytes)}${totalBytes === undefined ? '' : ` of ${megabytes(totalBytes)}`}`;
+    const total = totalBytes === undefined ? '' : ` of ${megabytes(totalBytes)}`;
+    const text = `${phase}: ${megabytes(doneBytes)}${total}`;
     this.#terminal.err(this.#asJson ? JSON.stringify({ event: 'progress', ...progress }) : text);
   };
 
@@ -151,7 +152,7 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
     const containers = Object.keys(plan.state.containers).length;
     reporter.result(
       { event: 'restored', data, at: iso(plan.atMs), containers, warnings: plan.warnings },
-      `restored ${containers} container(s) as of ${iso(plan.atMs)}; open them with orrery start --data ${data}`,
+      `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,
     );
   });
 }

@@ -35,7 +35,7 @@ export interface BackupSummary extends Pick<Chain, 'fromMs' | 'untilMs' | 'unrea
 }
 
 const FILE_BYTES = 256 << 20;
-/** A later checkpoint only shortens restores: it is copied once the log since the last is this much larger. */
+/** A later checkpoint only shortens restores: it is copied once the log since the last is so much larger. */
 const LOG_PER_CHECKPOINT = 4;
 
 /** Copies what is new on a server into a backup, pass by pass. */

@@ -33,7 +33,7 @@ interface Jobs {
   readonly seeder: Seeder;
 }
 
-/** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 130. */
+/** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 140. */
 export class RegionStorage {
   readonly hostOptions: Pick<PartitionHostOptions, 'checkpoints' | 'dropLog' | 'awaitSpace'>;
   readonly #options: RegionOptions;
