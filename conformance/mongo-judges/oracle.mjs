@@ -31,6 +31,9 @@ const isChosen = (name) => new RegExp(options.only).test(name);
 function revive(value) {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(revive);
+  const { $regex, $options, ...others } = value;
+  if (typeof $regex === 'string' && /^[imsx]*$/.test($options) && Object.keys(others).length === 0)
+    return new BSON.BSONRegExp($regex, $options);
   if (WRAPPER.test(Object.keys(value)[0])) return BSON.EJSON.deserialize(value, { relaxed: false });
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, revive(field)]));
 }
@@ -137,13 +140,11 @@ async function sessionStep(file, db, step) {
   judge('session', `${file}:${step.line}`, step.cmd ?? step.filter, answer, expected, isOrdered);
 }
 
-for (const [kind, runCase] of [
-  ['project', projectCase],
-  ['update', updateCase],
-]) {
-  for (const record of load(kind))
-    if (isChosen(`${kind} ${record.src}`)) await attempt(() => runCase(record));
+const chosenOf = (kind) => load(kind).filter((record) => isChosen(`${kind} ${record.src}`));
+for (const records = chosenOf('project'); records.length > 0; ) {
+  await Promise.all(records.splice(0, 8).map((record) => attempt(() => projectCase(record))));
 }
+for (const record of chosenOf('update')) await attempt(() => updateCase(record));
 for (const [file, steps] of Object.entries(load('sessions'))) {
   if (!isChosen(`session ${file}`) || !steps.some((step) => step.rows || step.err)) continue;
   const usable = steps.filter((step) => typeof step.db === 'string' && /^[\w-]+$/.test(step.db));

@@ -59,7 +59,8 @@ const condition = () =>
   pick(
     () => ({ [word('$eq $ne $gt $gte $lt $lte')]: pick(scalar, value) }),
     () => ({ $gte: number(), $lt: number() }),
-    () => ({ [word('$in $nin $all')]: list(value) }),
+    // No empty `$all`: mongod folds that filter to false, and an upsert then loses the filter's `_id`.
+    () => pick({ [word('$in $nin')]: list(value) }, { $all: list(value, 1) }),
     () =>
       pick(
         { $exists: pick(true, false) },
@@ -137,7 +138,7 @@ const truth = () =>
 const dated = () =>
   pick(
     {
-      [word('$year $week $isoWeek $dayOfYear $hour $dateToParts $dateToString')]: {
+      [word('$year $week $isoWeek $isoWeekYear $dayOfYear $hour $dateToParts $dateToString')]: {
         date: '$d',
         timezone: timezone(),
       },

@@ -259,6 +259,9 @@ export const REGEX_FUNCTIONS: FunctionFamily = {
   ],
 };
 
+/** Pieces of a search, each of some 4,000 steps, that add up to `STEPS_MAX`. */
+const PIECES_MAX = 5_000;
+
 /** A PCRE pattern for the other query languages. Each search is bounded as it is in SQL. */
 export interface CompiledPattern {
   test(text: string): boolean;
@@ -286,7 +289,16 @@ export function compilePattern(
     *matches(text) {
       checkCost(pattern, regex, text, groupCount);
       const search = searchFor(regex, text, groupCount);
-      for (let match = finish(search.find(0)); match; match = finish(search.find(search.behind(match)))) {
+      // Each match may look at the whole rest of the text, so the limit covers all matches together.
+      let pieces = 0;
+      const find = (from: number): readonly [number, number] | undefined => {
+        for (const steps = search.find(from); ; pieces++) {
+          const step = steps.next();
+          if (step.done) return step.value;
+          if (pieces > PIECES_MAX) throw refusePattern(pattern, 'it takes too long on this text');
+        }
+      };
+      for (let match = find(0); match; match = find(search.behind(match))) {
         yield {
           start: match[0],
           groups: Array.from({ length: groupCount + 1 }, (_, group) => search.group(group)),

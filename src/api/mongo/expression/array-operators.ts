@@ -17,6 +17,7 @@ import {
   type Cell,
   checkValueSize,
   listed,
+  metered,
   type Named,
   needArray,
   needBoolean,
@@ -75,7 +76,7 @@ function iterating(
   return (spec, scope, name) => {
     const options = optionsOf(spec, name, signature);
     const cell: Cell = { value: undefined };
-    const input = scope.compile(options.input);
+    const input = metered(scope.compile(options.input), scope, name);
     const run = build(options, scope.bind(options.as ?? 'this', cell), cell, scope);
     return (root) => {
       const array = input(root);

@@ -80,9 +80,12 @@ export function compileLet(spec: MaybeValue, context: Context): (root: Doc) => D
     ]);
 }
 
-/** The values of a command's `let` option. */
+/** The values of a command's `let` option; each may use the ones before it. */
 export function evaluateLet(spec: MaybeValue, context: Context): Doc {
-  return compileLet(spec, context)(doc());
+  const variables = new Map(context.variables);
+  for (const [name, value] of needDoc(spec ?? doc(), 'let', 14))
+    variables.set(variableName(name), compileExpression(value, { ...context, variables })(doc()) as Value);
+  return variables;
 }
 
 function variableName(name: MaybeValue): string {
@@ -118,10 +121,14 @@ class Compiler implements Scope {
 
   charge(value: MaybeValue): number {
     const bytes = checkValueSize(heapSize(value, MEMORY_BYTES_MAX));
-    this.#budget.work += STEP_WORK + bytes;
+    this.spend(STEP_WORK + bytes);
+    return bytes;
+  }
+
+  spend(work: number): void {
+    this.#budget.work += work;
     if (this.#budget.work > WORK_MAX)
       fail('ExceededMemoryLimit', 'An expression does too much work for one document');
-    return bytes;
   }
 
   compile(spec: MaybeValue): Expression {

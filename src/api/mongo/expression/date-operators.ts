@@ -53,7 +53,7 @@ function dated(signature: string, evaluate: (values: Named, zone: Zone, name: st
   });
 }
 
-function extracting(part: (wall: Date) => number): Operator {
+function extracting(part: (wall: Date) => Value): Operator {
   const operator = dated('date', ({ date }, zone) => part(wallOf(instantOf(date), zone)));
   return (spec, scope, name) => {
     if (isDoc(spec) && !firstName(spec).startsWith('$')) return operator(spec, scope, name);
@@ -99,6 +99,7 @@ const ofTimestamp = (part: 't' | 'i', code: number): Operator =>
 
 export const DATE_OPERATORS: Operators = {
   ...Object.fromEntries(Object.entries(DATE_PARTS).map(([name, part]) => [`$${name}`, extracting(part)])),
+  $isoWeekYear: extracting((wall) => BigInt(DATE_PARTS.isoWeekYear(wall))),
   $dateAdd: shifting(1),
   $dateSubtract: shifting(-1),
   $dateDiff: dated('startDate endDate unit startOfWeek?', (values, zone) => {

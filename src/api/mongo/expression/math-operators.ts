@@ -40,7 +40,7 @@ import {
   optionsOf,
 } from './operator.ts';
 
-const Precise = Decimal.clone({ precision: 40, maxE: 20_000, minE: -20_000 });
+const Precise = Decimal.clone({ precision: 60, maxE: 20_000, minE: -20_000 });
 const RADIANS_PER_DEGREE = Decimal128.parse('0.01745329251994329576923690768488613') as Decimal128;
 const DEGREES_PER_RADIAN = Decimal128.parse('57.29577951308232087679815481410517') as Decimal128;
 
@@ -112,7 +112,13 @@ function addAll(values: MaybeValue[], name: string): Value {
 function power(base: Numeric, exponent: Numeric): Value {
   const [x, y] = [toNumber(base), toNumber(exponent)];
   if (!isTruthy(base) && y < 0) fail(28764, '$pow cannot take a base of 0 and a negative exponent');
-  if (isDecimal(base) || isDecimal(exponent)) return fromPrecise(precise(base).pow(precise(exponent)));
+  if (isDecimal(base) || isDecimal(exponent)) {
+    // MongoDB gives a power all 34 digits.
+    const result = compareValues(base, 1) === 0 ? precise(1) : precise(base).pow(precise(exponent));
+    return result.isZero() || y === 0
+      ? fromPrecise(result)
+      : (Decimal128.parse(result.toPrecision(34)) as Decimal128);
+  }
   if (isInteger(base) && isInteger(exponent) && (Math.abs(x) <= 1 || (y >= 0 && y < 64))) {
     const times = BigInt(exponent as number);
     // For a base of -1, 0 or 1, only the parity of the exponent matters.

@@ -14,6 +14,7 @@ import {
   type Value,
   wholeNumber,
 } from '../bson/index.ts';
+import { operandCost } from './operator-cost.ts';
 
 /** What one command gives to its filters and expressions. */
 export interface Context {
@@ -42,6 +43,8 @@ export interface Scope {
   bind(name: MaybeValue, cell: Cell): Scope;
   /** Counts a computed value against the limits of memory and work, and returns its size. */
   charge(value: MaybeValue): number;
+  /** Counts work against its limit. */
+  spend(work: number): void;
 }
 
 export type Operator = (spec: Value, scope: Scope, name: string) => Expression;
@@ -79,6 +82,16 @@ export function operandsOf(
   return specs.map((operand) => scope.compile(operand));
 }
 
+/** Counts the work that an operator will do on an operand. */
+export function metered(operand: Expression, scope: Scope, name: string): Expression {
+  const costOf = operandCost(name);
+  return (root) => {
+    const value = operand(root);
+    scope.spend(costOf(value));
+    return value;
+  };
+}
+
 /** An operator that evaluates all of its listed operands. */
 export function listed(
   least: number,
@@ -86,7 +99,9 @@ export function listed(
   evaluate: (values: MaybeValue[], name: string, scope: Scope) => MaybeValue,
 ): Operator {
   return (spec, scope, name) => {
-    const operands = operandsOf(spec, scope, name, least, most);
+    const operands = operandsOf(spec, scope, name, least, most).map((operand) =>
+      metered(operand, scope, name),
+    );
     return (root) =>
       evaluate(
         operands.map((operand) => operand(root)),
@@ -124,11 +139,14 @@ export function named(
 ): Operator {
   return (spec, scope, name) => {
     const operands = Object.entries(optionsOf(spec, name, signature)).map(
-      ([field, operand]) => [field, scope.compile(operand)] as const,
+      ([field, operand]) => [field, metered(scope.compile(operand), scope, name)] as const,
     );
     return (root) => {
       const values: Record<string, Value> = {};
-      for (const [field, operand] of operands) values[field] = operand(root) ?? null;
+      for (const [field, operand] of operands) {
+        const value = operand(root);
+        values[field] = isNullish(value) ? null : value;
+      }
       return evaluate(values, name, scope);
     };
   };

@@ -64,6 +64,7 @@ test.each([
 test.each([
   [{ $add: [2147483647, 1] }, 2147483648n],
   [{ $divide: [4, 2] }, double(2)],
+  [{ $isoWeekYear: new DateTime(0) }, 1970n],
   [{ $round: 2.5 }, double(2)],
   [{ $multiply: [{ $toDecimal: '1.50' }, 2] }, Decimal128.parse('3.00')],
   [
@@ -168,6 +169,16 @@ test.each([
   [
     'endless backtracking',
     [{ $set: { x: { $regexMatch: { input: `${'a'.repeat(60)}!`, regex: '^(a+)+\\1$' } } } }],
+    51156,
+  ],
+  [
+    'a loop with too much work',
+    [...manyLarge, { $set: { x: { $map: { input: { $range: [0, 1e4] }, in: { $eq: ['$large', ''] } } } } }],
+    146,
+  ],
+  [
+    'a quadratic search',
+    [{ $set: { x: { $regexFindAll: { input: 'a'.repeat(1e5), regex: 'a*b|a' } } } }],
     51156,
   ],
   ['JavaScript', [{ $match: { $where: 'true' } }], 115],

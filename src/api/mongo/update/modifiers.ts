@@ -3,6 +3,7 @@ import {
   DateTime,
   doc,
   fail,
+  firstName,
   isDoc,
   isNumeric,
   keyOf,
@@ -131,7 +132,7 @@ export const MODIFIERS: Readonly<Record<string, ModifierBuilder>> = {
     return (old) => (old === undefined ? undefined : arrayAt(path, old, 14).toSpliced(end === 1 ? -1 : 0, 1));
   },
   $pull: (operand, path, context) => {
-    if (isDoc(operand) && !isValueCondition(operand)) {
+    if (isDoc(operand) && (!isValueCondition(operand) || firstName(operand) === '$not')) {
       const { test } = compileFilter(operand, context, true);
       return removing(path, (element) => isDoc(element) && test(element));
     }

@@ -36,6 +36,7 @@ test.each([
   [{ $inc: { l: 1 } }, 14],
   [{ $set: { 'n.a': 1 } }, 28],
   [{ $set: { 'l.99999999': 1 } }, 34],
+  [{ $pull: { l: { $not: { $gt: 1 } } } }, 2],
   [{ $nothing: {} }, 9],
 ])('refuses %j with code %i', (update, code) => {
   expect(() => compile(update).apply(stored())).toThrow(expect.objectContaining({ code }));
