@@ -259,8 +259,8 @@ export const REGEX_FUNCTIONS: FunctionFamily = {
   ],
 };
 
-/** Pieces of a search, each of some 4,000 steps, that add up to `STEPS_MAX`. */
-const PIECES_MAX = 5_000;
+/** Pieces of a search, each of some 4,000 steps, that finding all matches in one text may take. */
+const PIECES_MAX = 2_000;
 
 /** A PCRE pattern for the other query languages. Each search is bounded as it is in SQL. */
 export interface CompiledPattern {

@@ -30,6 +30,7 @@ const FIRST_ONLY = new Set([
   '$changeStream',
   '$collStats',
   '$indexStats',
+  '$planCacheStats',
   '$currentOp',
 ]);
 const REFUSED = new Set([
@@ -39,7 +40,6 @@ const REFUSED = new Set([
   '$listSessions',
   '$listLocalSessions',
   '$listSearchIndexes',
-  '$planCacheStats',
   '$changeStreamSplitLargeEvent',
 ]);
 const STAGES_MAX = 1000;

@@ -12,7 +12,7 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { RESHAPES, type Reshape } from '../projection/index.ts';
-import { blocking, expanding, matching, type StageBuilder, type StageBuilders } from './stage.ts';
+import { blocking, expanding, inBatches, matching, type StageBuilder, type StageBuilders } from './stage.ts';
 
 const VERDICTS = doc({ KEEP: 'keep', PRUNE: 'prune', DESCEND: 'descend' });
 
@@ -96,6 +96,11 @@ export const STREAMING_STAGES: StageBuilders = {
         left = Math.max(0, left - batch.length);
       }
     };
+  },
+  // Queries are planned each time, so there is no cached plan to report.
+  $planCacheStats: (spec, context, { name }) => {
+    optionsOf(spec, name, '');
+    return () => inBatches([], context);
   },
   $documents: (spec, context, { name }) => {
     const expression = compileExpression(spec, context);
