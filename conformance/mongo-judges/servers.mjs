@@ -25,7 +25,7 @@ async function start(program, argumentsFor, uriIn) {
   const uri = await new Promise((resolve) =>
     createInterface(child.stdout).on('line', (line) => uriIn(line) && resolve(uriIn(line))),
   );
-  return MongoClient.connect(uri);
+  return Object.assign(await MongoClient.connect(uri), { uri, pid: child.pid });
 }
 
 export function quit(message) {
@@ -36,7 +36,7 @@ export function quit(message) {
 export function startOrrery() {
   return start(
     process.execPath,
-    (folder) => [LAUNCHER, 'start', '--data', folder, '--port', '0', '--json'],
+    (folder) => [LAUNCHER, 'start', '--data', folder, '--port', '0', '--regions', 'West US', '--json'],
     (line) => JSON.parse(line).apis?.mongo,
   );
 }

@@ -29,7 +29,13 @@ export type ValueFilter = { readonly path: FilterPath } & (
 export type SearchFilter = {
   readonly path: FilterPath;
 } /** The text has any or all of the words of `text`, as analyzed in the language of the path's index. */ & (
-  | { readonly kind: 'words'; readonly text: string; readonly match: 'any' | 'all' }
+  | {
+      readonly kind: 'words';
+      readonly text: string;
+      readonly match: 'any' | 'all';
+      /** Also finds the words with diacritics added. */
+      readonly ignoresDiacritics?: boolean;
+    }
   /** The GeoJSON value is within `meters` of `geometry`; 0 for intersection and containment. */
   | { readonly kind: 'near'; readonly geometry: JsonObject; readonly meters: number }
 );

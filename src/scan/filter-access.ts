@@ -135,8 +135,20 @@ function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, sear
   const words = [...new Set(finish(analyzePhraseSteps(analyzer, filter.text)))];
   const scans = words
     .filter((word) => word !== undefined)
-    .map((word) => termScan(path, equalRange(word), true));
+    .map((word) => {
+      const exact = termScan(path, equalRange(word), true);
+      return filter.ignoresDiacritics ? union([exact, ...accentedScans(path, word)]) : exact;
+    });
   return filter.match === 'any' ? union(scans) : intersection(scans);
+}
+
+/** The terms that follow `word` up to a character beyond ASCII. */
+function accentedScans(path: IndexedPath, word: string): Access[] {
+  const [ascii = ''] = /^[ -~]{0,32}/.exec(word) ?? [];
+  return Array.from({ length: ascii.length + 1 }, (_, length) => {
+    const prefix = ascii.slice(0, length);
+    return termScan(path, intersectRanges(prefixRange(prefix), rangeAbove(`${prefix}\u0080`, true)), false);
+  });
 }
 
 function nearAccess(filter: Extract<Filter, { kind: 'near' }>, { indexes, isEarth }: FilterTarget): Access {

@@ -205,7 +205,7 @@ describe('indexes', () => {
     at: new Date(n),
     tags: [{ k: [n] }],
     place: point(n),
-    text: n === 7 ? 'running dogs' : 'cats',
+    text: n === 7 ? 'running dogs at the café' : 'cats',
   }));
 
   test.each([
@@ -217,6 +217,7 @@ describe('indexes', () => {
     [{ 'tags.k': 1 }, { tags: { $elemMatch: { k: 7 } } }],
     [{ '$**': 1 }, { at: new Date(7) }],
     [{ 'tags.$**': 1 }, { 'tags.k': 7 }],
+    [{ text: 'text' }, { $text: { $search: 'cafe' } }],
     [{ text: 'text' }, { $text: { $search: 'dog' } }],
     [{ place: '2dsphere' }, { place: { $near: { $geometry: point(7.01), $maxDistance: 5000 } } }],
     [{ place: '2dsphere' }, { place: { $geoWithin: { $centerSphere: [[7, 0], 0.001] } } }],

@@ -1,8 +1,6 @@
 /** The MongoDB API: the wire protocol and query language of MongoDB 7.0 over a region's engine. */
 export {
-  type Doc,
   decodeDocument,
-  doc,
   encodeDocument,
   parseExtendedJson,
   toExtendedJson,

@@ -111,7 +111,8 @@ export class Operation extends Fields {
       random: () => this.services.runtime.random(),
       clusterTime: timestampAt(this.startedMs),
       collation: parseCollation(statement.document('collation') ?? collection?.collation),
-      textFields: collection?.textFields,
+      textFields: collection?.textIndex?.weights,
+      textLanguage: collection?.textIndex?.spec.get('default_language'),
     };
     const variables = this.document('let');
     return variables === undefined ? context : { ...context, variables: evaluateLet(variables, context) };

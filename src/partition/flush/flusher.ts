@@ -387,5 +387,6 @@ function takeFeed(partition: Partition): FlushBatch {
   assert(position.lsn >= partition.flushed.lsn, 'the store never goes back');
   const claims = partition.unique?.takeChanges();
   const { indexer, horizon } = partition;
+  partition.index.firstRules ??= indexer.rules;
   return { partition, position, changes, claims, indexer, horizon: horizon.unfed };
 }

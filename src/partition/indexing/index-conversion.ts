@@ -38,9 +38,12 @@ export function needsConversion({ index, indexer }: Partition): boolean {
 
 /** How much of the index is as the policy wants it, in percent; 100 when it is all. */
 export function conversionPercent(partition: Partition): number {
+  const { index, indexer } = partition;
+  if (index.committed.rules === undefined)
+    return (index.firstRules ?? indexer.rules) === indexer.rules ? 100 : 0;
   if (!needsConversion(partition)) return 100;
-  const { conversion } = partition.index.committed.rules ?? {};
-  if (conversion?.rules !== partition.indexer.rules) return 0;
+  const { conversion } = index.committed.rules;
+  if (conversion?.rules !== indexer.rules) return 0;
   return Math.min(99, Math.floor((100 * conversion.items) / Math.max(1, partition.applied.itemCount)));
 }
 

@@ -48,6 +48,8 @@ export function newRun(id: number, fences: Fences, bytes: number): IndexRun {
 
 /** Two manifests that a store may be between: the one it has, and the one that is being written. */
 export class IndexRuns {
+  /** The rules of the first flush, from the moment it starts: until it ends, no manifest has any. */
+  firstRules: string | undefined;
   #committed: Manifest;
   #pending: Manifest | undefined;
   #nextId: number;

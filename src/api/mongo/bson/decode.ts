@@ -27,22 +27,34 @@ const SHORT_TEXT = 12;
 
 const invalid = (why: string): never => fail('InvalidBSON', `Invalid BSON: ${why}`);
 
+/** How many more documents and arrays may be decoded. Each takes far more memory than its BSON. */
+export interface DecodeBudget {
+  containers: number;
+}
+
 /** Decodes the document at `offset`. Of two fields with one name, the last value is kept. */
-export function decodeDocument(bytes: Uint8Array, offset = 0): Doc {
-  return new Decoder(asBuffer(bytes), offset).fields<Doc>(new Map(), 0);
+export function decodeDocument(
+  bytes: Uint8Array,
+  offset = 0,
+  budget: DecodeBudget = { containers: Infinity },
+): Doc {
+  return new Decoder(asBuffer(bytes), offset, budget).fields<Doc>(new Map(), 0);
 }
 
 class Decoder {
   readonly #bytes: Buffer;
+  readonly #budget: DecodeBudget;
   #at: number;
 
-  constructor(bytes: Buffer, at: number) {
+  constructor(bytes: Buffer, at: number, budget: DecodeBudget) {
+    this.#budget = budget;
     this.#bytes = bytes;
     this.#at = at;
   }
 
   fields<T extends Doc | Value[]>(into: T, depth: number): T {
     if (depth > DEPTH_MAX) fail('Overflow', `BSON is nested deeper than ${DEPTH_MAX} levels`);
+    if (this.#budget.containers-- === 0) fail('Overflow', 'A message has too many documents and arrays');
     const last = this.#at + this.#int32() - 1;
     if (this.#bytes[last] !== 0) invalid('a document has no terminator');
     while (this.#at < last) {

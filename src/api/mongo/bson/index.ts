@@ -2,7 +2,7 @@
 export { Collation, parseCollation } from './collation.ts';
 export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './compare.ts';
 export { compareNumbers, Decimal128, type Rounding } from './decimal128.ts';
-export { DEPTH_MAX, decodeDocument } from './decode.ts';
+export { DEPTH_MAX, type DecodeBudget, decodeDocument } from './decode.ts';
 export { bsonSize, encodeDocument, heapSize } from './encode.ts';
 export { ISO_MS_MAX, parseExtendedJson, show, toExtendedJson } from './extended-json.ts';
 export {

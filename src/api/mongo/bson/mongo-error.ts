@@ -44,6 +44,7 @@ export const CODES = {
   CursorInUse: 143,
   ExceededMemoryLimit: 146,
   InvalidPipelineOperator: 168,
+  CannotIndexParallelArrays: 171,
   QueryPlanKilled: 175,
   InvalidIndexSpecificationOption: 197,
   IncompleteTransactionHistory: 217,

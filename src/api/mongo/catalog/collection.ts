@@ -57,7 +57,7 @@ export class Collection implements Schema {
   readonly shardKey: string | undefined;
   readonly createdMs: number;
   readonly collation: Doc | undefined;
-  readonly textFields: Map<string, number> | undefined;
+  readonly textIndex: Index | undefined;
 
   constructor(path: Namespace, record: ContainerRecord) {
     this.path = path;
@@ -69,7 +69,7 @@ export class Collection implements Schema {
     this.shardKey = stored.string('shardKey');
     this.createdMs = stored.count('createdMs') ?? record.ts * 1000;
     this.collation = stored.nested('options')?.document('collation');
-    this.textFields = this.indexes.find(({ weights }) => weights !== undefined)?.weights;
+    this.textIndex = this.indexes.find(({ weights }) => weights !== undefined);
   }
 
   get uuid(): Binary {

@@ -13,6 +13,7 @@ import {
   type Value,
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
+import { compileFilter } from '../match/index.ts';
 
 const INDEXES_MAX = 64;
 const FIELDS_MAX = 32;
@@ -109,7 +110,12 @@ function normalizeText(options: Fields, pattern: Doc, spec: Doc): Map<string, nu
   const given = options.nested('weights');
   for (const field of given?.body.keys() ?? []) weights.set(field, given?.count(field) ?? 1);
   const language = options.string('default_language') ?? 'english';
-  if (language !== 'english' && language !== 'en') throw unsupported(`The default_language '${language}'`);
+  // Refuses an unknown language.
+  compileFilter(doc({ $text: { $search: '', $language: language } }), {
+    nowMs: 0,
+    random: () => 0,
+    textFields: weights,
+  });
   if ((options.string('language_override') ?? 'language') !== 'language')
     throw unsupported('language_override');
   spec.set('key', key).set('weights', new Map([...weights].sort()));

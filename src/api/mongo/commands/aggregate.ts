@@ -1,5 +1,5 @@
 /** `aggregate`, and the first stages that report on the server instead of reading documents. */
-import { DateTime, type Doc, doc, firstName, MongoError } from '../bson/index.ts';
+import { DateTime, type Doc, doc, firstName, MongoError, unsupported } from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
 import { openChangeStream } from '../change-stream/change-stream.ts';
 import { Fields } from '../fields.ts';
@@ -46,6 +46,7 @@ async function resultsOf(operation: Operation, hasCollection: boolean, stages: D
 
 async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undefined> {
   const { services, startedMs } = operation;
+  if (stage.has('$listLocalSessions')) throw unsupported('$listLocalSessions');
   if (stage.has('$currentOp')) return indexBuilds(services);
   if (stage.has('$indexStats'))
     return services.catalog

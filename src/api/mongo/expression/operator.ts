@@ -26,6 +26,8 @@ export interface Context {
   readonly variables?: Doc | undefined;
   /** The weights of the collection's text index, by path or `$**`. */
   readonly textFields?: ReadonlyMap<string, number> | undefined;
+  /** The `default_language` of the text index. */
+  readonly textLanguage?: Value | undefined;
 }
 
 export type Expression = (root: Doc) => MaybeValue;

@@ -53,10 +53,10 @@ function scoreOf(text: string, terms: string[], wanted: ReadonlySet<string>): nu
 }
 
 /** Compiles `$text`. The score of a matching document is noted for `$meta`. */
-export function textTest(operand: Value, { textFields }: Context): ValueTest {
+export function textTest(operand: Value, { textFields, textLanguage }: Context): ValueTest {
   const {
     $search,
-    $language = 'en',
+    $language = textLanguage ?? 'en',
     $caseSensitive = false,
     $diacriticSensitive = false,
   } = optionsOf(operand, '$text', '$search $language? $caseSensitive? $diacriticSensitive?');

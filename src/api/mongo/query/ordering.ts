@@ -1,4 +1,4 @@
-/** Delivers a query's documents in order: from an index where its order equals BSON order, else by sorting. */
+/** Orders a query's documents: by an index where its order equals BSON order, else by sorting. */
 import type { Filter } from '../../../resource/index.ts';
 import {
   type Doc,

@@ -61,7 +61,7 @@ export class Plan {
       if (field === '$or') terms.push(...operators.map(([, branches]) => this.#lowerOr(branches)));
       else if (field === '$text') {
         const index = indexes.find(({ weights }) => weights !== undefined);
-        terms.push(index?.weights && this.#use(index, lowerText(index.weights.keys(), operators)));
+        terms.push(index && this.#use(index, lowerText(index, operators)));
       } else if (!field.startsWith('$')) {
         terms.push(this.#lowerValues(indexes, field, operators));
         for (const operator of operators) terms.push(this.#lowerNested(indexes, field, operator));

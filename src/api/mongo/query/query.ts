@@ -11,6 +11,8 @@ import { Plan } from './plan.ts';
 /** Pages grow, so that a small limit reads little and a long scan makes few requests. */
 const FIRST_PAGE_ITEMS = 128;
 const PAGE_ITEMS_MAX = 1024;
+/** Documents that are decoded and matched before other clients may have a turn. */
+const SLICE_ITEMS = 128;
 
 type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly'>;
 
@@ -110,7 +112,10 @@ export class Query {
         throw new MongoError('QueryPlanKilled', 'The index of this query was dropped');
       this.stats.examined += page.examinedCount;
       this.stats.usesIndex ||= page.indexPaths.length > 0;
-      yield page.rows;
+      for (let at = 0; at < page.rows.length; at += SLICE_ITEMS) {
+        if (at > 0) await this.operation.pause();
+        yield page.rows.slice(at, at + SLICE_ITEMS);
+      }
     }
   }
 
@@ -123,6 +128,7 @@ export class Query {
     for (const row of rows) {
       const document = fromItemText(row.toString(), this.options.fields);
       if (!this.matcher.test(document)) continue;
+
       this.operation.matchedBytes += row.length;
       documents.push(document);
     }

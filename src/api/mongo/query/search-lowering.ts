@@ -3,6 +3,7 @@ import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { Filter } from '../../../resource/index.ts';
 import { isDoc, isNumeric, jsonOf, toNumber } from '../bson/index.ts';
 import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
+import type { Index } from '../catalog/index-definition.ts';
 import { anyOf, type Operator } from './lowering.ts';
 
 const EARTH_METERS = 6_378_100;
@@ -20,16 +21,18 @@ export interface Circle {
   readonly meters: number;
 }
 
-/** The full-text index skips arrays, so every document with one is a candidate. */
-export function lowerText(fields: Iterable<string>, operators: readonly Operator[]): Filter | undefined {
+/** The full-text index is English. It skips arrays, so every document with one is a candidate. */
+export function lowerText({ weights, spec }: Index, operators: readonly Operator[]): Filter | undefined {
   const options = new Map(operators);
-  const text = options.get('$search');
-  if (typeof text !== 'string' || options.has('$language')) return undefined;
+  const search = options.get('$search');
+  const language = options.get('$language') ?? spec.get('default_language');
+  if (typeof search !== 'string' || (language !== 'english' && language !== 'en')) return undefined;
+  const text = search.normalize('NFD').replace(/\p{M}/gu, '');
   const terms: Filter[] = [];
-  for (const field of fields) {
+  for (const field of weights?.keys() ?? []) {
     const paths = field === '$**' ? undefined : fieldPaths(field);
     if (paths === undefined) return undefined;
-    terms.push({ kind: 'words', path: paths.direct, text, match: 'any' });
+    terms.push({ kind: 'words', path: paths.direct, text, match: 'any', ignoresDiacritics: true });
     for (const path of paths.inArrays) terms.push({ kind: 'defined', path });
   }
   return anyOf(terms);

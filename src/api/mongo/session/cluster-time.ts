@@ -19,7 +19,7 @@ export function originOf({ i }: Timestamp): number {
   return i % ORIGINS;
 }
 
-/** Drivers keep only their latest time, so the result exceeds `seen` even if this region's clock is behind. */
+/** Drivers keep only their latest time, so the result exceeds `seen` even on a slow clock. */
 export function timestampAfter(seen: Timestamp | undefined, unixMs: number, origin: number): Timestamp {
   if (seen === undefined || unixMsOf(seen) < Math.floor(unixMs)) return timestampAt(unixMs, origin);
   const increment = seen.i - originOf(seen) + ORIGINS + origin;

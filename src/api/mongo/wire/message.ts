@@ -1,11 +1,20 @@
 /** Framing of the MongoDB wire protocol: OP_MSG, OP_COMPRESSED, and OP_QUERY for the handshake. */
 import { deflateSync, inflateSync } from 'node:zlib';
 import { crc32c } from '../../../base/index.ts';
-import { type Doc, decodeDocument, encodeDocument, isDoc, MongoError } from '../bson/index.ts';
+import {
+  type DecodeBudget,
+  type Doc,
+  decodeDocument,
+  encodeDocument,
+  isDoc,
+  MongoError,
+} from '../bson/index.ts';
 
 export const HEADER_BYTES = 16;
 export const MESSAGE_BYTES_MAX = 48_000_000;
 export const BSON_BYTES_MAX = 16 << 20;
+export const HANDSHAKE_BYTES_MAX = 64 << 10;
+const CONTAINERS_MAX = 1_500_000;
 export const WRITE_BATCH_MAX = 100_000;
 /** A command may exceed the document limit by the size of its own fields. */
 const COMMAND_BYTES_MAX = BSON_BYTES_MAX + (16 << 10);
@@ -80,20 +89,21 @@ function decompress(message: Buffer, bytesMax: number): Buffer {
 function sliceAt(bytes: Buffer, at: number, sizeMax = COMMAND_BYTES_MAX): Buffer {
   const size = at + 4 <= bytes.length ? bytes.readInt32LE(at) : 0;
   if (size < 5 || at + size > bytes.length) throw malformed('invalid length');
-  if (size > sizeMax) throw new MongoError('BSONObjectTooLarge', `BSON size ${size} exceeds 16 MiB`);
+  if (size > sizeMax) throw new MongoError('BSONObjectTooLarge', `BSON size ${size} exceeds ${sizeMax}`);
   return bytes.subarray(at, at + size);
 }
 
 /** Decodes a request's command, with its document sequences as array fields. */
 export function readCommand({ payload, isLegacy }: Frame): Doc {
   if (isLegacy) return readLegacyCommand(payload);
+  const budget = { containers: CONTAINERS_MAX };
   let command: Doc | undefined;
   const sequences: [string, Doc[]][] = [];
   for (let at = 0; at < payload.length; ) {
     const kind = payload[at];
     const section = sliceAt(payload, at + 1, kind === 1 ? MESSAGE_BYTES_MAX : COMMAND_BYTES_MAX);
-    if (kind === 0 && command === undefined) command = decodeDocument(section);
-    else if (kind === 1 && sequences.length < 2) sequences.push(readSequence(section));
+    if (kind === 0 && command === undefined) command = decodeDocument(section, 0, budget);
+    else if (kind === 1 && sequences.length < 2) sequences.push(readSequence(section, budget));
     else throw malformed('unexpected section');
     at += 1 + section.length;
   }
@@ -105,13 +115,14 @@ export function readCommand({ payload, isLegacy }: Frame): Doc {
   return command;
 }
 
-function readSequence(section: Buffer): [string, Doc[]] {
+function readSequence(section: Buffer, budget: DecodeBudget): [string, Doc[]] {
   const nameEnd = section.indexOf(0, 4);
   if (nameEnd < 0) throw malformed('unterminated sequence name');
   const documents: Doc[] = [];
   for (let at = nameEnd + 1; at < section.length; ) {
     const bytes = sliceAt(section, at);
-    if (documents.push(decodeDocument(bytes)) > WRITE_BATCH_MAX) throw malformed('too many documents');
+    if (documents.push(decodeDocument(bytes, 0, budget)) > WRITE_BATCH_MAX)
+      throw malformed('too many documents');
     at += bytes.length;
   }
   return [section.toString('utf8', 4, nameEnd), documents];
@@ -119,7 +130,7 @@ function readSequence(section: Buffer): [string, Doc[]] {
 
 function readLegacyCommand(payload: Buffer): Doc {
   // The namespace is followed by numberToSkip and numberToReturn.
-  const query = decodeDocument(sliceAt(payload, payload.indexOf(0) + 9));
+  const query = decodeDocument(sliceAt(payload, payload.indexOf(0) + 9, HANDSHAKE_BYTES_MAX));
   const wrapped = query.get('$query');
   const command = isDoc(wrapped) ? wrapped : query;
   const [name = ''] = command.keys();

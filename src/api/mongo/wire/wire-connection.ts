@@ -5,6 +5,7 @@ import { errorReply } from '../error-reply.ts';
 import type { Client, Services } from '../operation.ts';
 import {
   type Frame,
+  HANDSHAKE_BYTES_MAX,
   HEADER_BYTES,
   MESSAGE_BYTES_MAX,
   readCommand,
@@ -12,7 +13,6 @@ import {
   writeReply,
 } from './message.ts';
 
-const UNAUTHENTICATED_BYTES_MAX = 64 << 10;
 /** Input beyond this size pauses the connection while a command runs. */
 const BACKLOG_BYTES_MAX = 64 << 10;
 
@@ -82,7 +82,7 @@ export class WireConnection implements ConnectionHandler {
     if (this.#bufferedBytes < this.#neededBytes) return undefined;
     const bytes = this.#chunks.length === 1 ? (this.#chunks[0] as Buffer) : Buffer.concat(this.#chunks);
     const length = bytes.readInt32LE(0);
-    const bytesMax = this.#client.key === undefined ? UNAUTHENTICATED_BYTES_MAX : MESSAGE_BYTES_MAX;
+    const bytesMax = this.#client.key === undefined ? HANDSHAKE_BYTES_MAX : MESSAGE_BYTES_MAX;
     if (length < HEADER_BYTES || length > bytesMax)
       throw new MongoError('ProtocolError', `Invalid message length ${length}`);
     if (bytes.length < length) {

@@ -10,6 +10,7 @@ import {
   jsonOf,
   MongoError,
   toItemText,
+  valueAtPath,
 } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
@@ -64,6 +65,22 @@ function validate(
   throw new MongoError('DocumentValidationFailure', 'Document failed validation', doc({ errInfo }));
 }
 
+/** Two arrays in one unique index would claim every combination of their elements. */
+function checkParallelArrays({ indexes }: Collection, document: Doc): void {
+  for (const { isUnique, fields } of indexes) {
+    if (!isUnique || fields.length === 1) continue;
+    const prefixes = fields.flatMap((field) =>
+      field.split('.').map((_, at, parts) => parts.slice(0, at + 1)),
+    );
+    const arrays = prefixes.map((parts) => valueAtPath(document, parts)).filter(Array.isArray);
+    if (new Set(arrays).size > 1)
+      throw new MongoError(
+        'CannotIndexParallelArrays',
+        `cannot index parallel arrays in ${fields.join(', ')}`,
+      );
+  }
+}
+
 /** Validates a document and encodes it as an item. */
 export function putOf(
   operation: Operation,
@@ -72,6 +89,7 @@ export function putOf(
   before?: Doc,
 ): PutChange {
   validate(operation, collection, document, before);
+  checkParallelArrays(collection, document);
   if (collection.shardKey !== undefined && collection.shardValueOf(document) === undefined)
     throw new MongoError(
       'ShardKeyNotFound',

@@ -1,0 +1,72 @@
+// Runs mongosh, pymongo, mongodump and mongorestore, found on PATH, against a fresh server.
+import { deepStrictEqual, match } from 'node:assert';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { quit, startOrrery } from './servers.mjs';
+
+const SHELL_SCRIPT = `
+db = db.getSiblingDB('shop');
+db.createCollection('items', { validator: { $jsonSchema: { required: ['n'] } } });
+db.items.insertMany(Array.from({ length: 300 }, (_, n) => ({ n, price: NumberDecimal('1.50'), at: new Date(n) })));
+db.items.createIndex({ n: 1 }, { unique: true });
+db.items.createIndex({ title: 'text' });
+db.items.createIndex({ place: '2dsphere' });
+const { stage } = db.items.find({ n: 1 }).explain().queryPlanner.winningPlan.inputStage;
+print(db.version(), stage, db.items.stats().count, db.stats().objects, rs.status().set, db.currentOp().ok);
+`;
+
+const PYTHON_SCRIPT = `
+import sys, pymongo
+client = pymongo.MongoClient(sys.argv[1], compressors='zlib')
+items = client.shop['items']
+with items.watch() as stream, client.start_session() as session:
+    session.with_transaction(lambda s: items.update_one({'n': 1}, {'$set': {'whole': 2.0}}, session=s))
+    event = stream.next()
+items.bulk_write([pymongo.InsertOne({'n': 2 ** 60}), pymongo.DeleteOne({'n': 0})])
+total = items.aggregate([{'$group': {'_id': None, 'sum': {'$sum': '$price'}}}]).next()['sum']
+print(event['updateDescription']['updatedFields'], len(list(items.find())), total, client.list_database_names())
+`;
+
+// Without this configuration, mongosh sends telemetry and looks for updates.
+const home = mkdtempSync(join(tmpdir(), 'orrery-mongo-tools-'));
+process.on('exit', () => rmSync(home, { recursive: true }));
+mkdirSync(join(home, '.mongodb/mongosh'), { recursive: true });
+const offline = { enableTelemetry: false, telemetryEndpoint: '', updateURL: '', snippetIndexSourceURLs: '' };
+writeFileSync(join(home, '.mongodb/mongosh/config'), JSON.stringify(offline));
+
+function run(program, ...args) {
+  const env = program === 'mongosh' ? { ...process.env, HOME: home } : process.env;
+  const { error, status, stdout, stderr } = spawnSync(program, args, {
+    env,
+    encoding: 'utf8',
+    timeout: 170_000,
+  });
+  if (error?.code === 'ENOENT') quit(`${program} is not on PATH.`);
+  if (status !== 0) quit(`${program} failed: ${error ?? stderr + stdout}`);
+  return stdout.trim();
+}
+
+async function contentsOf(db) {
+  const items = db.collection('items');
+  const indexes = Object.fromEntries((await items.indexes()).map((index) => [index.name, index]));
+  return [await items.find({}, { sort: { n: 1 }, raw: true }).toArray(), indexes, await items.options()];
+}
+
+run(
+  'python3',
+  '-c',
+  'import sys, importlib.util as u; u.find_spec("pymongo") or sys.exit("pymongo is missing")',
+);
+const client = await startOrrery();
+const uri = client.uri.replace(/\?.*/, '?replicaSet=globaldb');
+const shell = run('mongosh', '--quiet', uri, '--eval', SHELL_SCRIPT, '--eval', 'show dbs');
+match(shell, /^7.0.0 IXSCAN 300 300 globaldb 1\s+shop/);
+deepStrictEqual(run('python3', '-c', PYTHON_SCRIPT, uri), "{'whole': 2.0} 300 448.50 ['shop']");
+const archive = `--archive=${join(home, 'dump')}`;
+run('mongodump', '--uri', uri, archive);
+run('mongorestore', '--uri', uri, archive, '--drop', '--nsFrom=shop.*', '--nsTo=copy.*');
+deepStrictEqual(await contentsOf(client.db('copy')), await contentsOf(client.db('shop')));
+console.log('mongosh, pymongo, mongodump and mongorestore work.');
+process.exit(0);
