@@ -91,3 +91,24 @@ export const QUERY_HEADERS = {
   'x-ms-documentdb-isquery': 'True',
   'x-ms-documentdb-query-enablecrosspartition': 'true',
 } as const;
+
+/** A signed request to a path, from which the resource type and link follow. An object is sent as JSON. */
+export function sendTo(
+  endpoint: string,
+  line: string,
+  body?: unknown,
+  headers: WireRequest['headers'] = {},
+): Promise<WireResult> {
+  const [method = '', target = ''] = line.split(' ');
+  const segments = target.split('/').filter((segment) => segment !== '');
+  const resourceType = (segments.length % 2 === 1 ? segments.pop() : segments.at(-2)) ?? '';
+  const isRaw = typeof body === 'string' || Buffer.isBuffer(body);
+  return send(endpoint, {
+    method,
+    target,
+    resourceType,
+    resourceLink: segments.join('/'),
+    headers,
+    body: isRaw ? body : JSON.stringify(body),
+  });
+}

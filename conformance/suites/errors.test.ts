@@ -16,7 +16,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
 
   test.each<[number, string, () => Promise<unknown>]>([
     [400, 'BadRequest', () => container.items.query('SELECT FROM').fetchAll()],
-    [400, 'BadRequest', () => container.item('here', 'p').replace({ id: 'other', pk: 'p' })],
+    [400, 'BadRequest', () => container.item('here', 'p').replace({ id: 'here', pk: 'other' })],
     [404, 'NotFound', () => container.item('absent', 'p').delete()],
     [404, 'NotFound', () => container.database.container('absent').items.create({ id: 'x', pk: 'p' })],
     [409, 'Conflict', () => container.items.create({ id: 'here', pk: 'p' })],

@@ -2,6 +2,7 @@
 
 export { accountDocument, type RegionEndpoint } from './account-document.ts';
 export type { AccountLookups } from './account-view.ts';
+export { accessOf } from './commands/access.ts';
 export { applyCommand } from './commands/apply-command.ts';
 export type { Command, CommandResult, RangePosition } from './commands/command.ts';
 export { mustTakeOver } from './commands/fencing.ts';
@@ -28,6 +29,7 @@ export {
   rangesOf,
 } from './ranges.ts';
 export type {
+  AccessRecord,
   AccountState,
   ConsistencyLevel,
   ContainerRecord,

@@ -3,6 +3,7 @@ import type { Origin } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
 import type { Fence } from '../merge/index.ts';
 import type {
+  AccessDefinition,
   ContainerDefinition,
   EpkRange,
   Model,
@@ -167,6 +168,16 @@ export interface ScriptRecord {
   readonly definition: ScriptDefinition;
 }
 
+/** A user, a permission or a client encryption key. */
+export interface AccessRecord extends AccessDefinition {
+  readonly databaseRid: string;
+  /** The user of a permission; otherwise the database. */
+  readonly ownerRid: string;
+  readonly rid: string;
+  readonly etag: string;
+  readonly ts: number;
+}
+
 /** The metadata that all regions share. Plain data: it is stored and sent as JSON. */
 export interface AccountState {
   /** Counts the commands applied. */
@@ -215,6 +226,8 @@ export interface AccountState {
   readonly containers: Readonly<Record<string, ContainerRecord>>;
   readonly offers: Readonly<Record<string, OfferRecord>>;
   readonly scripts: Readonly<Record<string, ScriptRecord>>;
+  /** Undefined until the first one is created. */
+  readonly access?: Readonly<Record<string, AccessRecord>>;
 }
 
 /** Offer text on the wire, echoed through `replaceOffer`. */

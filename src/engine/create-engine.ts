@@ -4,6 +4,7 @@ import type { Origin } from '../causality/index.ts';
 import type { Partition, PartitionHost } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
+import { AccessResources } from './catalog/access-resources.ts';
 import { Containers } from './catalog/containers.ts';
 import { RangeBarrier } from './catalog/range-barrier.ts';
 import { RegionPartitions, throughSplits } from './catalog/region-partitions.ts';
@@ -98,7 +99,7 @@ export function createEngine(given: EngineOptions): EngineParts {
   const { directory, region, host } = options;
   const now = ({ rid }: ContainerRecord) => directory.state.containers[rid];
   const partitions = new RegionPartitions(host, options.origin, now);
-  const containers = new Containers(directory, partitions);
+  const containers = new Containers(directory, partitions, options.settings?.strict);
   const meter = new Meter();
   const deadlines = new Deadlines(options.runtime, options.operationTimeoutMs);
   const scripts = createScriptOperations(options, containers, options.forwarder);
@@ -114,6 +115,7 @@ export function createEngine(given: EngineOptions): EngineParts {
     region,
     items: timed,
     resources: createResources({ runtime: options.runtime, region, directory, containers, partitions }),
+    access: new AccessResources(options),
     conflicts: timedConflicts(timed, createConflictFeed({ directory, containers, items: scripts.items })),
     scripts: {
       ...createScriptResources({ ...options, containers }),

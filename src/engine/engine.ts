@@ -3,6 +3,7 @@ import type { Json, JsonObject } from '../base/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
 import type { ContainerModel, EpkRange, Model, PartitionKey, Throughput } from '../resource/index.ts';
 import type { Explanation, QuerySpec, TraceDetail } from '../sql/index.ts';
+import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { ModelOperations } from './model-operations.ts';
@@ -117,6 +118,7 @@ export interface ItemWrite extends RequestContext, Preconditions, IndexingChoice
 
 /** One operation of a batch: its preconditions, plus the fields that its kind requires. */
 export type BatchOperation = Preconditions &
+  IndexingChoice &
   (
     | { readonly kind: 'create' | 'upsert'; readonly body: Buffer }
     | { readonly kind: 'replace' | 'patch'; readonly id: string; readonly body: Buffer }
@@ -260,8 +262,8 @@ export interface Resources {
   databaseRid(database: string): string;
   /** The partition key definition, for query plans. */
   containerOf(path: ContainerPath): ContainerRecord;
-  /** For the quota headers. */
-  usage(path: ContainerPath): ContainerUsage;
+  /** The usage of a container, or of one of its ranges. */
+  usage(path: ContainerPath, rangeId?: string): ContainerUsage;
 }
 
 /** A container's storage usage in this region. */
@@ -309,5 +311,6 @@ export interface Engine {
   readonly items: Items;
   readonly resources: Resources;
   readonly scripts: Scripts;
+  readonly access: AccessResources;
   readonly conflicts: Conflicts;
 }

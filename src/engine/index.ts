@@ -1,6 +1,7 @@
 /** The internal interface of a region, shared by all APIs: resource operations as plain data. */
 
 export { uniqueViolationOf } from '../errors/index.ts';
+export type { AccessPath } from './catalog/access-resources.ts';
 export { numbersOf, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';
 export type { Peer } from './conflicts/conflict-barrier.ts';

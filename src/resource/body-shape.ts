@@ -11,6 +11,20 @@ export function refuse(message: string): DatabaseError {
   return new DatabaseError('BadRequest', message);
 }
 
+/** Runs a check, and starts its refusal with a phrase of the hosted service that applications match on. */
+export function withPhrase<T>(phrase: string, check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw error instanceof DatabaseError ? refuse(`${phrase}. ${error.message}`) : error;
+  }
+}
+
+/** A value in a message: a string without quotes, anything else as JSON. */
+export function plainText(value: Json | undefined): string {
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
 export function objectAt(parent: JsonObject, name: string): JsonObject | undefined {
   const value = parent[name];
   if (value === undefined || value === null) return undefined;
@@ -21,7 +35,8 @@ export function objectAt(parent: JsonObject, name: string): JsonObject | undefin
 export function listAt(parent: JsonObject, name: string): Json[] | undefined {
   const value = parent[name];
   if (value === undefined || value === null) return undefined;
-  if (!Array.isArray(value)) throw refuse(`'${name}' must be an array.`);
+  if (!Array.isArray(value))
+    throw refuse(`One of the specified inputs is invalid: '${name}' must be an array.`);
   return value;
 }
 
@@ -38,10 +53,15 @@ export function stringAt(parent: JsonObject, name: string): string {
   return value;
 }
 
-/** The one of `words` that the value names, ignoring case. */
+/** The one of `words` that the value names, ignoring case and underscores: Java may send `MULTI_HASH`. */
 export function wordAt<T extends string>(parent: JsonObject, name: string, words: readonly T[]): T {
   const value = parent[name];
-  const found = typeof value === 'string' && words.find((word) => word.toLowerCase() === value.toLowerCase());
+  const found =
+    typeof value === 'string' &&
+    words.find(
+      (word) =>
+        word.toLowerCase() === value.toLowerCase() || word.toUpperCase() === value.replaceAll('_', ''),
+    );
   if (!found) throw refuse(`'${name}' must be one of ${words.join(', ')}, not ${JSON.stringify(value)}.`);
   return found;
 }

@@ -107,9 +107,11 @@ describe('indexing policies', () => {
     expect(all.includedPaths).toEqual([]);
   });
 
-  test('legacy index lists and the path / are echoed', () => {
+  test('legacy index lists are dropped, and the path / is kept', () => {
     const includedPaths = [{ path: '/', indexes: [{ kind: 'Range', dataType: 'Number', precision: -1 }] }];
-    expect(define({ indexingPolicy: { includedPaths } }).indexingPolicy.includedPaths).toEqual(includedPaths);
+    expect(define({ indexingPolicy: { includedPaths } }).indexingPolicy.includedPaths).toEqual([
+      { path: '/' },
+    ]);
   });
 
   test('none turns everything off', () => {
@@ -167,7 +169,7 @@ describe('indexing policies', () => {
     [{ indexingMode: 'eager' }, 'indexingMode'],
     [{ indexingMode: 'none', automatic: true }, 'automatic'],
     [{ automatic: 1 }, 'automatic'],
-    [{ includedPaths: [] }, 'mandatory indexing path'],
+    [{ includedPaths: [], excludedPaths: [{ path: '/a/?' }] }, 'mandatory indexing path'],
     [{ includedPaths: [{ path: '/a/?' }] }, 'mandatory indexing path'],
     [{ includedPaths: [{ path: '/*' }], excludedPaths: [{ path: '/*' }] }, 'both included and excluded'],
     [{ includedPaths: [{ path: 'a/?' }] }, 'could not be accepted'],
@@ -223,8 +225,8 @@ describe('vectors and full text', () => {
     [vectors({ path: '/v', type: 'tree' }), 'type'],
     [vectors({ path: '/v', type: 'flat' }, [embedding({ dimensions: 506 })]), 'at most 505'],
     [vectors({ path: '/v', type: 'flat', quantizationByteSize: 1 }), 'not for'],
-    [vectors({ path: '/v', type: 'diskANN', indexingSearchListSize: 0 }), 'from 25 to 500'],
-    [vectors({ path: '/v', type: 'diskANN', quantizationByteSize: 513 }), 'from 1 to 512'],
+    [vectors({ path: '/v', type: 'diskANN', indexingSearchListSize: 0 }), 'between 25 and 500'],
+    [vectors({ path: '/v', type: 'diskANN', quantizationByteSize: 513 }), '513 is out of range'],
     [
       {
         ...vectors({ path: '/v', type: 'flat' }),
@@ -247,10 +249,13 @@ describe('vectors and full text', () => {
     ],
     [vectors({ path: '/v', type: 'flat' }, [embedding(), embedding()]), 'Two vector embeddings'],
     [vectors({ path: '/v', type: 'flat' }, [embedding({ dataType: 'text' })]), 'dataType'],
-    [{ indexingPolicy: { fullTextIndexes: [{ path: '/t' }] } }, 'full-text policy'],
+    [{ indexingPolicy: { fullTextIndexes: [{ path: '/t' }] } }, 'in the Full Text Policy'],
     [{ fullTextPolicy: { defaultLanguage: '?' } }, 'language'],
-    [{ fullTextPolicy: { defaultLanguage: 'tlh-KX' } }, 'of one of the languages en, de, es, fr, it, pt'],
-    [{ fullTextPolicy: { fullTextPaths: [{ path: '/t', language: 'ja-JP' }] } }, "not 'ja-JP'"],
+    [{ fullTextPolicy: { defaultLanguage: 'tlh-KX' } }, 'Supported languages are: en, de, es, fr, it, pt'],
+    [
+      { fullTextPolicy: { fullTextPaths: [{ path: '/t', language: 'ja-JP' }] } },
+      'unsupported language ja-JP',
+    ],
   ])('%j is refused', (extra, reason) => refused(extra, reason));
 
   test('embeddings may be added, not changed, and an index keeps its type', () => {

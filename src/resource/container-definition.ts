@@ -147,13 +147,20 @@ function checkVectorReplacement(old: ContainerDefinition, changed: ContainerDefi
   const now = new Map(embeddings(changed).map((each) => [each.path, each]));
   for (const each of embeddings(old)) {
     if (!isDeepStrictEqual(now.get(each.path ?? null), each)) {
-      throw refuse(`The vector embedding with path '${String(each.path)}' cannot be changed or removed.`);
+      throw refuse(
+        'Paths in existing embedding policy cannot be modified in Collection Replace. ' +
+          `The vector embedding with path '${String(each.path)}' cannot be changed or removed.`,
+      );
     }
   }
   const types = new Map((changed.indexingPolicy.vectorIndexes ?? []).map((each) => [each.path, each.type]));
   for (const { path = null, type } of old.indexingPolicy.vectorIndexes ?? []) {
     if (types.has(path) && types.get(path) !== type) {
-      throw refuse(`The type of the vector index on '${String(path)}' cannot be changed.`);
+      throw refuse(
+        'Paths in existing vector indexing policy cannot be modified in Collection Replace. ' +
+          'They can only be added or removed. ' +
+          `The type of the vector index on '${String(path)}' cannot be changed.`,
+      );
     }
   }
 }

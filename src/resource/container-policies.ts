@@ -1,5 +1,5 @@
 import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
-import { objectsAt, plainPath, refuse, stringAt, wordAt } from './body-shape.ts';
+import { objectsAt, plainPath, refuse, stringAt, withPhrase, wordAt } from './body-shape.ts';
 import { checkTtl, SYSTEM_PROPERTIES } from './item-text.ts';
 import { splitPath } from './partition-key.ts';
 import { checkEmbeddings, checkFullText } from './search-policies.ts';
@@ -108,16 +108,25 @@ function checkComputedProperties(value: Json): void {
   if (properties.length > COMPUTED_PROPERTIES_MAX) {
     throw refuse(`More than ${COMPUTED_PROPERTIES_MAX} computed properties.`);
   }
-  const names = properties.map((property) => stringAt(property, 'name'));
-  if (new Set(names).size < names.length) throw refuse('Two computed properties have the same name.');
-  for (const name of names) {
-    if (name === 'id' || (SYSTEM_PROPERTIES as readonly string[]).includes(name)) {
-      throw refuse(`A computed property may not be called '${name}'.`);
-    }
-  }
+  const names = new Set<string>();
   for (const property of properties) {
-    if (!/^\s*select\s+value\s/i.test(stringAt(property, 'query'))) {
-      throw refuse(`The query of computed property '${String(property.name)}' must start with SELECT VALUE.`);
+    const required = (field: string) =>
+      withPhrase(`Computed property '${field}' is either empty or unspecified`, () =>
+        stringAt(property, field),
+      );
+    const name = required('name');
+    if (names.has(name))
+      throw refuse(`Computed property name '${name}' cannot be used in multiple definitions.`);
+    names.add(name);
+    if (name === 'id' || (SYSTEM_PROPERTIES as readonly string[]).includes(name)) {
+      throw refuse(`The system property name '${name}' cannot be used as a computed property name.`);
+    }
+    const query = required('query');
+    if (!/^\s*select\s+value\s/i.test(query)) {
+      throw refuse(
+        `Required VALUE expression missing from computed property query '${query}'. ` +
+          `The query of '${name}' must start with SELECT VALUE.`,
+      );
     }
   }
 }

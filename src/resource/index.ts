@@ -1,6 +1,14 @@
 /**
  * Databases, containers and items as data: ids, rids, etags, partition keys and their hash, policies, limits.
  */
+
+export {
+  type AccessDefinition,
+  type AccessKind,
+  normalizeAccess,
+  type PermissionScope,
+  permissionScope,
+} from './access-definition.ts';
 export {
   checkReplacement,
   containerBody,
@@ -48,9 +56,11 @@ export {
   isKeyText,
   matchPartitionKey,
   parsePartitionKeyHeader,
+  requireKey,
   samePartitionKey,
   splitPath,
 } from './partition-key.ts';
+export { KEYLESS_BODY } from './partition-key-definition.ts';
 export {
   appendEdit,
   decodePath,
@@ -70,11 +80,14 @@ export {
   containerRid,
   databaseRid,
   documentRid,
+  encryptionKeyRid,
   offerRid,
   parseRid,
+  permissionRid,
   RID_NUMBER_MAX,
   type Rid,
   selfLink,
+  userRid,
 } from './rid.ts';
 export {
   normalizeScript,
@@ -93,6 +106,7 @@ export {
   type VectorDistanceFunction,
   type VectorEmbedding,
 } from './search-policies.ts';
+export { checkContainerStrictly } from './strict-container.ts';
 export {
   checkThroughput,
   DEFAULT_THROUGHPUT,

@@ -67,7 +67,9 @@ function parsePaths(body: JsonObject): Pick<IndexingPolicy, 'includedPaths' | 'e
   const given = objectsAt(body, 'includedPaths')?.map(includedPath);
   const excluded = (objectsAt(body, 'excludedPaths') ?? []).map(({ path }) => ({ path: indexPath(path) }));
   const isRoot = ({ path }: IncludedPath) => path === '/*' || path === '/';
-  const included = given ?? (excluded.some(isRoot) ? [] : [{ path: '/*' }]);
+  // Typed clients serialize a default policy with two empty lists.
+  const isEmpty = given?.length === 0 && excluded.length === 0;
+  const included = (isEmpty ? undefined : given) ?? (excluded.some(isRoot) ? [] : [{ path: '/*' }]);
   if (![...included, ...excluded].some(isRoot)) {
     throw refuse("The special mandatory indexing path '/' is not provided in any of the path type sets.");
   }
@@ -90,7 +92,8 @@ function includedPath(given: JsonObject): IncludedPath {
     if (precision !== undefined && !Number.isInteger(precision))
       throw refuse("'precision' must be a whole number.");
   }
-  return { path, ...(indexes === undefined ? {} : { indexes }) };
+  // The list is obsolete: every path has a range index.
+  return { path };
 }
 
 /**

@@ -44,7 +44,7 @@ const SAFE_NUMBER_BYTES = 200;
 export function checkJson(text: Buffer, visit?: MemberVisitor): void {
   const at = behindSpace(text, 0);
   const end = text[at] === OPENING_BRACE ? checkObject(text, at, 1, visit) : checkValue(text, at, 0);
-  if (behindSpace(text, end) < text.length) throw notJson();
+  if (behindSpace(text, end) < text.length) throw notJson(text, behindSpace(text, end));
 }
 
 /** The refusal of a body; `reason` begins with "it". */
@@ -52,8 +52,20 @@ export function invalidContent(reason: string): DatabaseError {
   return new DatabaseError('BadRequest', `The input content is invalid: ${reason}.`);
 }
 
-function notJson(): DatabaseError {
-  return invalidContent('it is not JSON');
+function notJson(text: Buffer, at: number): DatabaseError {
+  return invalidContent(`it is not JSON: ${causeAt(text, at)}`);
+}
+
+/** Names the common slips, and gives the place of any other. */
+function causeAt(text: Buffer, at: number): string {
+  if (at >= text.length)
+    return behindSpace(text, 0) === text.length ? 'the body is empty' : `it ends early, at byte ${at}`;
+  const near = text.toString('utf8', at, at + 16);
+  const place = `at byte ${at}, near '${near}'`;
+  if (near.startsWith('\ufeff')) return `a byte order mark (BOM) stands at byte ${at}`;
+  if (/^\/[/*]/.test(near)) return `comments are not allowed, ${place}`;
+  const followsComma = text.toString('latin1', 0, at).trimEnd().endsWith(',');
+  return followsComma && /^[\]}]/.test(near) ? `trailing comma ${place}` : `unexpected text ${place}`;
 }
 
 /** Like all those below it, returns the place behind what begins at `from`. */
@@ -72,7 +84,7 @@ function checkObject(text: Buffer, from: number, level: number, visit?: MemberVi
   while (text[at] === QUOTE) {
     const nameTo = checkString(text, at);
     const colon = behindSpace(text, nameTo);
-    if (text[colon] !== COLON) break;
+    if (text[colon] !== COLON) throw notJson(text, colon);
     const valueFrom = behindSpace(text, colon + 1);
     const valueTo = checkValue(text, valueFrom, level);
     visit?.(at, nameTo, valueFrom, valueTo);
@@ -81,7 +93,7 @@ function checkObject(text: Buffer, from: number, level: number, visit?: MemberVi
     if (text[at] !== COMMA) break;
     at = behindSpace(text, at + 1);
   }
-  throw notJson();
+  throw notJson(text, at);
 }
 
 function checkArray(text: Buffer, from: number, level: number): number {
@@ -90,7 +102,7 @@ function checkArray(text: Buffer, from: number, level: number): number {
   for (;;) {
     at = behindSpace(text, checkValue(text, at, level));
     if (text[at] === CLOSING_BRACKET) return at + 1;
-    if (text[at] !== COMMA) throw notJson();
+    if (text[at] !== COMMA) throw notJson(text, at);
     at = behindSpace(text, at + 1);
   }
 }
@@ -107,7 +119,7 @@ function checkString(text: Buffer, from: number): number {
       far = at + NEAR_BYTES;
     } else if (at === far) at = behindPlainWords(text, at + 1) - 1;
   }
-  throw notJson();
+  throw notJson(text, from);
 }
 
 /** Passes by four bytes at a time while none is a quote, a backslash or a control character. */
@@ -126,8 +138,8 @@ function behindPlainWords(text: Buffer, from: number): number {
 
 function checkEscape(text: Buffer, from: number): number {
   if (ESCAPED[text[from + 1] ?? 0] === 1) return from + 2;
-  if (text[from + 1] !== LOWER_U) throw notJson();
-  for (let at = from + 2; at < from + 6; at++) if (HEX_DIGITS[text[at] ?? 0] === 0) throw notJson();
+  if (text[from + 1] !== LOWER_U) throw notJson(text, from);
+  for (let at = from + 2; at < from + 6; at++) if (HEX_DIGITS[text[at] ?? 0] === 0) throw notJson(text, from);
   return from + 6;
 }
 
@@ -156,7 +168,7 @@ function checkNumber(text: Buffer, from: number): number {
 function checkDigits(text: Buffer, from: number): number {
   let at = from;
   while (isDigit(text[at])) at++;
-  if (at === from) throw notJson();
+  if (at === from) throw notJson(text, from);
   return at;
 }
 
@@ -166,7 +178,7 @@ function checkLiteral(text: Buffer, from: number): number {
     while (same < literal.length && text[from + same] === literal.charCodeAt(same)) same++;
     if (same === literal.length) return from + same;
   }
-  throw notJson();
+  throw notJson(text, from);
 }
 
 function isDigit(byte: number | undefined): boolean {

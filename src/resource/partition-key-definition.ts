@@ -1,5 +1,6 @@
-import type { JsonObject } from '../base/index.ts';
-import { listAt, PLAIN_PATH, refuse } from './body-shape.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { Json, JsonObject } from '../base/index.ts';
+import { listAt, PLAIN_PATH, refuse, wordAt } from './body-shape.ts';
 import { SYSTEM_PROPERTIES } from './item-text.ts';
 import { splitPath } from './partition-key.ts';
 import type { PartitionKeyDefinition } from './types.ts';
@@ -15,16 +16,15 @@ export const LEGACY_DEFINITION: PartitionKeyDefinition = {
   systemKey: true,
 };
 
+/** The `partitionKey` of a request that creates such a container. */
+export const KEYLESS_BODY = partitionKeyDefinitionBody(LEGACY_DEFINITION);
+
 /** @throws DatabaseError `BadRequest` when it breaks the published rules. */
 export function parsePartitionKeyDefinition(body: JsonObject): PartitionKeyDefinition {
-  const kind = body.kind ?? 'Hash';
-  if (kind !== 'Hash' && kind !== 'MultiHash') {
-    throw refuse(
-      `The partition key kind ${JSON.stringify(kind)} is not valid: expected 'Hash' or 'MultiHash'.`,
-    );
-  }
-  const paths = (listAt(body, 'paths') ?? []).map(keyPath);
-  const version = body.version;
+  const kind = wordAt({ kind: body.kind || 'Hash' }, 'kind', ['Hash', 'MultiHash']);
+  const given = listAt(body, 'paths') ?? [];
+  const paths = given.map((path) => keyPath(withDoubleQuotes(path)));
+  const version = versionOf(body.version);
   if (version !== undefined && version !== 1 && version !== 2) {
     throw refuse(`The partition key version ${JSON.stringify(version)} is not valid: expected 1 or 2.`);
   }
@@ -32,6 +32,7 @@ export function parsePartitionKeyDefinition(body: JsonObject): PartitionKeyDefin
   checkCount(kind, paths);
   return {
     paths,
+    ...(isDeepStrictEqual(given, paths) ? {} : { spelling: given.map(String) }),
     kind,
     version: version ?? 1,
     ...(version === undefined ? { implicitVersion: true as const } : {}),
@@ -51,15 +52,31 @@ function checkCount(kind: PartitionKeyDefinition['kind'], paths: readonly string
   }
 }
 
+/** The Java client sends the name of its constant, `V2`. */
+function versionOf(value: Json | undefined): Json | undefined {
+  return typeof value === 'string' && /^v?\d$/i.test(value) ? Number(value.at(-1)) : (value ?? undefined);
+}
+
+/** Respells `/'a/b'` as `/"a/b"`. */
+function withDoubleQuotes(path: Json): Json {
+  if (typeof path !== 'string') return path;
+  return path.replace(/\/"(?:[^"\\]|\\.)+"|\/'([^']+)'(?=\/|$)/gs, (step, name?: string) =>
+    name === undefined ? step : `/"${name.replace(/["\\]/g, '\\$&')}"`,
+  );
+}
+
+/** The refusal of a path, in the words that applications match on. */
+export function invalidKeyPath(path: string): Error {
+  return refuse(
+    `The partition key component definition path '${path}' could not be accepted. ` +
+      'Partition key paths must contain only valid characters and not contain a trailing slash ' +
+      'or wildcard character.',
+  );
+}
+
 function keyPath(path: unknown): string {
-  if (typeof path !== 'string' || !PLAIN_PATH.test(path)) {
-    throw refuse(
-      `The partition key component definition path '${typeof path === 'string' ? path : typeof path}' ` +
-        'could not be accepted. ' +
-        'Partition key paths must contain only valid characters and not contain a trailing slash ' +
-        'or wildcard character.',
-    );
-  }
+  if (typeof path !== 'string') throw invalidKeyPath(typeof path);
+  if (!PLAIN_PATH.test(path)) throw invalidKeyPath(path);
   const [first = ''] = splitPath(path);
   if ((SYSTEM_PROPERTIES as readonly string[]).includes(first)) {
     throw refuse(
@@ -72,7 +89,7 @@ function keyPath(path: unknown): string {
 /** As the original shows it. */
 export function partitionKeyDefinitionBody(definition: PartitionKeyDefinition): JsonObject {
   return {
-    paths: [...definition.paths],
+    paths: [...(definition.spelling ?? definition.paths)],
     kind: definition.kind,
     ...(definition.implicitVersion === true ? {} : { version: definition.version }),
     ...(definition.systemKey === true ? { systemKey: true } : {}),
@@ -85,7 +102,6 @@ export function samePartitionKeyDefinition(
   changed: PartitionKeyDefinition,
 ): boolean {
   const sameVersion = changed.implicitVersion === true || changed.version === old.version;
-  const samePaths =
-    old.paths.length === changed.paths.length && old.paths.every((p, i) => p === changed.paths[i]);
+  const samePaths = isDeepStrictEqual(old.spelling ?? old.paths, changed.spelling ?? changed.paths);
   return sameVersion && samePaths && old.kind === changed.kind;
 }

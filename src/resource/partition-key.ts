@@ -6,6 +6,11 @@ import type { KeyComponent, PartitionKey, PartitionKeyDefinition } from './types
 /** Bytes of UTF-8 that one component may have. */
 const COMPONENT_BYTES_MAX = 2048;
 
+/** Applications match on these words. */
+const KEY_MISMATCH =
+  "Partition key provided either doesn't correspond to definition in the collection or doesn't match " +
+  'partition key field values specified in the document.';
+
 /** Most keys: one text in which JSON escapes nothing. */
 const PLAIN_TEXT_KEY = /^\["[ !#-[\]-~]*"\]$/;
 
@@ -85,6 +90,12 @@ export function completeKey(definition: PartitionKeyDefinition, key: PartitionKe
   return key;
 }
 
+/** As `completeKey`. Only in a container without a partition key may the request omit it. */
+export function requireKey(definition: PartitionKeyDefinition, key: PartitionKey | undefined): PartitionKey {
+  if (key !== undefined || definition.systemKey === true) return completeKey(definition, key ?? []);
+  throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
+}
+
 /**
  * The key or, of a hierarchical one, its prefix, that a client named for a feed or a query.
  * @throws DatabaseError as `completeKey`.
@@ -99,7 +110,8 @@ export function completeKeyOrPrefix(definition: PartitionKeyDefinition, key: Par
 function wrongArity(definition: PartitionKeyDefinition, key: PartitionKey): DatabaseError {
   return new DatabaseError(
     'PartitionKeyMismatch',
-    `Partition key has ${key.length} components, ` +
+    `${KEY_MISMATCH} ` +
+      `Partition key has ${key.length} components, ` +
       `but the definition of the container has ${definition.paths.length}.`,
   );
 }
@@ -137,7 +149,7 @@ export function matchPartitionKey(
   if (named !== undefined && !samePartitionKey(completeKey(definition, named), key)) {
     throw new DatabaseError(
       'PartitionKeyMismatch',
-      'Partition key extracted from the document does not match the one specified in the header.',
+      `${KEY_MISMATCH} PartitionKey extracted from document doesn't match the one specified in the header.`,
     );
   }
   return key;

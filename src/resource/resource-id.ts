@@ -14,7 +14,10 @@ export function checkResourceId(id: unknown): string {
   if (id === undefined) throw missingId();
   if (typeof id !== 'string' || id === '') throw invalid('Id must be a non-empty string.');
   if (id.length > RESOURCE_ID_CHARS_MAX) {
-    throw invalid(`Id must not be longer than ${RESOURCE_ID_CHARS_MAX} characters.`);
+    throw invalid(
+      `Id must not be longer than ${RESOURCE_ID_CHARS_MAX} characters. ` +
+        lengthAdvice(RESOURCE_ID_CHARS_MAX),
+    );
   }
   if (/[/\\?#]/.test(id)) throw invalid("Id contains illegal chars: '/', '\\', '?' and '#' are not allowed.");
   if (id.endsWith(' ')) throw invalid('Id ends with a space.');
@@ -31,7 +34,7 @@ export function checkItemId(id: unknown, bytesMax = ITEM_ID_BYTES_MAX): string {
   if (typeof id !== 'string' || id === '') throw invalid('Id must be a non-empty string.');
   // Counting bytes costs a call; a UTF-16 unit takes at most three.
   if (id.length * 3 > bytesMax && Buffer.byteLength(id) > bytesMax) {
-    throw invalid(`Id must not be longer than ${bytesMax} bytes.`);
+    throw invalid(`Id must not be longer than ${bytesMax} bytes. ${lengthAdvice(bytesMax + 1)}`);
   }
   if (/[/\\#]/.test(id)) throw invalid("Id contains illegal chars: '/', '\\' and '#' are not allowed.");
   checkWellFormed(id);
@@ -54,4 +57,9 @@ function missingId(): DatabaseError {
 
 function invalid(message: string): DatabaseError {
   return new DatabaseError('BadRequest', message);
+}
+
+/** Applications match on these words. */
+function lengthAdvice(limit: number): string {
+  return `Ensure to provide a unique non-empty string less than '${limit}' characters.`;
 }

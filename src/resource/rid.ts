@@ -87,6 +87,24 @@ export function userRid(database: string, number: number): string {
   return siblingRid(database, number, 0);
 }
 
+/** The user's rid followed by `number`. */
+export function permissionRid(user: string, number: number): string {
+  const bytes = Buffer.concat([decode(user, CONTAINER_BYTES)], CHILD_BYTES);
+  bytes.writeUInt32LE(number, CONTAINER_BYTES);
+  return encode(bytes);
+}
+
+/** Clients recognize a client encryption key by this number in the last four bytes of its rid. */
+const ENCRYPTION_KEY_MARK = 2;
+
+/** The database's rid, four zero bytes, `number` and the mark. */
+export function encryptionKeyRid(database: string, number: number): string {
+  const bytes = Buffer.concat([decode(database, DATABASE_BYTES)], CHILD_BYTES);
+  bytes.writeUInt32LE(number, CONTAINER_BYTES);
+  bytes.writeUInt32LE(ENCRYPTION_KEY_MARK, CHILD_BYTES - 4);
+  return encode(bytes);
+}
+
 function siblingRid(database: string, number: number, mark: number): string {
   assert(number >= 1 && number <= SIBLINGS_MAX, 'numbers of containers and users have 31 bits');
   const bytes = Buffer.alloc(CONTAINER_BYTES);

@@ -12,7 +12,8 @@ test('a procedure is id and body', () => {
 test('a trigger also says when it runs, in whatever case', () => {
   const body = { id: 't', body: BODY, triggerType: 'pre', triggerOperation: 'ALL' };
   const script = normalizeScript('trigger', body);
-  expect(scriptBody(script)).toEqual({ ...body, triggerType: 'Pre', triggerOperation: 'All' });
+  expect(scriptBody(script)).toEqual(body);
+  expect(script.trigger).toEqual({ type: 'Pre', operation: 'All' });
 });
 
 test.each([

@@ -19,6 +19,8 @@ export interface ScriptDefinition {
   readonly body: string;
   /** Of triggers only. */
   readonly trigger?: { readonly type: TriggerType; readonly operation: TriggerOperation };
+  /** `triggerType` and `triggerOperation` as they were sent, if in another case. */
+  readonly spelling?: JsonObject;
 }
 
 /** How many scripts of each kind a container may have. */
@@ -41,11 +43,13 @@ export function normalizeScript(kind: ScriptResourceKind, body: JsonObject): Scr
   if (kind !== 'trigger') return { kind, id, body: source };
   const type = wordAt(body, 'triggerType', TRIGGER_TYPES);
   const operation = wordAt(body, 'triggerOperation', TRIGGER_OPERATIONS);
-  return { kind, id, body: source, trigger: { type, operation } };
+  const spelling = { triggerType: String(body.triggerType), triggerOperation: String(body.triggerOperation) };
+  const isCanonical = spelling.triggerType === type && spelling.triggerOperation === operation;
+  return { kind, id, body: source, trigger: { type, operation }, ...(isCanonical ? {} : { spelling }) };
 }
 
 /** The definition as its resource shows it, without what the system adds. */
-export function scriptBody({ id, body, trigger }: ScriptDefinition): JsonObject {
+export function scriptBody({ id, body, trigger, spelling }: ScriptDefinition): JsonObject {
   if (trigger === undefined) return { id, body };
-  return { id, body, triggerType: trigger.type, triggerOperation: trigger.operation };
+  return { id, body, triggerType: trigger.type, triggerOperation: trigger.operation, ...spelling };
 }

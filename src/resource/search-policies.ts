@@ -5,8 +5,10 @@ import {
   objectAt,
   objectsAt,
   plainPath,
+  plainText,
   refuse,
   stringAt,
+  withPhrase,
   wordAt,
 } from './body-shape.ts';
 import {
@@ -103,26 +105,34 @@ export function fullTextPaths(others: JsonObject): Set<string> {
 export function checkEmbeddings(value: Json): void {
   if (!isJsonObject(value)) throw refuse("'vectorEmbeddingPolicy' must be an object.");
   const paths = new Set<string>();
+  const invalid = 'The Vector Embedding Policy has an invalid';
   for (const embedding of objectsAt(value, 'vectorEmbeddings') ?? []) {
     const path = plainPath(embedding.path, 'a vector embedding');
     if (paths.has(nameOf(path))) throw refuse(`Two vector embeddings have the path '${path}'.`);
     paths.add(nameOf(path));
-    wordAt(embedding, 'dataType', VECTOR_DATA_TYPES);
-    wordAt(embedding, 'distanceFunction', VECTOR_DISTANCE_FUNCTIONS);
+    withPhrase(`${invalid} DataType:${plainText(embedding.dataType)}`, () =>
+      wordAt(embedding, 'dataType', VECTOR_DATA_TYPES),
+    );
+    withPhrase(`${invalid} DistanceFunction:${plainText(embedding.distanceFunction)}`, () =>
+      wordAt(embedding, 'distanceFunction', VECTOR_DISTANCE_FUNCTIONS),
+    );
     checkDimensions(embedding.dimensions);
   }
 }
 
+/** The hosted service has used two wordings for each refusal, and applications match on either. */
 function checkDimensions(dimensions: Json | undefined): void {
   if (typeof dimensions !== 'number' || !Number.isInteger(dimensions) || dimensions < 1) {
     throw refuse(
       `Vector Embedding Policy has invalid Dimensions:${JSON.stringify(dimensions)}, ` +
-        'it should be positive integer.',
+        `it should be positive integer. The Vector Embedding Policy has Dimensions:${plainText(dimensions)}.`,
     );
   }
   if (dimensions > DIMENSIONS_MAX) {
     throw refuse(
-      `Vector Embedding Policy has Dimensions:${dimensions} which is more than max:${DIMENSIONS_MAX}.`,
+      `The Vector Embedding Policy has Dimensions:${dimensions} which is more than the maximum supported ` +
+        `value. Vector Embedding Policy has Dimensions:${dimensions} ` +
+        `which is more than max:${DIMENSIONS_MAX}.`,
     );
   }
 }
@@ -132,7 +142,9 @@ export function checkFullText(value: Json): void {
   languageAt(value, 'defaultLanguage');
   const paths = new Set<string>();
   for (const each of objectsAt(value, 'fullTextPaths') ?? []) {
-    const path = plainPath(each.path, 'the full-text policy');
+    const path = withPhrase(`The Full Text Policy contains an invalid Path: ${plainText(each.path)}`, () =>
+      plainPath(each.path, 'the full-text policy'),
+    );
     if (paths.has(nameOf(path))) throw refuse(`The full-text policy has the path '${path}' twice.`);
     paths.add(nameOf(path));
     languageAt(each, 'language');
@@ -141,12 +153,12 @@ export function checkFullText(value: Json): void {
 
 function languageAt(parent: JsonObject, name: string): FullTextLanguage | undefined {
   if (parent[name] === undefined || parent[name] === null) return undefined;
-  const tag = stringAt(parent, name);
-  const language = /^[A-Za-z]{2}(-[A-Za-z0-9]+)*$/.test(tag) ? languageOfTag(tag) : undefined;
+  const tag = plainText(parent[name]);
+  const language = /^([A-Za-z]{2}(-[A-Za-z0-9]+)*|\d+)$/.test(tag) ? languageOfTag(tag) : undefined;
   if (language !== undefined) return language;
   throw refuse(
-    `'${name}' must be a language tag such as 'en-US' of one of the languages ` +
-      `${FULL_TEXT_LANGUAGES.join(', ')}, not '${tag}'.`,
+    `The Full Text Policy contains an unsupported language ${tag}. Supported languages are: ` +
+      `${FULL_TEXT_LANGUAGES.join(', ')}. '${name}' must be a language tag such as 'en-US'.`,
   );
 }
 
@@ -158,7 +170,10 @@ export function parseVectorIndexes(
   const paths = new Set<string>();
   return objectsAt(body, 'vectorIndexes')?.map((given) => {
     const path = plainPath(given.path, 'a vector index');
-    const type = wordAt(given, 'type', VECTOR_INDEX_TYPES);
+    const type = withPhrase(
+      `The Vector Indexing Policy's Index Type::${plainText(given.type)} is invalid`,
+      () => wordAt(given, 'type', VECTOR_INDEX_TYPES),
+    );
     if (paths.has(nameOf(path))) throw refuse(`Two vector indexes have the path '${path}'.`);
     paths.add(nameOf(path));
     const count = dimensions.get(nameOf(path));
@@ -170,14 +185,17 @@ export function parseVectorIndexes(
         `Vector index type flat takes at most ${FLAT_DIMENSIONS_MAX} dimensions, '${path}' has ${count}.`,
       );
     }
-    checkFigures(given, type);
-    for (const key of listAt(given, 'vectorIndexShardKey') ?? []) plainPath(key, 'a vector index shard key');
+    checkFigures(given, type, count);
+    for (const key of listAt(given, 'vectorIndexShardKey') ?? [])
+      withPhrase(`The Vector Indexing Policy has an invalid Shard Path: ${plainText(key)}`, () =>
+        plainPath(key, 'a vector index shard key'),
+      );
     return { ...given, path, type };
   });
 }
 
-function checkFigures(given: JsonObject, type: VectorIndexType): void {
-  checkFigure(given, 'quantizationByteSize', QUANTIZATION_BYTES);
+function checkFigures(given: JsonObject, type: VectorIndexType, dimensions: number): void {
+  checkFigure(given, 'quantizationByteSize', QUANTIZATION_BYTES, Math.min(dimensions, QUANTIZATION_BYTES[1]));
   checkFigure(given, 'indexingSearchListSize', SEARCH_LIST_SIZES);
   for (const name of ['quantizationByteSize', 'indexingSearchListSize']) {
     if (type === 'flat' && given[name] !== undefined && given[name] !== null)
@@ -185,22 +203,37 @@ function checkFigures(given: JsonObject, type: VectorIndexType): void {
   }
 }
 
-function checkFigure(given: JsonObject, name: string, [min, max]: readonly [number, number]): void {
+function checkFigure(
+  given: JsonObject,
+  name: string,
+  [min, max]: readonly [number, number],
+  advisedMax = max,
+): void {
   const value = given[name];
   if (value === undefined || value === null) return;
-  if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max) {
-    throw refuse(`'${name}' must be a whole number from ${min} to ${max}.`);
-  }
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return;
+  const parameter = name.charAt(0).toUpperCase() + name.slice(1);
+  throw refuse(
+    `The Vector Indexing Policy parameter ${parameter} value :: ${plainText(value)} is out of range. ` +
+      `The allowed range is between ${min} and ${advisedMax}. '${name}' must be a whole number.`,
+  );
 }
 
 /** The full-text indexes of a policy; `paths` as `fullTextPaths` gives them. */
 export function parseFullTextIndexes(body: JsonObject, paths: ReadonlySet<string>): JsonObject[] | undefined {
   const indexed = new Set<string>();
-  return objectsAt(body, 'fullTextIndexes')?.map((given) => {
-    const path = plainPath(given.path, 'a full-text index');
+  return objectsAt(body, 'fullTextIndexes')?.map((given, place) => {
+    if (given.path === undefined)
+      throw refuse(`Missing path in full-text index specification at index (${place}).`);
+    const path = withPhrase(`Full-text index specification at index (${place}) contains invalid path`, () =>
+      plainPath(given.path, 'a full-text index'),
+    );
     checkIndexDepth(splitPath(path).length);
     if (!paths.has(nameOf(path)))
-      throw refuse(`The full-text index on '${path}' has no path in the full-text policy.`);
+      throw refuse(
+        `The path of the Full Text Index ${path} does not match the path specified in the Full Text Policy. ` +
+          'Add it to the full-text policy.',
+      );
     if (indexed.has(nameOf(path))) throw refuse(`Two full-text indexes have the path '${path}'.`);
     indexed.add(nameOf(path));
     return { ...given, path };

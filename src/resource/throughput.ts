@@ -1,5 +1,6 @@
 import { isJsonObject, type JsonObject } from '../base/index.ts';
 import { objectAt, refuse } from './body-shape.ts';
+import { valueAt } from './path-edit.ts';
 import type { Throughput } from './types.ts';
 
 /** Request units per second. */
@@ -41,7 +42,7 @@ export function parseThroughput(headers: {
   }
   if (!isJsonObject(settings))
     throw refuse('The autoscale settings must be a JSON object with maxThroughput.');
-  return checkThroughput({ kind: 'autoscale', maxThroughput: asNumber(settings.maxThroughput) });
+  return autoscaleOf(settings);
 }
 
 /**
@@ -53,9 +54,15 @@ export function throughputOfOffer(body: JsonObject): Throughput {
   if (content === undefined) throw refuse("The offer has no 'content'.");
   const settings = content.offerAutopilotSettings;
   if (isJsonObject(settings)) {
-    return checkThroughput({ kind: 'autoscale', maxThroughput: asNumber(settings.maxThroughput) });
+    return autoscaleOf(settings);
   }
   return checkThroughput({ kind: 'manual', throughput: asNumber(content.offerThroughput) });
+}
+
+function autoscaleOf(settings: JsonObject): Throughput {
+  const percent = valueAt(settings, ['autoUpgradePolicy', 'throughputPolicy', 'incrementPercent']);
+  const upgrade = typeof percent === 'number' ? { incrementPercent: percent } : {};
+  return checkThroughput({ kind: 'autoscale', maxThroughput: asNumber(settings.maxThroughput), ...upgrade });
 }
 
 function asNumber(value: unknown): number {

@@ -18,6 +18,8 @@ export interface EpkRange {
 
 export interface PartitionKeyDefinition {
   readonly paths: readonly string[];
+  /** The paths as the user wrote them, if that was with single quotes. */
+  readonly spelling?: readonly string[];
   readonly kind: 'Hash' | 'MultiHash';
   readonly version: 1 | 2;
   /** The user left the version out, which means 1; it is then not shown either. */
@@ -67,4 +69,9 @@ export interface ContainerDefinition {
 /** Request units per second, provisioned by hand or scaled between a tenth and all of `maxThroughput`. */
 export type Throughput =
   | { readonly kind: 'manual'; readonly throughput: number }
-  | { readonly kind: 'autoscale'; readonly maxThroughput: number };
+  | {
+      readonly kind: 'autoscale';
+      readonly maxThroughput: number;
+      /** Shown in the offer, without effect. */
+      readonly incrementPercent?: number;
+    };

@@ -32,7 +32,14 @@ export {
   type ThreadListeners,
   threadStarter,
 } from './process/thread.ts';
-export { compileWasm, createWasmMemory, type WasmMemory, type WasmModule } from './process/wasm.ts';
+export {
+  compileWasm,
+  createWasmMemory,
+  instantiateInUtc,
+  type WasmImports,
+  type WasmMemory,
+  type WasmModule,
+} from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
 export {
   type CertificateWithKey,

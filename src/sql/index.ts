@@ -32,3 +32,4 @@ export { FUNCTION_FAMILIES } from './functions/function-table.ts';
 export { RANK_FUNCTIONS } from './functions/rank-functions.ts';
 export { type CompiledPattern, compilePattern } from './functions/regex-functions.ts';
 export type { QuerySpec } from './query-spec.ts';
+export { refuseReservedNames } from './syntax/reserved-words.ts';

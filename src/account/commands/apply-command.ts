@@ -1,4 +1,3 @@
-import { hybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   checkReplacement,
@@ -8,7 +7,6 @@ import {
   containerRid,
   DEFAULT_THROUGHPUT,
   databaseRid,
-  formatEtag,
   initialRanges,
   offerRid,
   RID_NUMBER_MAX,
@@ -32,8 +30,9 @@ import type {
 } from '../state.ts';
 import { replaceQuorum } from '../topology/quorum.ts';
 import { checkTopology } from '../topology/topology.ts';
+import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import type { Command, CommandResult } from './command.ts';
-import { allot, type Decision, step } from './decision.ts';
+import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
@@ -73,6 +72,10 @@ function decideAny(view: AccountView, command: Command): Decision {
       return replaceScript(view, command);
     case 'deleteScript':
       return deleteScript(view.state, command);
+    case 'putAccess':
+      return putAccess(view.state, command);
+    case 'deleteAccess':
+      return deleteAccess(view.state, command);
     case 'renewOrigin':
       return renewOrigin(view.state, command.region);
     case 'renewAllOrigins':
@@ -165,6 +168,7 @@ function deleteDatabase(view: AccountView, command: Of<'deleteDatabase'>): Decis
     containers: { removed: containers },
     offers: { removed: offers },
     scripts: { removed: scripts },
+    ...accessRemovedWith(state, database.rid),
   };
   return { change, result: undefined };
 }
@@ -388,12 +392,6 @@ function decideMerge(view: AccountView, command: Of<'beginMerge' | 'reportMerge'
   return { change: { ...step(state), containers: { put: [container] } }, result: merge };
 }
 
-/** Revisions never repeat, so neither do etags; 0 is no region's origin. */
-function stamp(state: AccountState, { timeMs }: { readonly timeMs: number }) {
-  const etag = formatEtag({ origin: 0, n: state.revision + 1, time: hybridTime(timeMs) });
-  return { etag, ts: Math.floor(timeMs / 1000) };
-}
-
 function newOffer(
   state: AccountState,
   resourceRid: string,
@@ -407,19 +405,4 @@ function newOffer(
     throughput: checkThroughput(throughput),
     maxThroughputEverProvisioned: throughputRate(throughput),
   };
-}
-
-function find<T>(records: Readonly<Record<string, T>>, rid: string): T {
-  const record = own(records, rid);
-  if (record !== undefined) return record;
-  throw new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
-}
-
-function checkMatch(record: { readonly etag: string }, ifMatch: string | undefined): void {
-  if (ifMatch === undefined || ifMatch === '*' || ifMatch === record.etag) return;
-  throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met');
-}
-
-function nameTaken(): DatabaseError {
-  return new DatabaseError('Conflict', 'Resource with specified id or name already exists.');
 }

@@ -8,6 +8,7 @@ import type {
   Throughput,
 } from '../../resource/index.ts';
 import type {
+  AccessRecord,
   AccountState,
   ContainerRecord,
   DatabaseRecord,
@@ -18,6 +19,7 @@ import type {
   ScriptRecord,
   Topology,
 } from '../state.ts';
+import type { AccessCommand } from './access.ts';
 import type { MergeReport } from './merges.ts';
 
 /**
@@ -149,6 +151,7 @@ export type Command =
       readonly rangeId: string;
     }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
+  | AccessCommand
   | RegionCommand;
 
 /** Commands that change region membership or the write region. They identify regions by name. */
@@ -232,6 +235,8 @@ export interface CommandResults {
   readonly createScript: ScriptRecord;
   readonly replaceScript: ScriptRecord;
   readonly deleteScript: undefined;
+  readonly putAccess: { readonly record: AccessRecord; readonly isNew: boolean };
+  readonly deleteAccess: undefined;
   readonly renewOrigin: RegionRecord;
   readonly renewAllOrigins: undefined;
   readonly changeQuorum: AccountState['quorum'];

@@ -1,4 +1,7 @@
+import { hybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { formatEtag } from '../../resource/index.ts';
+import { own } from '../account-view.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import type { AccountState } from '../state.ts';
 import type { Command, CommandResults } from './command.ts';
@@ -18,4 +21,28 @@ export function step(state: AccountState): { readonly revision: number } {
 export function allot(number: number, max: number): number {
   if (number <= max) return number;
   throw new DatabaseError('Forbidden', `The account has used up its ${max} numbers of this kind.`);
+}
+
+/** Revisions never repeat, so neither do etags; 0 is no region's origin. */
+export function stamp(state: AccountState, { timeMs }: { readonly timeMs: number }) {
+  const etag = formatEtag({ origin: 0, n: state.revision + 1, time: hybridTime(timeMs) });
+  return { etag, ts: Math.floor(timeMs / 1000) };
+}
+
+/** @throws DatabaseError `NotFound` */
+export function find<T>(records: Readonly<Record<string, T>>, rid: string): T {
+  const record = own(records, rid);
+  if (record !== undefined) return record;
+  throw new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
+}
+
+/** @throws DatabaseError `PreconditionFailed` */
+export function checkMatch(record: { readonly etag: string }, ifMatch: string | undefined): void {
+  if (ifMatch === undefined || ifMatch === '*' || ifMatch === record.etag) return;
+  throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met');
+}
+
+/** The error for a duplicate id. */
+export function nameTaken(): DatabaseError {
+  return new DatabaseError('Conflict', 'Resource with specified id or name already exists.');
 }

@@ -1,5 +1,12 @@
 import { assert } from '../../base/index.ts';
-import type { AccountState, ContainerRecord, DatabaseRecord, OfferRecord, ScriptRecord } from '../state.ts';
+import type {
+  AccessRecord,
+  AccountState,
+  ContainerRecord,
+  DatabaseRecord,
+  OfferRecord,
+  ScriptRecord,
+} from '../state.ts';
 
 /** Records of one kind that a change wrote and the rids of those that it removed. */
 export interface Edits<T extends { readonly rid: string }> {
@@ -36,6 +43,7 @@ export interface AccountChange {
   readonly containers?: Edits<ContainerRecord>;
   readonly offers?: Edits<OfferRecord>;
   readonly scripts?: Edits<ScriptRecord>;
+  readonly access?: Edits<AccessRecord>;
 }
 
 /**
@@ -67,6 +75,7 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
       containers: edit(next.containers, change.containers),
       offers: edit(next.offers, change.offers),
       scripts: edit(next.scripts, change.scripts),
+      ...(change.access && { access: edit(next.access ?? {}, change.access) }),
     };
   }
   return next;

@@ -3,9 +3,10 @@ import type { Settings } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
-import { handleAbsentFeed, handleAbsentMember } from './handlers/absent-handlers.ts';
+import { toJsonText } from './encodings/binary-json.ts';
+import { handleAccessFeed, handleAccessMember } from './handlers/access-handlers.ts';
 import { readAccount } from './handlers/account-handler.ts';
-import { isBatch } from './handlers/batch-handler.ts';
+import { authorize } from './handlers/authorization.ts';
 import { handleConflict, handleConflicts } from './handlers/conflict-handlers.ts';
 import { handleContainer, handleContainers } from './handlers/container-handlers.ts';
 import { handleDatabase, handleDatabases } from './handlers/database-handlers.ts';
@@ -14,13 +15,14 @@ import { handleOffer, handleOffers } from './handlers/offer-handlers.ts';
 import { handleRanges } from './handlers/range-handlers.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
 import { handleStatement } from './handlers/statement-handler.ts';
+import { checkStrictly } from './handlers/strict-checks.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication } from './http/authentication.ts';
+import { withCors } from './http/cors.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
-import { isQuery, isQueryPlan } from './http/query-request.ts';
-import { type Route, routeOf } from './http/route.ts';
+import { routeOf } from './http/route.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
 
 export interface SqlApiOptions {
@@ -52,6 +54,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
   const service: Service = { engine, runtime, runStatement: options.runStatement, endpoints };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
+  const serve = options.settings?.strict ? dispatchStrictly : dispatch;
 
   const fail = (request: HttpRequest, activityId: string, error: unknown): HttpResponse => {
     if (!(error instanceof DatabaseError)) onFault(error);
@@ -66,22 +69,26 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       const route = routeOf(request.target);
       if (route === undefined) throw unknownRoute(request);
       const grant = authentication.check(request, route);
-      if (grant === 'read' && changesAnything(request, route)) throw readOnly();
-      const answer = dispatch({
+      const exchange = {
         service,
-        request,
+        request: withTextBody(request),
         route,
         activityId,
         startedMs,
-        isReadOnly: grant === 'read',
-      });
+        isReadOnly: grant !== 'all',
+      };
+      const answer =
+        grant === 'all' ? serve(exchange) : authorize(exchange, grant).then(() => serve(exchange));
       if (!(answer instanceof Promise)) return answer;
       return answer.catch((error: unknown) => fail(request, activityId, error));
     } catch (error) {
       return fail(request, activityId, error);
     }
   };
-  return { handler, refuse: (status) => refusalResponse(activityIds.next(), status) };
+  return {
+    handler: withCors(handler, options.settings?.cors ?? []),
+    refuse: (status) => refusalResponse(activityIds.next(), status),
+  };
 }
 
 function dispatch(exchange: Exchange): Reply {
@@ -120,24 +127,32 @@ function dispatch(exchange: Exchange): Reply {
       return handleScript(exchange);
     case 'statement':
       return handleStatement(exchange);
-    case 'absent-feed':
-      return handleAbsentFeed(exchange);
-    case 'absent-member':
-      return handleAbsentMember(exchange);
+    case 'access-feed':
+      return handleAccessFeed(exchange);
+    case 'access-member':
+      return handleAccessMember(exchange);
   }
 }
 
-/** Any request can say that it is a query or asks for a plan: that counts only where a handler heeds it. */
-function changesAnything(request: HttpRequest, { kind }: Route): boolean {
-  if (request.method === 'GET' || request.method === 'HEAD') return false;
-  // The statement's API knows whether it writes, and refuses it then.
-  if (kind === 'statement') return false;
-  if (kind === 'items') return !isQueryPlan(request) && (isBatch(request) || !isQuery(request));
-  return kind === 'script' || kind === 'key-delete' || !isQuery(request);
+function dispatchStrictly(exchange: Exchange): Reply {
+  checkStrictly(exchange);
+  return dispatch(exchange);
+}
+
+function withTextBody(request: HttpRequest): HttpRequest {
+  const body = toJsonText(request.body);
+  return body === request.body ? request : { ...request, body };
 }
 
 /** Without a route nothing can have been signed, but a client without any sign-in must hear that first. */
 function unknownRoute(request: HttpRequest): DatabaseError {
+  if (/^\/+addresses\b/.test(request.target)) {
+    return new DatabaseError(
+      'BadRequest',
+      'Direct mode is not supported: set the client to gateway mode. In .NET use ' +
+        'ConnectionMode = ConnectionMode.Gateway, in Java CosmosClientBuilder.gatewayMode().',
+    );
+  }
   if (request.headers.authorization !== undefined) {
     return new DatabaseError(
       'NotFound',
@@ -147,12 +162,5 @@ function unknownRoute(request: HttpRequest): DatabaseError {
   return new DatabaseError(
     'Unauthorized',
     'Required Header authorization is missing. Ensure a valid Authorization token is passed.',
-  );
-}
-
-function readOnly(): DatabaseError {
-  return new DatabaseError(
-    'Forbidden',
-    'The account key of this request is read-only: it permits no writes.',
   );
 }

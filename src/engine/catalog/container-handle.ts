@@ -4,12 +4,12 @@ import { DatabaseError } from '../../errors/index.ts';
 import { compileIndexingPolicy, type Indexer } from '../../index/index.ts';
 import {
   type ContainerDefinition,
-  completeKey,
   type EffectivePartitionKey,
   type EpkRange,
   effectivePartitionKey,
   MODEL_ID_BYTES_MAX,
   type PartitionKey,
+  requireKey,
   type SearchPolicies,
   searchPolicies,
   selfLink,
@@ -35,6 +35,8 @@ export interface ContainerHandle {
   readonly keyPaths: readonly (readonly string[])[];
   /** Where the number stands that decides between concurrent writes; undefined for the hybrid time. */
   readonly priorityPath: readonly string[] | undefined;
+  /** Whether a write with an invalid `ttl` is refused. */
+  readonly checksTtl: boolean;
   /** What a write has to know of its item. */
   readonly wanted: WantedMembers;
   /** Undefined for the SQL API's limit. */
@@ -76,7 +78,7 @@ function indexerFor(record: ContainerRecord): Indexer {
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter }: { readonly hasOneWriter: boolean },
+  { hasOneWriter, isStrict = false }: { readonly hasOneWriter: boolean; readonly isStrict?: boolean },
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -89,6 +91,7 @@ export function prepareContainer(
     selfLink: selfLink(record.rid),
     keyPaths,
     priorityPath,
+    checksTtl: definition.defaultTtl !== undefined || (isStrict && definition.model === undefined),
     idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
     // Where one region writes, conflicts come only of a failover that left writes behind: no policy was
@@ -135,9 +138,12 @@ export function priorityOf(handle: ContainerHandle, item: JsonObject): number | 
 }
 
 /** The effective key of the logical partition that a request names. */
-export function effectiveKeyOf({ record }: ContainerHandle, key: PartitionKey): EffectivePartitionKey {
+export function effectiveKeyOf(
+  { record }: ContainerHandle,
+  key: PartitionKey | undefined,
+): EffectivePartitionKey {
   const definition = record.definition.partitionKey;
-  return effectivePartitionKey(definition, completeKey(definition, key));
+  return effectivePartitionKey(definition, requireKey(definition, key));
 }
 
 export function partitionFor(handle: ContainerHandle, epk: EffectivePartitionKey): PartitionRecord {

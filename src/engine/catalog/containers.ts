@@ -10,10 +10,12 @@ import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './
 export class Containers {
   readonly #directory: Directory;
   readonly #partitions: RegionPartitions;
+  readonly #isStrict: boolean;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
 
-  constructor(directory: Directory, partitions: RegionPartitions) {
+  constructor(directory: Directory, partitions: RegionPartitions, isStrict = false) {
+    this.#isStrict = isStrict;
     this.#directory = directory;
     this.#partitions = partitions;
   }
@@ -54,7 +56,10 @@ export class Containers {
     // Not as a reference: another database may have this rid for its name.
     const database = databases[record.databaseRid];
     if (database === undefined) throw ownerNotFound();
-    const handle = prepareContainer(database, record, { hasOneWriter: !multipleWriteRegions });
+    const handle = prepareContainer(database, record, {
+      hasOneWriter: !multipleWriteRegions,
+      isStrict: this.#isStrict,
+    });
     this.#handles.set(record.rid, handle);
     return handle;
   }

@@ -2,6 +2,7 @@
 
 import {
   type AccountState,
+  accessOf,
   type Command,
   type CommandResult,
   type ContainerRecord,
@@ -9,6 +10,7 @@ import {
   type Directory,
   demandWriteRole,
   type OfferRecord,
+  rangeById,
   rangesOf,
 } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
@@ -23,9 +25,11 @@ import {
   containerBody,
   type Model,
   normalizeContainer,
+  rangesNeeded,
   selfLink,
   type Throughput,
   throughputOfOffer,
+  throughputRate,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { ContainerPath, ContainerUsage, Resources } from '../engine.ts';
@@ -33,7 +37,6 @@ import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
 import { withUniqueKeys } from './unique-key-proposal.ts';
-import { refuseUnsupported } from './unsupported-policies.ts';
 
 export interface ResourcesOptions {
   readonly runtime: Runtime;
@@ -141,8 +144,11 @@ class AccountResources implements Resources {
     model?: ContainerModel,
   ): Promise<JsonObject> {
     const { rid: databaseRid } = this.#owner(database);
-    const definition = normalizeContainer(body, { model, allowMissingKey: model !== undefined });
-    refuseUnsupported(definition);
+    const definition = normalizeContainer(body, {
+      model,
+      encryptionKeyIds: this.#keyIds(databaseRid),
+      allowMissingKey: model !== undefined,
+    });
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     const record = await this.#execute({
@@ -164,9 +170,12 @@ class AccountResources implements Resources {
     model?: ContainerModel,
   ): Promise<JsonObject> {
     const old = this.#containers.container(path);
-    const definition = normalizeContainer(body, { model, previous: old.definition });
+    const definition = normalizeContainer(body, {
+      model,
+      encryptionKeyIds: this.#keyIds(old.databaseRid),
+      previous: old.definition,
+    });
     checkReplacement(old.definition, definition);
-    refuseUnsupported(definition);
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
     demandWriteRole(this.#state, this.#region);
@@ -211,17 +220,22 @@ class AccountResources implements Resources {
     });
   }
 
-  usage(path: ContainerPath): ContainerUsage {
+  usage(path: ContainerPath, rangeId?: string): ContainerUsage {
     const { record } = this.#containers.owner(path);
     let itemCount = 0;
     let itemBytes = 0;
     let indexPercent = 100;
-    for (const partition of this.#partitions.servingOf(record)) {
+    const { partitions } = rangeId === undefined ? record : rangeById(record, rangeId);
+    for (const partition of this.#partitions.servingOf({ ...record, partitions })) {
       itemCount += partition.applied.itemCount;
       itemBytes += partition.applied.itemBytes;
       indexPercent = Math.min(indexPercent, conversionPercent(partition));
     }
     return { itemCount, itemBytes, indexPercent };
+  }
+
+  #keyIds(databaseRid: string): ReadonlySet<string> {
+    return new Set(accessOf(this.#state, databaseRid, 'clientencryptionkeys').map(({ id }) => id));
   }
 
   #owner(database: string): DatabaseRecord {
@@ -272,7 +286,18 @@ class AccountResources implements Resources {
       offerIsRUPerMinuteThroughputEnabled: false,
       offerMinimumThroughputParameters: { maxThroughputEverProvisioned, maxConsumedStorageEverInKB: 0 },
     };
-    if (isAutoscale) content.offerAutopilotSettings = { maxThroughput: throughput.maxThroughput };
+    if (isAutoscale) {
+      const { maxThroughput, incrementPercent } = throughput;
+      const upgrade =
+        incrementPercent === undefined
+          ? {}
+          : { autoUpgradePolicy: { throughputPolicy: { incrementPercent } } };
+      content.offerAutopilotSettings = { maxThroughput, ...upgrade };
+    }
+    const container = this.#state.containers[offer.resourceRid];
+    if (container !== undefined && rangesOf(container).length < rangesNeeded(throughputRate(throughput))) {
+      content.isOfferReplacePending = true;
+    }
     return {
       resource: selfLink(offer.resourceRid),
       offerType: 'Invalid',

@@ -41,7 +41,7 @@ export function encodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, tok
   const text = encode(seal, identity, { ...token, places: token.places.map(withOneFooting) });
   if (text.length <= TOKEN_LENGTH_MAX) {
     const digits = toDigits(text);
-    // Only a request for dozens of ranges at once outgrows the header, and the official clients read by range.
+    // Only a request for dozens of ranges at once outgrows the header; official clients read by range.
     return `"${digits.length <= TOKEN_LENGTH_MAX ? digits : text}"`;
   }
   throw new DatabaseError(

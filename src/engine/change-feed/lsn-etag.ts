@@ -65,7 +65,7 @@ export function positionsAtLsn(
 }
 
 /**
- * An LSN does not record which versions the reader skipped in favour of later writes. If those writes may have
+ * An LSN does not record which versions the reader skipped for later writes. If those writes may have
  * been lost with their region, the reader restarts from the beginning.
  */
 function positionAtLsn(lsn: number, rangeId: string, { account, mode }: FeedKind): ChangePosition {

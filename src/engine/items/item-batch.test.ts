@@ -129,10 +129,10 @@ describe('a batch', () => {
 
   test('keeps to one partition key', async () => {
     const other: BatchOperation = { kind: 'create', body: text({ id: 'x', pk: 'q' }) };
-    await expect(run(create('y'), other)).rejects.toMatchObject({
-      code: 'BadRequest',
-      message: expect.stringContaining('different partition key value'),
-    });
+    expect((await run(create('y'), other)).results).toMatchObject([
+      'failed dependency',
+      { error: { code: 'PartitionKeyMismatch' } },
+    ]);
     expect(await read(a, 'y')).toBeUndefined();
   });
 

@@ -3,18 +3,15 @@
  * Every operation sees what those before it did; the first that fails undoes all.
  */
 import type { Directory } from '../../account/index.ts';
-import { asBuffer } from '../../base/index.ts';
+import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { etagOf, itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
 import {
-  completeKey,
   effectivePartitionKey,
-  matchPartitionKey,
   type PartitionKey,
   parsePatch,
-  type ReadItem,
-  readItem,
+  requireKey,
   withVersionOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
@@ -27,6 +24,7 @@ import type {
   BatchRequest,
   BatchResult,
   ItemResult,
+  ItemTarget,
   ResultHead,
 } from '../engine.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
@@ -40,7 +38,7 @@ import {
   decideUpsert,
   idOf,
   parseJson,
-  readReplacement,
+  readOwn,
   requireVisible,
   writeCharge,
 } from './item-decision.ts';
@@ -57,7 +55,13 @@ interface BatchOptions {
 /** An operation that was looked at as far as that goes without the partition. */
 type Prepared =
   | { readonly kind: 'read'; readonly id: string; readonly ifNoneMatch: string | undefined }
-  | { readonly kind: 'write'; readonly id: string; readonly decide: Decide }
+  | {
+      readonly kind: 'write';
+      readonly id: string;
+      readonly decide: Decide;
+      /** For a replace that changes the id: the delete of the old item. */
+      readonly renames?: { readonly id: string; readonly decide: Decide };
+    }
   | { readonly kind: 'faulty'; readonly error: DatabaseError };
 
 interface Scope {
@@ -92,24 +96,36 @@ const PATCHED_AT_ONCE_BYTES = ENTRY_BYTES_MAX;
 const ATTEMPTS_MAX = 10;
 
 /**
- * @throws DatabaseError for what is wrong with the request as a whole: an item of another partition key, a
+ * @throws DatabaseError for what is wrong with the request as a whole: a wrong partition key, a
  * region that takes no writes, a session token that cannot be reached.
  */
 export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
   return throughSplits(() => runOnce(options, request));
 }
 
+/** A replace that changes the item's id: one transaction deletes the old item and creates the new one. */
+export async function renameItem(
+  options: BatchOptions,
+  target: ItemTarget,
+  body: Buffer,
+): Promise<ItemResult> {
+  const operations = [{ ...target, kind: 'replace', body } as const];
+  const { results, isCommitted: _, ...head } = await runBatch(options, { ...target, operations });
+  const [result] = results;
+  assert(typeof result === 'object', 'a single operation depends on no other');
+  if ('error' in result) throw ResultError.withHead(result.error, head);
+  return { ...head, ...result };
+}
+
 async function runOnce(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
   const { directory, containers, items } = options;
   const handle = items.owner(request.path, request);
   const definition = handle.record.definition.partitionKey;
-  if (request.partitionKey === undefined) {
-    throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
-  }
-  const partitionKey = completeKey(definition, request.partitionKey);
+  const partitionKey = requireKey(definition, request.partitionKey);
   const epk = effectivePartitionKey(definition, partitionKey);
   const record = partitionFor(handle, epk);
   const prepared = request.operations.map((operation) => prepare({ handle, partitionKey, items }, operation));
+  checkRequestKey(prepared);
   const { partition } = await items.openForTransaction(handle, record, epk, request);
   const requireOpen = () => containers.requireOpen(handle, record, partition);
   const turn = items.yieldingWrites.begin(request.requestedAtMs);
@@ -196,15 +212,19 @@ function prepare(scope: Scope, operation: BatchOperation): Prepared {
   try {
     return prepareOne(scope, operation);
   } catch (error) {
-    const isOwnFault = error instanceof DatabaseError && error.code !== 'PartitionKeyMismatch';
-    if (isOwnFault) return { kind: 'faulty', error };
-    if (!(error instanceof DatabaseError)) throw error;
-    throw new DatabaseError(
-      'BadRequest',
-      'One or more operations within the batch request have a different partition key value than ' +
-        'the request.',
-    );
+    if (error instanceof DatabaseError) return { kind: 'faulty', error };
+    throw error;
   }
+}
+
+/** An item of another key fails its own operation. If no operation fits, the request's key is at fault. */
+function checkRequestKey(prepared: readonly Prepared[]): void {
+  const isMismatch = (one: Prepared) => one.kind === 'faulty' && one.error.code === 'PartitionKeyMismatch';
+  if (prepared.length === 0 || !prepared.every(isMismatch)) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'One or more operations within the batch request have a different partition key value than the request.',
+  );
 }
 
 function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOperation): Prepared {
@@ -213,13 +233,24 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
     case 'upsert': {
       const item = readOwn(handle, partitionKey, operation.body);
       const decide =
-        operation.kind === 'create' ? decideCreate(handle, item, {}) : decideUpsert(handle, item, operation);
+        operation.kind === 'create'
+          ? decideCreate(handle, item, operation)
+          : decideUpsert(handle, item, operation);
       return { kind: 'write', id: idOf(item.members), decide };
     }
     case 'replace': {
       const { id, body } = operation;
-      const item = readReplacement(handle, body, { id, partitionKey });
-      return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
+      const item = readOwn(handle, partitionKey, body);
+      if (idOf(item.members) === id)
+        return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
+      const create = decideCreate(handle, item, operation);
+      const decide: Decide = (visible) => ({ ...create(visible), status: 200 });
+      return {
+        kind: 'write',
+        id: idOf(item.members),
+        decide,
+        renames: { id, decide: decideDelete(operation) },
+      };
     }
     case 'patch': {
       const patch = parsePatch(parseJson(operation.body), handle.keyPaths);
@@ -230,12 +261,6 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
     case 'read':
       return { kind: 'read', id: operation.id, ifNoneMatch: operation.ifNoneMatch };
   }
-}
-
-function readOwn(handle: ContainerHandle, partitionKey: PartitionKey, body: Buffer): ReadItem {
-  const item = readItem(body, handle.wanted, handle.idBytesMax);
-  matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
-  return item;
 }
 
 function perform(attempt: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
@@ -250,6 +275,11 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
     const status = isUnchanged ? 304 : 200;
     const charge = isUnchanged ? LOOKUP_CHARGE : readCharge(body.length);
     return room.forRead({ status, charge, etag, body: isUnchanged ? undefined : body });
+  }
+  if (operation.renames !== undefined) {
+    const oldKey = itemKey(transaction.epk, operation.renames.id);
+    transaction.write(oldKey, operation.renames.decide(transaction.get(oldKey)).intent);
+    allEdits.add(operation.renames.id, undefined);
   }
   const oldBytes = visible?.body.length ?? 0;
   const { status, intent } = decideOne(operation, visible, before);

@@ -94,25 +94,26 @@ export function decideDelete(conditions: Preconditions): Decide {
   };
 }
 
-/**
- * The body that is to replace the item with this id and partition key.
- * @throws DatabaseError `BadRequest` or `PartitionKeyMismatch` when it is another item's.
- */
+/** Reads an item that has to belong to `partitionKey`. @throws DatabaseError `PartitionKeyMismatch` */
+export function readOwn(
+  handle: ContainerHandle,
+  partitionKey: PartitionKey | undefined,
+  body: Buffer,
+): ReadItem {
+  const item = readItem(body, handle.wanted, handle.idBytesMax);
+  matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
+  return item;
+}
+
+/** As `readOwn`, for a write that must keep the id. @throws DatabaseError `BadRequest` for another id. */
 export function readReplacement(
   handle: ContainerHandle,
   body: Buffer,
   target: { readonly id: string; readonly partitionKey: PartitionKey | undefined },
 ): ReadItem {
-  const item = readItem(body, handle.wanted, handle.idBytesMax);
-  if (item.members.id !== target.id) {
-    throw new DatabaseError(
-      'BadRequest',
-      'The id in the body of the item does not match the id in the path.',
-    );
-  }
-  const definition = handle.record.definition.partitionKey;
-  matchPartitionKey(definition, { named: target.partitionKey, item: item.members });
-  return item;
+  const item = readOwn(handle, target.partitionKey, body);
+  if (item.members.id === target.id) return item;
+  throw new DatabaseError('BadRequest', 'The id in the body of the item does not match the id in the path.');
 }
 
 /** @throws DatabaseError `NotFound` */
@@ -137,7 +138,7 @@ export function putIntent(
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
     // Without the rule it is a property like any other; but the container may get the rule later.
-    ttl: handle.record.definition.defaultTtl === undefined ? ownTtl(members) : ttlOf(members),
+    ttl: handle.checksTtl ? ttlOf(members) : ownTtl(members),
     isUnindexed: isLeftOut(handle, choice) ? true : undefined,
     render: (stamp: Stamp) => {
       const itemRid = documentRid(rid, stamp.incarnation, stamp.partition);
@@ -178,6 +179,8 @@ export function parseJson(body: Buffer): Json {
   try {
     return JSON.parse(body.toString('utf8')) as Json;
   } catch (cause) {
-    throw new DatabaseError('BadRequest', 'The body of the request is not valid JSON.', { cause });
+    throw new DatabaseError('BadRequest', `The body of the request is not valid JSON. ${String(cause)}`, {
+      cause,
+    });
   }
 }

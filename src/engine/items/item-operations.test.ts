@@ -114,11 +114,6 @@ describe('refused', () => {
       'NotFound*',
     ],
     ['missing to delete', () => a.items.delete(target('x')), 'NotFound*'],
-    [
-      'another id in the body',
-      () => a.items.replace(target('x'), Buffer.from('{"id":"y","pk":"p"}')),
-      'BadRequest',
-    ],
     ['another key in the body', () => a.items.create(writing({ id: 'i', pk: 'q' })), 'PartitionKeyMismatch'],
     [
       'too many key components',

@@ -2,6 +2,7 @@
  * Point operations on items. Each resolves its container and partition, passes the gate, and hands the
  * partition a decision to take atomically against the newest state.
  */
+
 import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
@@ -10,7 +11,6 @@ import { epkOf, etagOf, type HeldItem, idIn, itemKey, Partition } from '../../pa
 import {
   effectivePartitionKey,
   matchPartitionKey,
-  type PartitionKey,
   type Patch,
   parsePatch,
   type ReadItem,
@@ -43,6 +43,7 @@ import type {
 } from '../engine.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { renameItem } from './item-batch.ts';
 import {
   type Decide,
   decideCreate,
@@ -52,7 +53,7 @@ import {
   decideUpsert,
   idOf,
   parseJson,
-  readReplacement,
+  readOwn,
   writeCharge,
 } from './item-decision.ts';
 import { isByRid, keyByRid } from './item-rid.ts';
@@ -181,7 +182,10 @@ export class ItemOperations {
   async replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const place = await this.#openTarget(handle, record, key, target);
-    const item = readReplacement(handle, body, { id: idIn(place.key), partitionKey: target.partitionKey });
+    const item = readOwn(handle, target.partitionKey ?? [], body);
+    const id = idIn(place.key);
+    if (idOf(item.members) !== id)
+      return renameItem({ ...this.#options, items: this }, { ...target, id }, body);
     return this.#commit(place, decideReplace(handle, item, target));
   }
 
@@ -285,7 +289,7 @@ export class ItemOperations {
 
   #locate(target: ItemTarget): { handle: ContainerHandle; record: PartitionRecord; key: string } {
     const handle = this.owner(target.path, target);
-    const epk = this.#epkOf(handle, target.partitionKey);
+    const epk = effectiveKeyOf(handle, target.partitionKey);
     return { handle, record: partitionFor(handle, epk), key: itemKey(epk, target.id) };
   }
 
@@ -320,13 +324,6 @@ export class ItemOperations {
     await partition.settled(partition.applied.lsn);
     const head = headOf(directory.state, handle, record, partition, LOOKUP_CHARGE);
     throw new ResultError('NotFound', NOT_THERE, head);
-  }
-
-  #epkOf(handle: ContainerHandle, named: PartitionKey | undefined): string {
-    if (named === undefined) {
-      throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
-    }
-    return effectiveKeyOf(handle, named);
   }
 
   /** Synchronous when nothing has to be waited for. */

@@ -15,12 +15,12 @@ import {
   type TransactionOutcome,
 } from '../../partition/index.ts';
 import {
-  completeKey,
   effectivePartitionKey,
   extractPartitionKey,
   type PartitionKey,
   partitionKeyRange,
   readItem,
+  requireKey,
   type TriggerType,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -254,10 +254,7 @@ export class ScriptOperations {
     context: RequestContext,
   ): Promise<ScriptScope> {
     const definition = handle.record.definition.partitionKey;
-    if (named === undefined) {
-      throw new DatabaseError('BadRequest', 'PartitionKey value must be supplied for this operation.');
-    }
-    const key = completeKey(definition, named);
+    const key = requireKey(definition, named);
     const epk = effectivePartitionKey(definition, key);
     const record = partitionFor(handle, epk);
     const { partition } = await this.#options.items.openForTransaction(handle, record, epk, context);

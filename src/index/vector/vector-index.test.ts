@@ -236,9 +236,9 @@ test.each([
   index.set(2, [1, 1, 1]);
   index.set(3, [1, 1]);
   const { numbers } = nearest(index, [1, 1, 1], { count: 1, beam: 1, isExact: true });
-  expect(numbers).toEqual(isHeld ? [2] : [2, 1]);
+  expect(numbers).toEqual(isHeld ? [2, 3] : [2, 1, 3]);
   index.set(1, undefined);
-  expect(index.count).toBe(1);
+  expect(index.count).toBe(2);
 });
 
 test.each([true, false])(

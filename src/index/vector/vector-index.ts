@@ -57,7 +57,7 @@ export class VectorIndex {
   #numbers = new Float64Array(0);
   readonly #sharers = new Map<Slot, Set<number>>();
   readonly #byFingerprint = new Map<number, Slot>();
-  /** Items whose vector has the right length but does not fit into the arrays. */
+  /** Items whose vector has another length, or values that do not fit into the arrays. */
   readonly #odd = new Set<number>();
   /** Slots that the graph does not have yet. */
   readonly #waiting = new Set<Slot>();
@@ -92,11 +92,11 @@ export class VectorIndex {
     return bytesPerVector(options) + graph + BYTES_PER_NUMBER;
   }
 
-  /** What the item now has at the path; undefined for no vector, or none of the right length. */
+  /** What the item now has at the path; undefined for no vector. */
   set(number: number, vector: readonly number[] | undefined): void {
     this.#delete(number);
-    if (vector === undefined || vector.length !== this.#set.dimensions) return;
-    if (!this.#set.fits(vector)) {
+    if (vector === undefined || vector.length === 0) return;
+    if (vector.length !== this.#set.dimensions || !this.#set.fits(vector)) {
       this.#odd.add(number);
       return;
     }

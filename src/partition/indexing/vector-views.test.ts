@@ -102,7 +102,7 @@ describe.each(['flat', 'diskANN'] as const)('%s', (indexType) => {
     const node = await open(indexType);
     await Promise.all(Array.from({ length: 40 }, (_, i) => node.put(`i${i}`, { v: [i, 0] })));
     await node.put('no vector', { v: 'text' });
-    await node.put('wrong length', { v: [0, 0, 0] });
+    await node.put('empty', { v: [] });
     const first = await node.host.openSource(node.partition);
     expect(await node.nearest(first, {})).toEqual(['i0', 'i1', 'i2']);
     await node.put('i0', { v: [100, 0] });

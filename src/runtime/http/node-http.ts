@@ -9,6 +9,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
+import { Pipeline } from './pipeline.ts';
 import { PlainConnections } from './plain-connections.ts';
 
 /**
@@ -44,6 +45,7 @@ class NodeHttpListener {
   readonly #greeting = new Map<string, Socket>();
   /** Large answers on their way out, by open connection: not every answer hears of that one's end. */
   readonly #flushing = new Map<Socket, Set<ServerResponse>>();
+  readonly #pipelines = new WeakMap<Socket, Pipeline>();
   #closing: Promise<void> | undefined;
 
   constructor(options: HttpListenOptions) {
@@ -56,7 +58,7 @@ class NodeHttpListener {
         requireHostHeader: false,
         noDelay: true,
       },
-      (request, response) => this.#receive(request, response),
+      (request, response) => this.#enqueue(request, response),
     );
     // A client that has said all it has to say still wants its answer; without this node ends the connection
     // at once, and a write that happened looks like one that did not. Node has it, its types do not.
@@ -154,6 +156,12 @@ class NodeHttpListener {
     });
   }
 
+  #enqueue(message: IncomingMessage, response: ServerResponse): void {
+    const pipeline = this.#pipelines.get(message.socket) ?? new Pipeline();
+    this.#pipelines.set(message.socket, pipeline);
+    pipeline.add(message.method, () => this.#receive(message, response));
+  }
+
   #receive(message: IncomingMessage, response: ServerResponse): void {
     const length = message.headers['content-length'];
     if (length === undefined ? message.headers['transfer-encoding'] === undefined : length === '0') {
@@ -201,6 +209,7 @@ class NodeHttpListener {
       method: message.method ?? 'GET',
       target: message.url ?? '/',
       headers: message.headers,
+      repeatsHost: (message.headersDistinct.host?.length ?? 0) > 1,
       body,
       secure: (message.socket as { encrypted?: boolean }).encrypted === true,
     };
@@ -213,6 +222,7 @@ class NodeHttpListener {
   #send(response: ServerResponse, answer: HttpResponse, last: boolean): void {
     const { status, body } = answer;
     const ends = last || answer.isLast === true || this.#closing !== undefined;
+    if (!ends) this.#pipelines.get(response.req.socket)?.finish();
     if (isBodiless(status)) {
       response.writeHead(
         status,

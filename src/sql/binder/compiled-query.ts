@@ -39,6 +39,7 @@ import { pathOf } from './document-path.ts';
 import { type OrderKey, orderPaths } from './order-key.ts';
 import { parameterSize } from './parameters.ts';
 import { compileRanking, isScore, type Ranking } from './ranking.ts';
+import { flattenForOrder } from './subquery-flattening.ts';
 import type { TouchedPaths } from './touched-paths.ts';
 
 /** A query made ready to run against any container with any parameters; immutable, shared by executions. */
@@ -123,7 +124,8 @@ export function compileTree(text: string, tree: Query): CompiledQuery {
   return finish(compileSteps(text, tree));
 }
 
-export function* compileSteps(text: string, tree: Query): Steps<CompiledQuery> {
+export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery> {
+  const tree = flattenForOrder(parsed, text);
   refuseUnsupported(tree);
   const binder = new Binder(subquerySteps, text.length > TEXT_AT_ONCE);
   const block = yield* blockSteps(tree, binder, { readsItem: true });

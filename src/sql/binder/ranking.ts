@@ -2,12 +2,12 @@
  * ORDER BY a score: how near a vector is, or how well a text fits. No index holds such an order, so all rows
  * that can be among the first are scored, and sorted in memory.
  */
-import { isSimilarity, TEXT_WORDS } from '../../index/index.ts';
+import { isSimilarity, readVector, TEXT_WORDS } from '../../index/index.ts';
 import { indexedPath } from '../../scan/index.ts';
 import { compileExpression } from '../eval/evaluate.ts';
 import { embeddingAt } from '../functions/search-functions.ts';
 import { type VectorOptions, vectorOptionsReader } from '../functions/vector-options.ts';
-import { type WordsCondition } from '../planner/condition.ts';
+import type { WordsCondition } from '../planner/condition.ts';
 import { type CallNode, type Expression, forEachPart, type OrderItem, type Query } from '../syntax/syntax.ts';
 import { queryErrors, unsupported } from '../syntax/syntax-error.ts';
 import type { Binder, Evaluator, Frame } from './binder.ts';
@@ -64,7 +64,6 @@ export function compileRanking(tree: Query, binder: Binder): Ranking | undefined
   const [item, second] = tree.orderBy ?? [];
   if (item === undefined || tree.isRanked || !isScore(item.expression)) return undefined;
   if (second !== undefined) throw unsupported('ORDER BY a score and another term');
-  if (tree.isDistinct) throw unsupported('DISTINCT with ORDER BY a score');
   const [source, joined] = tree.from ?? [];
   const isPlain =
     source?.collection.kind === 'path' && source.collection.path.length === 0 && !source.iterates;
@@ -128,8 +127,9 @@ function compileVector(
   }
   const isNearestHighest = (frame: Frame) => isSimilarity(options(frame).distanceFunction);
   const isDescending = item.isExplicit ? () => item.isDescending : isNearestHighest;
+  const isPublic = call.name.toUpperCase() === 'VECTORDISTANCE';
   return {
-    score,
+    score: isPublic ? withMismatches(score, compile(first), compile(second)) : score,
     isDescending,
     vector:
       path === undefined || !isKnown
@@ -139,5 +139,15 @@ function compileVector(
             isNearestFirst: (frame) => isDescending(frame) === isNearestHighest(frame),
           },
     texts: undefined,
+  };
+}
+
+/** Vectors of unequal length have no score. Their item is still a row, which sorts below any number. */
+function withMismatches(score: Evaluator, first: Evaluator, second: Evaluator): Evaluator {
+  return (frame) => {
+    const value = score(frame);
+    if (value !== undefined) return value;
+    const [a, b] = [readVector(first(frame)), readVector(second(frame))];
+    return a?.length && b?.length && a.length !== b.length ? -Number.MAX_VALUE : undefined;
   };
 }

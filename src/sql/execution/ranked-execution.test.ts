@@ -221,7 +221,6 @@ test('_FullTextScore: the best texts first, those without the words last, those 
 test.each([
   ['SELECT TOP 1 * FROM c ORDER BY VectorDistance(c.v, [1]) DESC', 'ASC and DESC cannot be used'],
   ['SELECT TOP 1 * FROM c ORDER BY VectorDistance(c.v, [1]), c.a', 'another term'],
-  ['SELECT DISTINCT TOP 1 c.a FROM c ORDER BY VectorDistance(c.v, [1])', 'DISTINCT'],
   ['SELECT TOP 1 * FROM x IN c.list ORDER BY VectorDistance(x.v, [1])', 'whole items'],
   ['SELECT TOP 1 * FROM c ORDER BY VectorDistance(c.v)', 'argument'],
   ['SELECT TOP 1 * FROM c ORDER BY VectorDistance(c.v, udf.f(c))', 'user-defined function'],
@@ -229,4 +228,15 @@ test.each([
 ])('%s is refused', async (query, reason) => {
   const source = new ArraySource([], DEFAULT_POLICY);
   await expect(pages(source, query, { environment: environmentOf(EMBEDDING) })).rejects.toThrow(reason);
+});
+
+test.each([1, 100])('DISTINCT keeps the nearest of equal rows, in pages of %i', async (itemCountMax) => {
+  const source = new VectorSource(
+    [...'abacbd'].map((g, n) => ({ id: String(n), pk: 'p', g, v: [n, 0, 0, 0] })),
+    EMBEDDING,
+  );
+  const query = 'SELECT DISTINCT TOP 3 VALUE c.g FROM c ORDER BY VectorDistance(c.v, [0, 0, 0, 0])';
+  expect(await values(source, query, { environment: environmentOf(EMBEDDING), itemCountMax })).toEqual([
+    ...'abc',
+  ]);
 });

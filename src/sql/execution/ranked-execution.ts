@@ -59,8 +59,9 @@ export async function executeRanked(
   const { page } = execution;
   const consumed = start.order?.rank ?? 0;
   const name = start.order?.value ?? newName(execution);
-  const numbers =
-    remembered(execution, name) ?? (await rank(execution, access, ranking, consumed + page.skip + page.take));
+  // Under DISTINCT any number of items may yield the same row.
+  const count = execution.isDistinct ? Number.POSITIVE_INFINITY : consumed + page.skip + page.take;
+  const numbers = remembered(execution, name) ?? (await rank(execution, access, ranking, count));
   const end = await offerAll(execution, numbers, consumed);
   // Elsewhere a page that filled up has a token even when nothing is left. Here we know, and some clients
   // would
@@ -90,10 +91,11 @@ function remembered({ compiled }: Execution, name: Buffer): Float64Array | undef
 
 /** Gives the rows of `numbers` from a place on; returns the place behind the last one consumed. */
 async function offerAll(execution: Execution, numbers: Float64Array, from: number): Promise<number> {
-  let place = from;
+  let place = execution.hasToReplay ? 0 : from;
   while (place < numbers.length && !execution.page.isClosed) {
     const chunk = Array.from(numbers.subarray(place, place + execution.nextChunk(true)));
     for (const item of await execution.load(chunk)) {
+      execution.isReplaying = place < from;
       // The item may have changed since it was ranked, on an earlier page.
       let outcome = execution.offer(item, UNKNOWN);
       while (outcome === 'busy') {

@@ -19,12 +19,21 @@ const ESCAPES: Readonly<Record<string, string>> = {
   H: `[^${HORIZONTAL}]`,
   v: `[${VERTICAL}]`,
   V: `[^${VERTICAL}]`,
+  // The library's own `\s` lacks the vertical tab.
+  s: '[[:space:]]',
+  S: '[[:^space:]]',
   N: '[^\\n]',
   R: `(?:\\r\\n|[${VERTICAL}])`,
   e: '\\x1b',
 };
 
-const CLASS_ESCAPES: Readonly<Record<string, string>> = { h: HORIZONTAL, v: VERTICAL, e: '\\x1b' };
+const CLASS_ESCAPES: Readonly<Record<string, string>> = {
+  h: HORIZONTAL,
+  v: VERTICAL,
+  s: '[:space:]',
+  S: '[:^space:]',
+  e: '\\x1b',
+};
 
 /** Behind `(?`: what an automaton cannot do. */
 const BEYOND = /^(?:[=!>|(R&]|P[>=]|[+-]?\d|[a-zA-Z^-]*x)/;

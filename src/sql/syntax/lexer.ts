@@ -21,7 +21,7 @@ const QUERY_LENGTH_MAX = 524_288;
  * Words that are never identifiers by themselves; after a dot, and as names of members, they are plain names.
  * Other words of the grammar (RANK, ARRAY, FIRST, ESCAPE …) mean something only where they stand.
  */
-const KEYWORDS: ReadonlyMap<string, string> = new Map(
+export const KEYWORDS: ReadonlyMap<string, string> = new Map(
   `SELECT DISTINCT TOP VALUE FROM JOIN IN AS WHERE GROUP ORDER BY ASC DESC OFFSET LIMIT AND OR NOT BETWEEN
   LIKE EXISTS TRUE FALSE NULL UNDEFINED`
     .split(/\s+/)

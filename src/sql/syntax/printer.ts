@@ -1,5 +1,6 @@
 import { unreachable } from '../../base/index.ts';
 import { BINARY_STRENGTH, STRENGTH } from './expression-parser.ts';
+import { isReservedWord } from './reserved-words.ts';
 import type { ConstantNode, CountNode, Expression, OrderItem, Query, Selection, Source } from './syntax.ts';
 
 /** How all placeholders begin that clients know. */
@@ -15,7 +16,7 @@ export function printExpression(expression: Expression): string {
 
 /** `.name` where the grammar allows it, else `["name"]`. */
 function printMember(name: string): string {
-  return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) ? `.${name}` : `[${quote(name)}]`;
+  return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !isReservedWord(name) ? `.${name}` : `[${quote(name)}]`;
 }
 
 export function printFrom(sources: readonly Source[]): string {

@@ -2,17 +2,10 @@ import type { BatchRequest, BatchOperation as EngineOperation } from '../../../e
 import { DatabaseError } from '../../../errors/index.ts';
 import { parsePartitionKeyHeader, samePartitionKey } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
-import { addResult } from '../http/batch-results.ts';
+import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
+import { resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { joinText } from '../http/feed.ts';
-import {
-  addContext,
-  containerPath,
-  isMinimal,
-  type Mutable,
-  partitionKeyOf,
-} from '../http/request-headers.ts';
+import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
 import { dataHeaders } from '../http/response.ts';
 
 /** Of the request's body, in bytes. */
@@ -29,7 +22,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   }
   const operations = parseBatch(request.body);
   if (operations.length === 0) {
-    throw new DatabaseError('BadRequest', 'A batch request must hold at least one operation.');
+    throw new DatabaseError('BadRequest', 'Batch request has no operations.');
   }
   const partitionKey = partitionKeyOf(request);
   for (const { partitionKey: own } of operations) {
@@ -49,23 +42,14 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   };
   addContext(request, batch);
   const answer = await service.engine.items.batch(batch);
-  const isShort = isMinimal(request);
-  const pieces: (Buffer | string)[] = ['['];
-  for (const [place, result] of answer.results.entries()) {
-    if (place > 0) pieces.push(',');
-    addResult(pieces, result, isShort && operations[place]?.type !== 'Read');
-  }
-  pieces.push(']');
+  const body = resultsBody(request, operations, answer.results);
   const headers = dataHeaders(exchange, answer);
-  return { status: answer.isCommitted ? 200 : 207, headers, body: joinText(pieces) };
+  return { status: answer.isCommitted ? 200 : 207, headers, body };
 }
 
 function engineOperation(operation: BatchOperation): EngineOperation {
-  const { type, id, ifMatch, ifNoneMatch, resourceBody: body } = operation;
-  const conditions = {
-    ...(ifMatch === undefined ? {} : { ifMatch }),
-    ...(ifNoneMatch === undefined ? {} : { ifNoneMatch }),
-  };
+  const { type, id, resourceBody: body } = operation;
+  const conditions = optionsOf(operation);
   if (type === 'Create') return { kind: 'create', body, ...conditions };
   if (type === 'Upsert') return { kind: 'upsert', body, ...conditions };
   if (id === undefined) throw new DatabaseError('BadRequest', `The ${type} operation lacks an id.`);

@@ -11,15 +11,13 @@ import {
 import { DatabaseError } from '../../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader } from '../../../resource/index.ts';
 import { CooperativeScheduler, type HttpRequest, type HttpResponse } from '../../../runtime/index.ts';
-import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
-import { addResult, FAILURE_CHARGE } from '../http/batch-results.ts';
+import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
+import { FAILURE_CHARGE, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { headOfFailure } from '../http/failure.ts';
-import { joinText } from '../http/feed.ts';
 import {
   addContext,
   containerPath,
-  isMinimal,
   isSet,
   type Mutable,
   partitionKeyOf,
@@ -163,8 +161,7 @@ function writeOf({ request, route, startedMs }: Exchange, operation: BatchOperat
     requestedAtMs: startedMs,
   };
   addContext(request, write);
-  if (operation.ifMatch !== undefined) write.ifMatch = operation.ifMatch;
-  return write;
+  return Object.assign(write, optionsOf(operation));
 }
 
 function targetOf({ request, route, startedMs }: Exchange, operation: BatchOperation): ItemTarget {
@@ -177,9 +174,7 @@ function targetOf({ request, route, startedMs }: Exchange, operation: BatchOpera
     requestedAtMs: startedMs,
   };
   addContext(request, target);
-  if (operation.ifMatch !== undefined) target.ifMatch = operation.ifMatch;
-  if (operation.ifNoneMatch !== undefined) target.ifNoneMatch = operation.ifNoneMatch;
-  return target;
+  return Object.assign(target, optionsOf(operation));
 }
 
 function keyOf({ partitionKey }: BatchOperation): PartitionKey | undefined {
@@ -191,27 +186,22 @@ function bulkResponse(
   operations: readonly BatchOperation[],
   outcomes: readonly Outcome[],
 ): HttpResponse {
-  const isShort = isMinimal(exchange.request);
-  const pieces: (Buffer | string)[] = ['['];
+  const body = resultsBody(exchange.request, operations, outcomes.map(resultOf));
   const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();
   let charge = 0;
-  outcomes.forEach((outcome, index) => {
-    if (index > 0) pieces.push(',');
+  for (const outcome of outcomes) {
     charge += chargeOf(outcome);
     const head = positionOf(outcome);
     // A read may have been answered by another region: then no one token need cover all the others.
     if (head !== undefined) tokens.add(head.sessionToken);
     if (head !== undefined && head.lsn >= (heads.get(head.rangeId)?.lsn ?? 0)) heads.set(head.rangeId, head);
-    addResult(pieces, resultOf(outcome), isShort && operations[index]?.type !== 'Read');
-  });
-  pieces.push(']');
+  }
   const [first] = heads.values();
-  if (first === undefined)
-    return { status: 200, headers: commonHeaders(exchange, charge), body: joinText(pieces) };
+  if (first === undefined) return { status: 200, headers: commonHeaders(exchange, charge), body };
   const sessionToken = joinSessionTokens(tokens);
   const headers = dataHeaders(exchange, { ...first, charge, sessionToken });
-  return { status: 200, headers, body: joinText(pieces) };
+  return { status: 200, headers, body };
 }
 
 function positionOf(outcome: Outcome): ResultHead | undefined {

@@ -1,4 +1,8 @@
+import { rangesOf } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
+import { KEYLESS_BODY } from '../../../resource/index.ts';
+import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
@@ -16,7 +20,7 @@ export function handleContainers(exchange: Exchange): Reply {
   }
   if (request.method !== 'POST') throw methodNotAllowed(request);
   return resources
-    .createContainer(route.database, objectBody(request), throughputOf(request))
+    .createContainer(route.database, containerToCreate(request), throughputOf(request))
     .then((container) => resourceResponse(exchange, 201, container, ownerHeaders(exchange)));
 }
 
@@ -28,6 +32,8 @@ export function handleContainer(exchange: Exchange): Reply {
     case 'GET':
     case 'HEAD': {
       const container = resources.readContainer(path);
+      if (isSet(request, 'x-ms-documentdb-populatepartitionstatistics'))
+        container.statistics = statistics(exchange, path);
       const wantsQuota = isSet(request, 'x-ms-documentdb-populatequotainfo');
       const quota = wantsQuota ? quotaHeaders(exchange, path, indexingModeOf(container)) : [];
       return readResponse(exchange, container, [...ownerHeaders(exchange), ...quota]);
@@ -43,6 +49,24 @@ export function handleContainer(exchange: Exchange): Reply {
     default:
       throw methodNotAllowed(request);
   }
+}
+
+/** From this protocol version on, a container needs a partition key. */
+const KEY_REQUIRED_SINCE = '2018-12-31';
+
+function containerToCreate(request: HttpRequest): JsonObject {
+  const body = objectBody(request);
+  const version = headerOf(request, 'x-ms-version') ?? KEY_REQUIRED_SINCE;
+  return version < KEY_REQUIRED_SINCE ? { ...body, partitionKey: body.partitionKey ?? KEYLESS_BODY } : body;
+}
+
+/** Sizes by range. The largest partition keys are not tracked. */
+function statistics({ service }: Exchange, path: ContainerPath): JsonObject[] {
+  const { resources } = service.engine;
+  return rangesOf(resources.containerOf(path)).map(({ id }) => {
+    const { itemCount, itemBytes } = resources.usage(path, id);
+    return { id, sizeInKB: Math.ceil(itemBytes / 1024), documentCount: itemCount, partitionKeys: [] };
+  });
 }
 
 function ownerHeaders({ route, service }: Exchange): string[] {

@@ -77,7 +77,8 @@ export function handleKeyDelete(exchange: Exchange): Reply {
     .then((head) => ({ status: 200, headers: dataHeaders(exchange, head), body: undefined }));
 }
 
-function itemTarget({ request, route }: Exchange): ItemTarget {
+/** The item that a request addresses, with the request's options. */
+export function itemTarget({ request, route }: Exchange): ItemTarget {
   const target: Mutable<ItemTarget> = {
     path: containerPath(route),
     id: route.id,

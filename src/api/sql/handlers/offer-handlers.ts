@@ -46,6 +46,7 @@ function offerHeaders(offer: JsonObject): string[] {
   const isAutoscale = isJsonObject(content) && content.offerAutopilotSettings !== undefined;
   const minimums = isJsonObject(content) ? content.offerMinimumThroughputParameters : undefined;
   const highestEver = isJsonObject(minimums) ? Number(minimums.maxThroughputEverProvisioned ?? 0) : 0;
+  const isPending = isJsonObject(content) && content.isOfferReplacePending === true;
   const least = throughputMin(isAutoscale ? 'autoscale' : 'manual', { highestEver });
-  return ['x-ms-offer-replace-pending', 'false', 'x-ms-cosmos-min-throughput', String(least)];
+  return ['x-ms-offer-replace-pending', String(isPending), 'x-ms-cosmos-min-throughput', String(least)];
 }

@@ -32,7 +32,8 @@ function kindOf(type: string): { readonly kind: ScriptResourceKind; readonly arr
   return known;
 }
 
-function scriptPath({ route }: Exchange): ScriptPath {
+/** The container and the kind of script that a request addresses. */
+export function scriptPath({ route }: Exchange): ScriptPath {
   return { ...containerPath(route), kind: kindOf(route.type).kind };
 }
 

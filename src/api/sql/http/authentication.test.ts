@@ -162,7 +162,6 @@ describe('refused with a reason', () => {
     [undefined, /Required Header authorization is missing/],
     ['nonsense', /format of value/],
     ['type%3Dmaster%26ver%3D1.0%26sig%3D%zz', /format of value/],
-    ['type=resource&ver=1.0&sig=abc', /Resource tokens are not accepted/],
     ['type=aad&ver=1.0&sig=ey.ey.x', /Entra tokens are not accepted/],
     [
       token('get\ndbs\nwrong\n\n\n'),
@@ -175,8 +174,8 @@ describe('refused with a reason', () => {
   });
 
   test('tokens that carry no date', () => {
-    const headers = { authorization: 'type%3Dresource%26ver%3D1.0%26sig%3Dabc' };
-    expect(() => check({ headers })).toThrow(/Resource tokens are not accepted/);
+    const headers = { authorization: 'type%3Dsas%26ver%3D1.0%26sig%3Dabc' };
+    expect(() => check({ headers })).toThrow(/Shared access tokens are not accepted/);
   });
 });
 

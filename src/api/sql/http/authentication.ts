@@ -11,7 +11,11 @@ export interface AccountKeys {
   readonly secondaryReadOnly?: string;
 }
 
-export type Grant = 'all' | 'read';
+/** The rights of an account key, or a resource token that `authorize` has yet to verify. */
+export type Grant = 'all' | 'read' | { readonly resourceToken: string };
+
+/** Percent-encoded or not; the signature is base64url, which needs no escapes. */
+const RESOURCE_TOKEN = /^type(?:=|%3d)resource(?:&|%26)ver(?:=|%3d)1\.0(?:&|%26)sig(?:=|%3d)(.*)$/i;
 
 /** Clients whose clock differs more than this from ours are refused. */
 const SKEW_MS_MAX = 15 * 60_000;
@@ -69,6 +73,8 @@ export class Authentication {
     const { headers } = request;
     const authorization = headers.authorization;
     if (typeof authorization !== 'string' || authorization === '') throw missing();
+    const resourceToken = RESOURCE_TOKEN.exec(authorization)?.[1];
+    if (resourceToken !== undefined) return { resourceToken };
     const date = headers['x-ms-date'] ?? headers.date;
     if (typeof date !== 'string') {
       // Other kinds of token carry no date, and must be told what is wrong with them.
@@ -204,7 +210,7 @@ function signatureOf(authorization: string): string {
   const match = /^type=([^&]*)&ver=([^&]*)&sig=(.*)$/is.exec(text);
   if (match === null) throw malformed(authorization);
   const type = match[1]?.toLowerCase();
-  if (type === 'aad' || type === 'resource' || type === 'sas') throw unsupported(type);
+  if (type === 'aad' || type === 'sas') throw unsupported(type);
   if (type !== 'master' || match[2] !== '1.0') throw malformed(authorization);
   return match[3] ?? '';
 }
@@ -233,7 +239,6 @@ function malformed(authorization: string): DatabaseError {
 
 const TOKEN_KINDS = {
   aad: 'Microsoft Entra tokens',
-  resource: 'Resource tokens',
   sas: 'Shared access tokens',
 } as const;
 

@@ -1,43 +1,51 @@
+import type { IndexingChoice, Preconditions } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import { TEXT_LENGTH_MAX, toJsonText } from '../encodings/binary-json.ts';
+import { decodeOperations, isHybridRow, type OperationRow } from '../encodings/hybrid-row.ts';
 import { JsonScanner, parseText } from './json-scanner.ts';
 
 const OPERATION_TYPES = ['Create', 'Upsert', 'Read', 'Delete', 'Replace', 'Patch'] as const;
 export type BatchOperationType = (typeof OPERATION_TYPES)[number];
 
-export interface BatchOperation {
+/** A validated operation. Its body is JSON text, and supplies the id if the operation has none. */
+export interface BatchOperation extends OperationRow {
   readonly type: BatchOperationType;
-  /** From the operation, or from the item that it brings. */
-  readonly id: string | undefined;
-  /** As in the partition-key header: JSON text. */
-  readonly partitionKey: string | undefined;
-  readonly ifMatch: string | undefined;
-  readonly ifNoneMatch: string | undefined;
-  /** The bytes that the client sent; empty when it sent none. */
-  readonly resourceBody: Buffer;
 }
 
+const INDEXING = ['Include', 'Exclude'] as const;
 const OPERATIONS_MAX = 100;
 const NO_BODY = Buffer.alloc(0);
 
-/** @throws DatabaseError `BadRequest` when the body is not a list of at most 100 operations. */
+/** @throws DatabaseError `BadRequest` unless the body is at most 100 operations, in JSON or HybridRow. */
 export function parseBatch(body: Buffer): BatchOperation[] {
   const operations: BatchOperation[] = [];
-  const scanner = new JsonScanner(body);
-  scanner.elements((element) => {
-    // At once: a body has room for a hundred thousand, and nobody else has a turn while they are read.
+  let lengthLeft = TEXT_LENGTH_MAX;
+  const add = (row: OperationRow) => {
+    // Checked early: a body has room for a hundred thousand, and parsing does not yield.
     if (operations.length === OPERATIONS_MAX) {
       throw new DatabaseError(
         'BadRequest',
-        `Batch request has more operations than what is supported: ${OPERATIONS_MAX}.`,
+        `Batch request has more operations than what is supported. The limit is ${OPERATIONS_MAX}.`,
       );
     }
-    operations.push(parseOperation(element));
-  });
-  scanner.end();
+    const type = OPERATION_TYPES.find((known) => known.toLowerCase() === row.type.toLowerCase());
+    if (type === undefined)
+      throw new DatabaseError('BadRequest', `The batch operation type '${row.type}' is not known.`);
+    const resourceBody = toJsonText(row.resourceBody, lengthLeft);
+    lengthLeft -= resourceBody.length;
+    operations.push({ ...row, type, resourceBody, id: row.id ?? idWithin(resourceBody) });
+  };
+  if (isHybridRow(body)) {
+    for (const row of decodeOperations(body)) add(row);
+  } else {
+    const scanner = new JsonScanner(body);
+    scanner.elements((element) => add(parseOperation(element)));
+    scanner.end();
+  }
   return operations;
 }
 
-function parseOperation(text: Buffer): BatchOperation {
+function parseOperation(text: Buffer): OperationRow {
   const members: Record<string, string> = {};
   let resourceBody: Buffer = NO_BODY;
   new JsonScanner(text).members((name, value) => {
@@ -48,27 +56,44 @@ function parseOperation(text: Buffer): BatchOperation {
       return;
     }
     const parsed = parseText(value);
-    if (typeof parsed === 'string') members[key] = parsed;
+    if (typeof parsed === 'string' || parsed === true) members[key] = String(parsed);
   });
-  const given = members.operationtype ?? '';
-  const type = OPERATION_TYPES.find((known) => known.toLowerCase() === given.toLowerCase());
-  if (type === undefined)
-    throw new DatabaseError('BadRequest', `The batch operation type '${given}' is not known.`);
   return {
-    type,
-    id: members.id ?? idWithin(resourceBody),
+    type: members.operationtype ?? '',
+    id: members.id,
     partitionKey: members.partitionkey,
     ifMatch: members.ifmatch,
     ifNoneMatch: members.ifnonematch,
+    indexingDirective: members.indexingdirective,
+    isMinimal: members.minimalreturnpreference === 'true',
     resourceBody,
+  };
+}
+
+/** The options of an operation in the engine's form. */
+export function optionsOf({
+  ifMatch,
+  ifNoneMatch,
+  indexingDirective,
+}: BatchOperation): Preconditions & IndexingChoice {
+  const indexing = INDEXING.find((name) => name.toLowerCase() === indexingDirective?.toLowerCase());
+  return {
+    ...(ifMatch !== undefined && { ifMatch }),
+    ...(ifNoneMatch !== undefined && { ifNoneMatch }),
+    ...(indexing !== undefined && { indexing }),
   };
 }
 
 function idWithin(item: Buffer): string | undefined {
   if (item.length === 0 || item[0] !== 0x7b) return undefined;
   let id: unknown;
-  new JsonScanner(item).members((name, value) => {
-    if (name === 'id') id = parseText(value);
-  });
+  try {
+    new JsonScanner(item).members((name, value) => {
+      if (name === 'id') id = parseText(value);
+    });
+  } catch {
+    // The engine refuses the malformed item, and the other operations of a bulk request proceed.
+    return undefined;
+  }
   return typeof id === 'string' ? id : undefined;
 }

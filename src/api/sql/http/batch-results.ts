@@ -1,35 +1,51 @@
 import type { BatchOperationResult } from '../../../engine/index.ts';
-import type { DatabaseError } from '../../../errors/index.ts';
-
-/** The answers to single operations of a batch or bulk request, as elements of one JSON list. */
+import type { HttpRequest } from '../../../runtime/index.ts';
+import { encodeResults, isHybridRow, type ResultRow } from '../encodings/hybrid-row.ts';
+import type { BatchOperation } from './batch-body.ts';
+import { joinText } from './feed.ts';
+import { isMinimal } from './request-headers.ts';
 
 /** Request units of an operation that reached no partition. */
 export const FAILURE_CHARGE = 1;
 
-/** Appends the JSON text of one result. `isShort`: the client does not want the item back. */
-export function addResult(pieces: (Buffer | string)[], result: BatchOperationResult, isShort: boolean): void {
-  if (result === 'failed dependency') {
-    pieces.push('{"statusCode":424,"requestCharge":0}');
-    return;
-  }
-  if ('error' in result) {
-    pieces.push(JSON.stringify(failureOf(result.error)));
-    return;
-  }
-  const { status, charge, etag, body } = result;
-  pieces.push(`{"statusCode":${status},"requestCharge":${charge}`);
-  if (etag !== undefined) pieces.push(`,"eTag":${JSON.stringify(etag)}`);
-  if (body !== undefined && !isShort) pieces.push(',"resourceBody":', body);
-  pieces.push('}');
+/** The body of a batch or bulk response, in the encoding of the request. */
+export function resultsBody(
+  request: HttpRequest,
+  operations: readonly BatchOperation[],
+  results: readonly BatchOperationResult[],
+): Buffer {
+  const areAllMinimal = isMinimal(request);
+  const rows = results.map((result, place) => {
+    const operation = operations[place];
+    return rowOf(result, operation?.type === 'Read' || !(areAllMinimal || operation?.isMinimal));
+  });
+  return isHybridRow(request.body) ? encodeResults(rows) : jsonList(rows);
 }
 
-function failureOf(error: DatabaseError): Record<string, unknown> {
-  const { status, substatus } = error.kind;
-  return {
-    statusCode: status,
-    requestCharge: FAILURE_CHARGE,
-    ...(substatus === undefined ? {} : { subStatusCode: substatus }),
-    ...(error.retryAfterMs === undefined ? {} : { retryAfterMilliseconds: Math.ceil(error.retryAfterMs) }),
-    message: error.message,
-  };
+function rowOf(result: BatchOperationResult, withItem: boolean): ResultRow {
+  if (result === 'failed dependency') return { statusCode: 424, requestCharge: 0 };
+  if ('error' in result) {
+    const { kind, retryAfterMs, message } = result.error;
+    return {
+      statusCode: kind.status,
+      requestCharge: FAILURE_CHARGE,
+      subStatusCode: kind.substatus,
+      retryAfterMilliseconds: retryAfterMs && Math.ceil(retryAfterMs),
+      message,
+    };
+  }
+  const { status, charge, etag, body } = result;
+  return { statusCode: status, requestCharge: charge, eTag: etag, resourceBody: withItem ? body : undefined };
+}
+
+/** Items are JSON text already, and are copied as they are. */
+function jsonList(rows: readonly ResultRow[]): Buffer {
+  const pieces: (Buffer | string)[] = [];
+  for (const { resourceBody, ...fields } of rows) {
+    if (pieces.length > 0) pieces.push(',');
+    const text = JSON.stringify(fields);
+    if (resourceBody === undefined) pieces.push(text);
+    else pieces.push(`${text.slice(0, -1)},"resourceBody":`, resourceBody, '}');
+  }
+  return joinText(['[', ...pieces, ']']);
 }

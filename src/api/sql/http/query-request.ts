@@ -60,7 +60,11 @@ function isPlainText(request: HttpRequest): boolean {
 }
 
 function notWellFormed(cause: unknown): DatabaseError {
-  return new DatabaseError('BadRequest', 'The query specification is not well-formed JSON.', { cause });
+  return new DatabaseError(
+    'BadRequest',
+    `The query specification is not well-formed JSON. ${String(cause)}`,
+    { cause },
+  );
 }
 
 function specOf(body: Json): QuerySpec {

@@ -112,7 +112,8 @@ export function feedScope(request: HttpRequest, route: Route): FeedScope {
   if (rangeId !== undefined) scope.rangeId = rangeId;
   const min = effectiveKeyOf(request, 'x-ms-start-epk');
   const max = effectiveKeyOf(request, 'x-ms-end-epk');
-  if (min !== undefined && max !== undefined) scope.epkRange = { min, max };
+  // The lowest key is the empty string, and some HTTP stacks drop an empty header.
+  if (max !== undefined) scope.epkRange = { min: min ?? '', max };
   const itemCountMax = itemCountMaxOf(request);
   if (itemCountMax !== undefined) scope.itemCountMax = itemCountMax;
   const continuation = headerOf(request, 'x-ms-continuation');
@@ -143,8 +144,8 @@ export function isMinimal(request: HttpRequest): boolean {
 
 /** The body as a JSON object. One that nests too deep would be too much for what copies and writes it. */
 export function objectBody(request: HttpRequest): JsonObject {
-  const body = parseJson(request.body.toString());
   checkJson(request.body);
+  const body = JSON.parse(request.body.toString()) as Json;
   if (isJsonObject(body)) return body;
   throw new DatabaseError(
     'BadRequest',
@@ -152,19 +153,16 @@ export function objectBody(request: HttpRequest): JsonObject {
   );
 }
 
-function parseJson(text: string): Json {
-  try {
-    return JSON.parse(text) as Json;
-  } catch (cause) {
-    throw new DatabaseError('BadRequest', 'The input content is invalid: it is not well-formed JSON.', {
-      cause,
-    });
-  }
-}
-
 export function invalidHeader(name: string, value: string): DatabaseError {
   return new DatabaseError(
     'BadRequest',
     `The value '${value.slice(0, 200)}' specified for the header '${name}' is invalid.`,
   );
+}
+
+/** The Host header, if it can stand in a URL; undefined without one. */
+export function hostOf(request: HttpRequest): string | undefined {
+  const host = headerOf(request, 'host');
+  if (host === undefined || (!/[\s/\\@?#]/.test(host) && URL.canParse(`http://${host}`))) return host;
+  throw invalidHeader('host', host);
 }

@@ -47,10 +47,10 @@ describe('targets', () => {
   });
 
   test('users, permissions, keys', () => {
-    check('/dbs/d/users', { kind: 'absent-feed', type: 'users', link: 'dbs/d' });
+    check('/dbs/d/users', { kind: 'access-feed', type: 'users', link: 'dbs/d' });
     check('/dbs/d/users/u/permissions', { type: 'permissions', link: 'dbs/d/users/u' });
     check('/dbs/d/users/u/permissions/p', { type: 'permissions', link: 'dbs/d/users/u/permissions/p' });
-    check('/dbs/d/clientencryptionkeys/k', { kind: 'absent-member', link: 'dbs/d/clientencryptionkeys/k' });
+    check('/dbs/d/clientencryptionkeys/k', { kind: 'access-member', link: 'dbs/d/clientencryptionkeys/k' });
   });
 
   test('offers are signed by their lower-case rid', () => {

@@ -24,9 +24,9 @@ export type RouteKind =
   | 'offers'
   | 'offer'
   | 'statement'
-  /** A kind of resource that this server keeps none of yet: its feeds are empty. */
-  | 'absent-feed'
-  | 'absent-member';
+  /** Users, permissions and client encryption keys. */
+  | 'access-feed'
+  | 'access-member';
 
 export interface Route {
   readonly kind: RouteKind;
@@ -41,6 +41,8 @@ export interface Route {
   readonly container: string;
   /** Decoded id or rid of the addressed resource below them, in feeds empty. */
   readonly id: string;
+  /** Decoded id or rid of the user that owns permissions. */
+  readonly user?: string;
 }
 
 const ACCOUNT = route('account', '', '', '', '', '');
@@ -151,23 +153,17 @@ function belowContainer(
 function besideContainers(parts: readonly string[], link: string, database: string): Route | undefined {
   const type = parts[3] ?? '';
   if (type !== 'users' && type !== 'clientencryptionkeys') return undefined;
-  if (parts.length === 4) return route('absent-feed', type, link, database, '', '');
+  if (parts.length === 4) return route('access-feed', type, link, database, '', '');
   const id = decoded(parts[4]);
   const memberLink = `${link}/${type}/${id}`;
-  if (parts.length === 5) return route('absent-member', type, memberLink, database, '', id);
+  if (parts.length === 5) return route('access-member', type, memberLink, database, '', id);
   if (type !== 'users' || parts[5] !== 'permissions') return undefined;
-  // Permissions of a user: there are no users, so everything here lacks its owner.
-  if (parts.length === 6) return route('absent-member', 'permissions', memberLink, database, '', id);
+  if (parts.length === 6)
+    return { ...route('access-feed', 'permissions', memberLink, database, '', ''), user: id };
   if (parts.length !== 7) return undefined;
   const permission = decoded(parts[6]);
-  return route(
-    'absent-member',
-    'permissions',
-    `${memberLink}/permissions/${permission}`,
-    database,
-    '',
-    permission,
-  );
+  const permissionLink = `${memberLink}/permissions/${permission}`;
+  return { ...route('access-member', 'permissions', permissionLink, database, '', permission), user: id };
 }
 
 /** `/offers/{rid}`; clients also make `/offers//offers/{rid}` of self links, whose id then holds a slash. */

@@ -1,0 +1,47 @@
+import { DatabaseError } from '../../../errors/index.ts';
+import { checkContainerStrictly } from '../../../resource/index.ts';
+import type { HttpRequest } from '../../../runtime/index.ts';
+import { refuseReservedNames } from '../../../sql/index.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { isQuery, isQueryPlan, querySpecOf } from '../http/query-request.ts';
+import {
+  containerPath,
+  headerOf,
+  hostOf,
+  isSet,
+  objectBody,
+  partitionKeyOf,
+} from '../http/request-headers.ts';
+
+/** Under `--strict`. @throws DatabaseError `BadRequest` for a request that only Orrery would accept. */
+export function checkStrictly(exchange: Exchange): void {
+  const { request, route } = exchange;
+  checkHttp(request);
+  if (isQuery(request) || isQueryPlan(request)) {
+    refuseReservedNames(querySpecOf(request).query);
+    if (route.kind === 'items' && !isQueryPlan(request)) checkEmptyKey(exchange);
+  } else if (
+    route.kind === 'containers'
+      ? request.method === 'POST'
+      : route.kind === 'container' && request.method === 'PUT'
+  ) {
+    checkContainerStrictly(objectBody(request));
+  }
+}
+
+/** RFC 9112, sections 3.2 and 6.1. */
+function checkHttp(request: HttpRequest): void {
+  if (hostOf(request) === undefined || request.repeatsHost)
+    throw new DatabaseError('BadRequest', 'A request must have exactly one Host header.');
+  const coding = headerOf(request, 'transfer-encoding') ?? 'chunked';
+  if (coding.toLowerCase() !== 'chunked')
+    throw new DatabaseError('NotImplemented', `The transfer coding '${coding}' is not supported.`);
+}
+
+/** `[]` is a prefix of every hierarchical key, so such a query crosses partitions. */
+function checkEmptyKey({ request, route, service }: Exchange): void {
+  if (partitionKeyOf(request)?.length !== 0 || isSet(request, 'x-ms-documentdb-query-enablecrosspartition'))
+    return;
+  if (service.engine.resources.containerOf(containerPath(route)).definition.partitionKey.systemKey) return;
+  throw new DatabaseError('BadRequest', 'Cross partition query is required but disabled.');
+}

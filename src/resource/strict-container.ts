@@ -1,0 +1,27 @@
+import type { JsonObject } from '../base/index.ts';
+import { listAt, objectAt, objectsAt, refuse } from './body-shape.ts';
+import { invalidKeyPath } from './partition-key-definition.ts';
+import { parseVectorIndexes, vectorDimensions } from './search-policies.ts';
+
+/** Each name is quoted, or consists of letters, digits and underscores. */
+const KEY_PATH = /^(?:\/(?:"(?:[^"\\]|\\.)+"|'[^']+'|\w+))+$/s;
+
+/** @throws DatabaseError `BadRequest` for a container that Orrery accepts and the hosted service refuses. */
+export function checkContainerStrictly(body: JsonObject): void {
+  for (const path of listAt(objectAt(body, 'partitionKey') ?? {}, 'paths') ?? []) {
+    if (typeof path === 'string' && !KEY_PATH.test(path)) throw invalidKeyPath(path);
+  }
+  for (const { language } of objectsAt(objectAt(body, 'fullTextPolicy') ?? {}, 'fullTextPaths') ?? []) {
+    if (!language)
+      throw refuse("The Full Text Policy contains invalid syntax: each path needs a 'language'.");
+  }
+  // A replacement does not inherit the embeddings that its vector indexes need.
+  for (const index of parseVectorIndexes(objectAt(body, 'indexingPolicy') ?? {}, vectorDimensions(body)) ??
+    []) {
+    const { length } = listAt(index, 'vectorIndexShardKey') ?? [];
+    if (length <= 1) continue;
+    throw refuse(
+      `The number of shard paths defined in the Vector Indexing Policy: ${length} exceeds the maximum: 1.`,
+    );
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * ORDER BY needs paths of the item, which a subquery in FROM hides. Entity Framework writes such queries,
+ * so a subquery that only filters, joins and projects is merged into the ordered query around it.
+ */
+import { outputNames } from '../eval/projection.ts';
+import type { Expression, Query, Selection, Source } from '../syntax/syntax.ts';
+import { mapParts } from '../syntax/syntax-rewriter.ts';
+import { aliasOf, isAggregating } from './block.ts';
+
+/** An equivalent query that reads the items directly; `query` itself if it needs or allows no flattening. */
+export function flattenForOrder(query: Query, text: string): Query {
+  if (query.orderBy === undefined || query.from?.[0]?.collection.kind !== 'subquery' || isGrouping(query))
+    return query;
+  const taken = new Set(text.match(/\b_\d+\b/g));
+  let number = 0;
+  const freshName = (): string => {
+    do number++;
+    while (taken.has(`_${number}`));
+    return `_${number}`;
+  };
+  return flatten(query, freshName) ?? query;
+}
+
+function isGrouping(query: Query): boolean {
+  return query.groupBy !== undefined || isAggregating(query);
+}
+
+function flatten(outer: Query, freshName: () => string): Query | undefined {
+  const [source, ...joins] = outer.from ?? [];
+  if (source?.collection.kind !== 'subquery') return outer;
+  const { alias, collection, iterates, location } = source;
+  let inner = collection.query;
+  if (alias === undefined || iterates || inner.from === undefined || inner.isDistinct || isGrouping(inner))
+    return undefined;
+  // The inner names must neither clash with the outer ones nor become visible there.
+  for (const name of [alias, ...inner.from.flatMap((each) => aliasOf(each) ?? [])])
+    inner = renamed(inner, name, freshName());
+  const row = rowOf(inner, source);
+  if (row === undefined) return undefined;
+  let { orderBy, selection } = outer;
+  if (selection.kind === 'star' && joins.length === 0)
+    selection = { kind: 'value', expression: { kind: 'name', name: alias, location } };
+  if (row.kind === 'name' && inner.from?.some((each) => aliasOf(each) === row.name)) {
+    inner = renamed(inner, row.name, alias);
+  } else {
+    joins.unshift({
+      ...source,
+      collection: { ...collection, query: { ...inner, from: undefined, where: undefined } },
+    });
+    const inline = (part: Expression): Expression =>
+      part.kind === 'name' && part.name === alias ? row : mapParts(part, inline);
+    orderBy = orderBy?.map((item) => ({ ...item, expression: inline(item.expression) }));
+  }
+  const terms = [inner.where, outer.where].filter((term) => term !== undefined);
+  const where: Query['where'] = terms.length < 2 ? terms[0] : { kind: 'logical', operator: 'AND', terms };
+  return flatten({ ...outer, selection, from: [...(inner.from ?? []), ...joins], where, orderBy }, freshName);
+}
+
+/** A row of the query as one expression. */
+function rowOf({ selection, from = [] }: Query, { location }: Source): Expression | undefined {
+  if (selection.kind === 'value') return selection.expression;
+  if (selection.kind === 'star') {
+    const [name] = from.map(aliasOf);
+    return name === undefined || from.length > 1 ? undefined : { kind: 'name', name, location };
+  }
+  const names = outputNames(selection.items);
+  const members = selection.items.map(({ expression }, place) => ({
+    name: names[place] ?? '',
+    value: expression,
+  }));
+  return { kind: 'object', members, span: location };
+}
+
+/** Renames every declaration and use of an alias at any depth. `to` must not occur in the query. */
+function renamed(query: Query, from: string, to: string): Query {
+  const change = (part: Expression): Expression => {
+    if (part.kind === 'subquery') return { ...part, query: renamed(part.query, from, to) };
+    return part.kind === 'name' && part.name === from ? { ...part, name: to } : mapParts(part, change);
+  };
+  const changeSource = (source: Source): Source => {
+    const { collection } = source;
+    return {
+      ...source,
+      alias: aliasOf(source) === from ? to : source.alias,
+      collection:
+        collection.kind === 'subquery'
+          ? { ...collection, query: renamed(collection.query, from, to) }
+          : { ...collection, root: collection.root === from ? to : collection.root },
+    };
+  };
+  return {
+    ...query,
+    selection: changedSelection(query.selection, change),
+    from: query.from?.map(changeSource),
+    where: query.where && change(query.where),
+    groupBy: query.groupBy?.map(change),
+  };
+}
+
+/** A selected alias keeps its output name. */
+function changedSelection(selection: Selection, change: (part: Expression) => Expression): Selection {
+  if (selection.kind === 'star') return selection;
+  if (selection.kind === 'value') return { ...selection, expression: change(selection.expression) };
+  const items = selection.items.map(({ alias, expression, ...item }) => ({
+    ...item,
+    alias: alias ?? (expression.kind === 'name' ? expression.name : undefined),
+    expression: change(expression),
+  }));
+  return { ...selection, items };
+}
