@@ -269,5 +269,10 @@ export function randomCommand(count) {
       { update: { $set: { 'l.$[x]': value() } }, arrayFilters: [{ x: condition() }] },
     ),
   });
-  return pick(find, aggregate, update);
+  const compute = () => ({
+    aggregate: 'items',
+    pipeline: [{ $sort: { _id: 1 } }, { $project: { x: expression(), y: dated(), z: numeric() } }],
+    cursor: {},
+  });
+  return pick(find, aggregate, update, compute);
 }

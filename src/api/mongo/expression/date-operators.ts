@@ -123,23 +123,20 @@ export const DATE_OPERATORS: Operators = {
     const wall = wallOf(instantOf(date), zone);
     return new Map(fields.map((field) => [field, DATE_PARTS[partNamed(field)](wall)]));
   }),
-  $dateToString: named(
-    'date format? timezone? onNull?',
-    ({ date, format, timezone, onNull = null }, name) => {
-      const given = isNullish(format) ? undefined : checkFormat(needString(format, name, 18533), false);
-      const zone = zoneOf(timezone ?? undefined);
-      if (isNullish(date)) return onNull;
-      if (format === null || timezone === null) return null;
-      const isUtc = timezone === undefined || timezone === 'UTC';
-      return formatDate(instantOf(date), given ?? (isUtc ? ISO_FORMAT : ISO_FORMAT.slice(0, -1)), zone);
-    },
-  ),
+  $dateToString: named('date format? timezone? onNull?', (values, name) => {
+    const { date, format, timezone } = values;
+    const given = isNullish(format) ? undefined : checkFormat(needString(format, name, 18533), false);
+    const zone = zoneOf(timezone ?? undefined);
+    if (isNullish(date)) return 'onNull' in values ? values.onNull : null;
+    if (format === null || timezone === null) return null;
+    return formatDate(instantOf(date), given ?? ISO_FORMAT, zone);
+  }),
   $dateFromString: named('dateString format? timezone? onNull? onError?', (values, name) => {
-    const { dateString, format, timezone, onNull = null, onError } = values;
+    const { dateString, format, timezone, onError } = values;
     const given = isNullish(format) ? undefined : checkFormat(needString(format, name, 40684), true);
     const zone = isNullish(timezone) ? undefined : zoneOf(timezone);
-    if (isNullish(dateString)) return onNull;
-    return orOnError(onError === undefined ? undefined : () => onError, () => {
+    if (isNullish(dateString)) return 'onNull' in values ? values.onNull : null;
+    return orOnError('onError' in values ? () => onError : undefined, () => {
       const text = needString(dateString, name, CODES.ConversionFailure);
       return format === null || timezone === null ? null : parseDate(text, given, zone);
     });

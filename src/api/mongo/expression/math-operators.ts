@@ -15,6 +15,7 @@ import {
   toNumber,
   unsupported,
   type Value,
+  WholeDouble,
 } from '../bson/index.ts';
 import {
   add,
@@ -177,7 +178,12 @@ export const MATH_OPERATORS: Operators = {
     ),
   ),
   $divide: ofNumbers(14, (a, b) => (isTruthy(b) ? divide(a, b) : fail('BadValue', "can't $divide by zero"))),
-  $mod: ofNumbers(16611, (a, b) => (isTruthy(b) ? remainder(a, b) : fail(16610, "can't $mod by zero"))),
+  // MongoDB 7 takes a whole double for an integer when it divides one.
+  $mod: ofNumbers(16611, (a, b) =>
+    isTruthy(b)
+      ? remainder(a, isInteger(a) && b instanceof WholeDouble ? b.value : b)
+      : fail(16610, "can't $mod by zero"),
+  ),
   $abs: ofNumber((value) => {
     if (value === -(2n ** 63n)) fail(28680, "can't take $abs of long long min");
     if (isDecimal(value)) return value.isNegative ? value.negated() : value;

@@ -134,6 +134,9 @@ export function optionsOf(spec: MaybeValue, name: string, signature: string): Na
   return Object.fromEntries(spec);
 }
 
+/** Named operands that become the result, and so may stay missing. */
+const FALLBACKS = new Set(['onNull', 'onError']);
+
 /** An operator that evaluates all of its named operands. */
 export function named(
   signature: string,
@@ -144,10 +147,10 @@ export function named(
       ([field, operand]) => [field, metered(scope.compile(operand), scope, name)] as const,
     );
     return (root) => {
-      const values: Record<string, Value> = {};
+      const values: Record<string, MaybeValue> = {};
       for (const [field, operand] of operands) {
         const value = operand(root);
-        values[field] = isNullish(value) ? null : value;
+        values[field] = isNullish(value) && !FALLBACKS.has(field) ? null : value;
       }
       return evaluate(values, name, scope);
     };

@@ -60,6 +60,8 @@ export function compileGroupField(name: string, spec: Value, context: Context): 
       name === '$median' ? 'input method' : 'input p method',
     );
     const options = { method, p: p === undefined ? p : (compileExpression(p, context)(doc()) ?? null) };
+    // Refuses bad options even if no group ever starts.
+    percentiles({ collation: undefined, hold() {} }, options);
     return { input: compileExpression(input, context), start: (setting) => percentiles(setting, options) };
   }
   const counted = entryOf(COUNTED_ACCUMULATORS, name);

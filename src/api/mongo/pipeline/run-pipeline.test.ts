@@ -65,6 +65,9 @@ test.each([
   [{ $add: [2147483647, 1] }, 2147483648n],
   [{ $divide: [4, 2] }, double(2)],
   [{ $isoWeekYear: new DateTime(0) }, 1970n],
+  [{ $dateToString: { date: new DateTime(0), timezone: '+01' } }, '1970-01-01T01:00:00.000Z'],
+  [{ $dateToString: { date: null, onNull: '$$REMOVE' } }, undefined],
+  [{ $mod: [5, double(3)] }, 2],
   [{ $round: 2.5 }, double(2)],
   [{ $multiply: [{ $toDecimal: '1.50' }, 2] }, Decimal128.parse('3.00')],
   [
@@ -93,6 +96,11 @@ test.each([
 test.each([
   [[{ $group: { _id: '$kind', x: { $sum: '$n' } } }], [6, 0]],
   [[{ $sort: { n: -1 } }, { $skip: 1 }, { $limit: 1 }, { $set: { x: '$_id' } }], [3]],
+  [
+    [{ $skip: 9 }, { $densify: { field: 'x', range: { step: 2, bounds: [0, 4] } } }],
+    [0, 2],
+  ],
+  [[{ $planCacheStats: {} }], []],
   [[{ $unwind: '$tags' }, { $count: 'x' }], [2]],
   [
     [

@@ -165,7 +165,7 @@ const densify: StageBuilder = (spec, context, { name }) => {
   function* densified(partitions: Partition[]): Generator<Doc> {
     const shared = bounds === 'full' ? endsOf(partitions) : bounds;
     let generated = 0;
-    for (const partition of partitions) {
+    for (const partition of partitions.length > 0 ? partitions : [{ documents: [], keys: [] }]) {
       const [low, high] = Array.isArray(shared) ? shared : endsOf([partition]);
       const isInside = (value: Value): boolean =>
         compareValues(value, high) < (Array.isArray(bounds) ? 0 : 1);

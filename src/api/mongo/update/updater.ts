@@ -39,6 +39,8 @@ function equalitiesOf(filter: Doc): { parts: string[]; value: Value }[] {
   return [...filter].flatMap(([path, condition]) => {
     if (Array.isArray(condition) && (path === '$and' || (path === '$or' && condition.length === 1)))
       return condition.filter(isDoc).flatMap(equalitiesOf);
+    if (path === '$expr')
+      fail('QueryFeatureNotAllowed', '$expr is not allowed in the query predicate for an upsert');
     if (path.startsWith('$') || condition instanceof Regex) return [];
     const values = isOperatorDoc(condition) ? [...(condition as Doc)].flatMap(fixedValues) : [condition];
     return values.map((value) => ({ parts: splitPath(path), value }));
