@@ -1,4 +1,4 @@
-/** Time zones and calendar arithmetic. A "wall" date is a `Date` whose UTC fields show a zone's local time. */
+/** Time zones and calendar arithmetic. A "wall" date is a `Date` whose UTC fields show local time. */
 import { DateTime, fail, type MaybeValue, ObjectId, show, Timestamp, typeName } from '../bson/index.ts';
 import { entryOf, needString } from './operator.ts';
 

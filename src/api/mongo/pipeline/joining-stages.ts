@@ -131,7 +131,7 @@ const graphLookup: StageBuilder = (spec, context, { name }) => {
   });
 };
 
-/** Reads an input once for several readers. A batch is read when all readers that remain have asked for it. */
+/** Reads an input once for several readers. A batch is read when all remaining readers have asked for it. */
 async function broadcast<T>(input: Batches, readers: ((input: Batches) => Promise<T>)[]): Promise<T[]> {
   const source = input[Symbol.asyncIterator]();
   const waiting: ((next: Promise<IteratorResult<Doc[]>>) => void)[] = [];

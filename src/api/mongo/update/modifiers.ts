@@ -44,7 +44,7 @@ const arithmetic =
       if (!isNumeric(old))
         fail(
           'TypeMismatch',
-          `Cannot apply ${name} to a value of non-numeric type. The field '${path}' has type ${typeName(old)}`,
+          `Cannot apply ${name} to a value of non-numeric type: '${path}' is ${typeName(old)}`,
         );
       const result = combine(old, number);
       if (isInteger(old) && isInteger(number) && !isInteger(result))
