@@ -58,6 +58,8 @@ describe('connections', () => {
 
   test.each([
     [{ nonsense: 1 }, 59],
+    [{ delete: 'a', deletes: [{ limit: 0 }] }, 40414],
+    [{ find: 'a', sort: { $natural: 'x' } }, 2],
     [{ mapReduce: 'a' }, 115],
     [{ find: 'a', tailable: true }, 115],
     [{ find: 'a', fliter: {} }, 40415],
@@ -228,6 +230,18 @@ describe('indexes', () => {
     const { queryPlanner, executionStats } = await collection.find(filter).explain();
     expect(JSON.stringify(queryPlanner.winningPlan)).toContain(`"indexName":"${name}"`);
     expect(executionStats.totalDocsExamined).toBeLessThan(5);
+  });
+
+  test('wildcardProjection chooses the fields, and a 2d index permits $near', async () => {
+    const collection = await collectionOf(range(3, (n) => ({ _id: n, a: n, b: n, pair: [n, 0] })));
+    await collection.createIndexes([
+      { key: { '$**': 1 }, wildcardProjection: { a: 1 } },
+      { key: { pair: '2d' } },
+    ]);
+    const stageOf = async (filter) =>
+      (await collection.find(filter).explain()).queryPlanner.winningPlan.stage;
+    expect([await stageOf({ a: 1 }), await stageOf({ b: 1 })]).toEqual(['FETCH', 'COLLSCAN']);
+    expect(await ids(collection.find({ pair: { $near: [1.2, 0] } }))).toEqual([1, 2, 0]);
   });
 
   test('indexes order by date and by distance', async () => {

@@ -4,7 +4,9 @@ import {
   doc,
   isDoc,
   isNumeric,
+  isTruthy,
   keyOf,
+  type MaybeValue,
   MongoError,
   parseCollation,
   show,
@@ -20,10 +22,10 @@ const FIELDS_MAX = 32;
 const OPTIONS = [
   ...['key', 'name', 'v', 'ns', 'background', 'unique', 'sparse', 'hidden', 'partialFilterExpression'],
   ...['expireAfterSeconds', 'collation', 'weights', 'default_language', 'language_override'],
-  ...['textIndexVersion', '2dsphereIndexVersion'],
+  ...['textIndexVersion', '2dsphereIndexVersion', 'wildcardProjection'],
 ];
 /** Two specifications that agree in these describe the same index. */
-const IDENTITY = ['key', 'partialFilterExpression', 'collation', 'unique', 'sparse'];
+const IDENTITY = ['key', 'partialFilterExpression', 'collation', 'unique', 'sparse', 'wildcardProjection'];
 const SETTINGS = ['name', 'expireAfterSeconds', 'weights'];
 
 export interface Index {
@@ -50,11 +52,7 @@ export function cannotCreateIndex(reason: string): MongoError {
 
 /** Validates and normalizes a specification. */
 export function parseIndex(given: Doc): Index {
-  const options = new Fields('createIndexes', given).refuse([
-    'wildcardProjection',
-    'storageEngine',
-    'clustered',
-  ]);
+  const options = new Fields('createIndexes', given).refuse(['storageEngine', 'clustered']);
   const spec = doc({ v: 2, key: null, name: null });
   for (const [option, value] of given) {
     if (!OPTIONS.includes(option))
@@ -75,7 +73,7 @@ export function parseIndex(given: Doc): Index {
     key: spec.get('key') as Doc,
     spec,
     fields: fieldsOf('value'),
-    geoFields: fieldsOf('2dsphere'),
+    geoFields: fieldsOf('geo'),
     weights,
     isUnique: options.flag('unique'),
     isSparse: options.flag('sparse'),
@@ -83,9 +81,10 @@ export function parseIndex(given: Doc): Index {
     partialFilter: options.document('partialFilterExpression'),
     expireAfterSeconds: options.count('expireAfterSeconds'),
   };
-  if (index.geoFields.length > 0) spec.set('2dsphereIndexVersion', 3);
+  if ([...pattern.values()].includes('2dsphere')) spec.set('2dsphereIndexVersion', 3);
   parseCollation(options.document('collation'));
   checkCombination(index);
+  checkWildcardProjection(options.document('wildcardProjection'), pattern);
   return index;
 }
 
@@ -93,7 +92,7 @@ function kindOf(field: string, type: Value): string {
   if (!/^(?:[^.$][^.]*\.)*(?:[^.$][^.]*|\$\*\*|\$id|\$ref)$/.test(field))
     throw cannotCreateIndex(`Index key contains an illegal field name: '${field}'`);
   if (type === 'text' || field === '_ftsx') return 'text';
-  if (type === '2dsphere') return type;
+  if (type === '2dsphere' || type === '2d') return 'geo';
   if (type === 'hashed' || (isNumeric(type) && Math.abs(toNumber(type)) > 0)) return 'value';
   throw cannotCreateIndex(`The index type ${show(type)} is not supported`);
 }
@@ -141,6 +140,31 @@ function checkCombination({
     throw cannotCreateIndex('TTL indexes are single-field indexes on a field other than _id');
 }
 
+function checkWildcardProjection(projection: Doc | undefined, pattern: Doc): void {
+  if (projection === undefined) return;
+  const isFlag = (value: Value) => typeof value === 'boolean' || isNumeric(value);
+  const modes = new Set(
+    [...projection].filter(([field]) => field !== '_id').map(([, flag]) => isTruthy(flag)),
+  );
+  if (
+    !pattern.has('$**') ||
+    projection.size === 0 ||
+    modes.size > 1 ||
+    ![...projection.values()].every(isFlag)
+  )
+    throw new MongoError(
+      'BadValue',
+      'wildcardProjection needs the key $**, and either includes or excludes dotted paths',
+    );
+}
+
+function isProjected(projection: MaybeValue, field: string): boolean {
+  if (!isDoc(projection)) return true;
+  const flags = [...projection];
+  const own = flags.find(([path]) => `${field}.`.startsWith(`${path}.`));
+  return own ? isTruthy(own[1]) : flags.some(([path, flag]) => path !== '_id' && !isTruthy(flag));
+}
+
 /** The indexes with one more; the same array if it already has that index. */
 export function withIndex(indexes: readonly Index[], added: Index): readonly Index[] {
   if (keyOf(added.key) === keyOf(ID_INDEX.key)) return indexes;
@@ -173,7 +197,8 @@ export function findIndex(indexes: readonly Index[], nameOrKey: Value): Index | 
 }
 
 /** Whether the index holds the values of a dotted path. */
-export function covers({ fields }: Index, field: string): boolean {
+export function covers({ fields, spec }: Index, field: string): boolean {
+  if (!fields.includes(field) && !isProjected(spec.get('wildcardProjection'), field)) return false;
   return fields.some(
     (own) => own === field || (own.endsWith('$**') && `${field}.`.startsWith(own.slice(0, -3))),
   );

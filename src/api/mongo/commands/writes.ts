@@ -22,10 +22,17 @@ function updaterOf(statement: Fields, field: string, { options, matcher }: Query
   });
 }
 
-/** A statement without a filter is an error, never a write to all documents. */
-function statementOf(name: string, body: Doc, fields: string[]): Fields {
+/** A malformed statement fails the whole command before its first write. */
+function checkStatement(name: string, body: Doc, fields: string[], required: string): void {
   const statement = new Fields(name, body).allow(fields);
-  return statement.document('q') === undefined ? statement.missing('q') : statement;
+  if (statement.document('q') === undefined) statement.missing('q');
+  if (statement.value(required) === undefined) statement.missing(required);
+  if ((statement.count('limit') ?? 0) > 1)
+    throw new MongoError('FailedToParse', 'The limit field in delete objects must be 0 or 1.');
+  statement.flag('multi');
+  statement.flag('upsert');
+  statement.document('collation');
+  statement.documents('arrayFilters');
 }
 
 /** Concurrent statements that name one `_id` and cannot insert reach each document in batch order. */
@@ -39,8 +46,9 @@ async function update(operation: Operation): Promise<Doc> {
     operation,
     'updates',
   );
+  for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
   await batch.run(async (body) => {
-    const statement = statementOf('update.updates', body, UPDATE_FIELDS);
+    const statement = new Fields('update.updates', body);
     const query = queryOf(operation, 'q', statement);
     const updater = updaterOf(statement, 'u', query);
     const isMulti = statement.flag('multi');
@@ -65,12 +73,11 @@ async function update(operation: Operation): Promise<Doc> {
 
 async function remove(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<number>(operation, 'deletes');
+  for (const body of batch.statements) checkStatement('delete.deletes', body, DELETE_FIELDS, 'limit');
   await batch.run(async (body) => {
-    const statement = statementOf('delete.deletes', body, DELETE_FIELDS);
-    const limit = statement.count('limit') ?? statement.missing('limit');
-    if (limit > 1) throw new MongoError('FailedToParse', 'The limit field in delete objects must be 0 or 1.');
-    return (await writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti: limit === 0 }))
-      .matched;
+    const statement = new Fields('delete.deletes', body);
+    const isMulti = statement.count('limit') === 0;
+    return (await writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti })).matched;
   }, isPointWrite);
   return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, count) => sum + count, 0) }));
 }

@@ -7,14 +7,16 @@ import {
   isNumeric,
   jsonOf,
   type MaybeValue,
+  MongoError,
   toNumber,
   valueAtPath,
 } from '../bson/index.ts';
-import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
+import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { compileSort } from '../match/index.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
-import { allOf, anyOf, conjunctsOf, lowerField } from './lowering.ts';
+import { hasBsonOrder } from './index-order.ts';
+import { allOf } from './lowering.ts';
 import { pipelineContext } from './pipeline-context.ts';
 import type { Query } from './query.ts';
 import { lowerCircle, RADIUS_METERS_MAX } from './search-lowering.ts';
@@ -25,7 +27,7 @@ const RING_GROWTH = 8;
 /** Only the first `limit` documents are guaranteed; the caller stops there. */
 export function ordered(query: Query, sort: Doc | undefined, limit?: number): Batches {
   const { hint, context } = query.options;
-  if (sort !== undefined && sort.size > 0 && !sort.has('$natural')) {
+  if (sort !== undefined && sort.size > 0 && !(sort.has('$natural') && sort.size === 1)) {
     compileSort(sort, context);
     return bySort(query, sort, limit);
   }
@@ -37,7 +39,9 @@ export function ordered(query: Query, sort: Doc | undefined, limit?: number): Ba
 }
 
 function isDescending(direction: MaybeValue): boolean {
-  return isNumeric(direction) && toNumber(direction) < 0;
+  if (direction === undefined) return false;
+  if (isNumeric(direction)) return toNumber(direction) < 0;
+  throw new MongoError('BadValue', '$natural must be 1 or -1');
 }
 
 function sortInMemory({ operation, options }: Query, input: Batches, sort: Doc, limit?: number): Batches {
@@ -102,9 +106,7 @@ async function* bySort(query: Query, sort: Doc, limit?: number): Batches {
   }
   if (!plan?.used.includes(index)) plan?.used.push(index);
   const order = [{ path: paths.direct, isDescending: isDescending(direction) }];
-  // No match has an array here, so the engine can seek to the bounds of the direct value.
-  const bounds = lowerField({ ...paths, inArrays: [] }, conjunctsOf(options.filter).get(field) ?? [], false);
-  const filter = bounds ? narrowed(plan?.filter, bounds) : plan?.filter;
+  const filter = plan?.filterWithoutArrays(field, paths);
   const parts = field.split('.');
   const indexedValue = (document: Doc) => jsonOf(valueAtPath(document, parts) ?? null);
   // Ties in the index may differ in later sort fields, or in digits that the item's number lacks.
@@ -132,35 +134,6 @@ function* runsOf(input: Batches, indexedValue: (document: Doc) => unknown): Iter
     }
   }
   while (carried !== undefined) yield run();
-}
-
-/** The index orders missing values, nulls, numbers and one of strings, dates or ObjectIds as BSON does. */
-async function hasBsonOrder(query: Query, { direct, annotation, prefixes }: FieldPaths): Promise<boolean> {
-  const exists = async (condition: Filter) => {
-    for await (const { count } of query.pages(1, { filter: narrowed(query.plan?.filter, condition) }))
-      if (count > 0) return true;
-    return false;
-  };
-  const isMisplaced = anyOf([
-    ...prefixes.map((path): Filter => ({ kind: 'type', path, type: 'array' })),
-    { kind: 'type', path: direct, type: 'object' },
-    { kind: 'type', path: direct, type: 'boolean' },
-    ...['binary:', 'bson:'].map((prefix): Filter => ({ kind: 'prefix', path: annotation, prefix })),
-  ]);
-  for await (const { isOrdered } of query.pages(1, { filter: undefined, order: [{ path: direct }] })) {
-    if (!isOrdered) return false;
-    break;
-  }
-  if (await exists(isMisplaced)) return false;
-  const hasDates = await exists({ kind: 'prefix', path: annotation, prefix: 'date' });
-  const hasObjectIds = await exists({ kind: 'equals', path: annotation, value: 'oid' });
-  if (hasDates === hasObjectIds) return !hasDates;
-  return !(await exists(
-    allOf([
-      { kind: 'type', path: direct, type: 'string' },
-      { kind: 'missing', path: annotation },
-    ]),
-  ));
 }
 
 /** Applies `skip` and `limit`, then `transform`. */

@@ -29,11 +29,13 @@ export class Plan {
   /** Set for `$near` a GeoJSON point. */
   near: { readonly paths: FieldPaths; readonly circle: Circle } | undefined;
   readonly #isCollated: boolean;
+  readonly #conjuncts: Map<string, Operator[]>;
 
   constructor(collection: Collection, filter: Doc, isCollated: boolean, hint: MaybeValue) {
     this.#isCollated = isCollated;
     this.usable = usableIndexes(collection, hint);
     const conjuncts = conjunctsOf(filter);
+    this.#conjuncts = conjuncts;
     const { shardKey } = collection;
     const shardValue = shardKey === undefined ? undefined : this.#equalValue(conjuncts.get(shardKey));
     if (shardValue !== undefined) this.partitionKey = collection.partitionKeyFor(shardValue);
@@ -43,6 +45,15 @@ export class Plan {
       this.key = { partitionKey, id: itemIdOf(id) };
       this.used.push(ID_INDEX);
     } else this.filter = this.#lower(conjuncts);
+  }
+
+  /** The filter if no match has an array on the path of `field`: the engine can then seek to its bounds. */
+  filterWithoutArrays(field: string, paths: FieldPaths): Filter | undefined {
+    const others = new Map(this.#conjuncts);
+    const bounds = lowerField({ ...paths, inArrays: [] }, others.get(field) ?? [], this.#isCollated);
+    if (bounds === undefined) return this.filter;
+    others.delete(field);
+    return allOf([bounds, this.#lower(others)].filter((term) => term !== undefined));
   }
 
   #equalValue(operators: Operator[] | undefined): MaybeValue {

@@ -7,6 +7,7 @@ import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import type { Transaction } from '../session/transaction.ts';
 import { Plan } from './plan.ts';
+import { rowDecoder } from './row-decoder.ts';
 
 /** Pages grow, so that a small limit reads little and a long scan makes few requests. */
 const FIRST_PAGE_ITEMS = 128;
@@ -33,12 +34,14 @@ export class Query {
   readonly plan: Plan | undefined;
   /** What the engine did, for `explain`. */
   readonly stats = { examined: 0, usesIndex: false, sortsInMemory: false };
+  readonly #decode: (row: Buffer) => Doc;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
     const { filter, context, hint } = options;
     this.operation = operation;
     this.collection = collection;
     this.options = options;
+    this.#decode = rowDecoder(options.fields);
     this.matcher = compileFilter(filter, context);
     this.plan = collection && new Plan(collection, filter, context.collation !== undefined, hint);
   }
@@ -126,7 +129,7 @@ export class Query {
   #matching(rows: readonly Buffer[]): Doc[] {
     const documents: Doc[] = [];
     for (const row of rows) {
-      const document = fromItemText(row.toString(), this.options.fields);
+      const document = this.#decode(row);
       if (!this.matcher.test(document)) continue;
 
       this.operation.matchedBytes += row.length;

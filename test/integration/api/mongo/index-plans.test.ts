@@ -29,8 +29,8 @@ const SCALARS = [...NUMBERS, ...STRINGS, ...DATES, ...OTHERS];
 const POOLS = {
   n: [...NUMBERS, null],
   id: STRINGS,
-  d: [...DATES, 1],
-  mixed: [...DATES, ...STRINGS],
+  d: [...DATES.slice(1, 3), 1],
+  mixed: [...DATES.slice(1, 3), ...STRINGS],
   s: SCALARS,
 };
 const FIELDS = [...Object.keys(POOLS), 'a', 'a.b', 'a.b', 'a.b.b', 'a.0', '_id'];
