@@ -1,7 +1,8 @@
 import { defineConfig } from 'vitest/config';
 
 const project = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
-  test: { name, include, environment: 'node', ...extra },
+  // Without the module cache, a run of one test file spends most of its time transforming the source.
+  test: { name, include, environment: 'node', experimental: { fsModuleCache: true }, ...extra },
 });
 
 /** Tests allocate many short-lived objects: with more room, the garbage collector runs less often. */
