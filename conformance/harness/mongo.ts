@@ -1,7 +1,7 @@
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { afterAll } from 'vitest';
 
-/** Returns a function that makes clients, which close after the tests. Call it after `TestedServer.during`. */
+/** A factory of clients that close after the tests. Call it after `TestedServer.during`. */
 export function mongoClients() {
   const clients: MongoClient[] = [];
   afterAll(() => Promise.all(clients.map((client) => client.close())));

@@ -151,6 +151,6 @@ for (const suite of suites.filter(applies)) {
   }
 }
 console.log(
-  `${passed} of ${applicable} applicable tests pass, of ${suites.flatMap(({ tests }) => tests).length} in all.`,
+  `${passed} of ${applicable} applicable tests pass, of ${suites.flatMap(({ tests }) => tests).length}.`,
 );
 process.exit(passed >= 0.95 * applicable ? 0 : 1);

@@ -9,7 +9,8 @@ import { quit, startOrrery } from './servers.mjs';
 const SHELL_SCRIPT = `
 db = db.getSiblingDB('shop');
 db.createCollection('items', { validator: { $jsonSchema: { required: ['n'] } } });
-db.items.insertMany(Array.from({ length: 300 }, (_, n) => ({ n, price: NumberDecimal('1.50'), at: new Date(n) })));
+const item = (n) => ({ n, price: NumberDecimal('1.50'), at: new Date(n) });
+db.items.insertMany(Array.from({ length: 300 }, (_, n) => item(n)));
 db.items.createIndex({ n: 1 }, { unique: true });
 db.items.createIndex({ title: 'text' });
 db.items.createIndex({ place: '2dsphere' });
@@ -26,7 +27,8 @@ with items.watch() as stream, client.start_session() as session:
     event = stream.next()
 items.bulk_write([pymongo.InsertOne({'n': 2 ** 60}), pymongo.DeleteOne({'n': 0})])
 total = items.aggregate([{'$group': {'_id': None, 'sum': {'$sum': '$price'}}}]).next()['sum']
-print(event['updateDescription']['updatedFields'], len(list(items.find())), total, client.list_database_names())
+updated = event['updateDescription']['updatedFields']
+print(updated, len(list(items.find())), total, client.list_database_names())
 `;
 
 // Without this configuration, mongosh sends telemetry and looks for updates.

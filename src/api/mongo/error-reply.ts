@@ -76,8 +76,9 @@ function labelOf(codeName: string, command: Doc): string | undefined {
   if (isTransaction && (codeName === 'WriteConflict' || codeName === 'NoSuchTransaction'))
     return 'TransientTransactionError';
   if (!RETRYABLE.has(codeName)) return undefined;
-  // A refused commit wrote nothing, so it is the whole transaction that the driver must repeat.
-  if (isTransaction) return 'TransientTransactionError';
+  // A region that stops may have logged the commit: the driver may ask again, but not repeat the transaction.
+  const mayBeCommitted = command.has('commitTransaction') && codeName === 'HostUnreachable';
+  if (isTransaction && !mayBeCommitted) return 'TransientTransactionError';
   if (command.has('txnNumber')) return 'RetryableWriteError';
   return command.has('getMore') ? 'ResumableChangeStreamError' : undefined;
 }
