@@ -93,6 +93,7 @@ describe('containers', () => {
 
   test.each([
     ["string less than '255' characters.", { id: 'x'.repeat(256) }],
+    ['Too many partition key paths', { partitionKey: { paths: ['/a', '/b'] } }],
     ['Index Type::round is invalid', vectors({ type: 'round' })],
     ['IndexingSearchListSize value :: 5 is out of range', vectors({ indexingSearchListSize: 5 })],
     ['invalid DistanceFunction:far', vectors({}, { distanceFunction: 'far' })],
@@ -203,6 +204,7 @@ test.each([
   [DOCS, { query: 'SELECT c.id AS Value FROM c' }, QUERY_HEADERS],
   [DOCS, { query: 'SELECT * FROM c WHERE c.group = "x"' }, QUERY_HEADERS],
   [DOCS, { query: 'SELECT VALUE {order: 1}' }, QUERY_HEADERS],
+  [DOCS, { query: 'SELECT * FROM c' }, { 'x-ms-documentdb-isquery': 'True' }],
   [DOCS, { id: 'ttl', pk: 'a', ttl: -10 }, KEY_A],
   [
     '/dbs/d/colls/h/docs',

@@ -45,7 +45,8 @@ export function parsePartitionKeyDefinition(body: JsonObject): PartitionKeyDefin
 function checkCount(kind: PartitionKeyDefinition['kind'], paths: readonly string[]): void {
   const countMax = kind === 'MultiHash' ? LEVELS_MAX : 1;
   if (paths.length < 1 || paths.length > countMax) {
-    throw refuse(`Partition key kind '${kind}' takes 1 to ${countMax} paths, not ${paths.length}.`);
+    const fault = `Too ${paths.length < 1 ? 'few' : 'many'} partition key paths.`;
+    throw refuse(`${fault} Partition key kind '${kind}' takes 1 to ${countMax} paths, not ${paths.length}.`);
   }
   if (new Set(paths.map((path) => JSON.stringify(splitPath(path)))).size < paths.length) {
     throw refuse('Partition key paths must differ from each other.');

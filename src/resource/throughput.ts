@@ -76,9 +76,11 @@ export function checkThroughput(throughput: Throughput): Throughput {
   const min = isManual ? MANUAL_MIN : AUTOSCALE_MIN;
   const step = isManual ? MANUAL_STEP : AUTOSCALE_STEP;
   if (rate >= min && rate <= THROUGHPUT_MAX && rate % step === 0) return throughput;
+  const tooLow =
+    rate < min ? ` Requested throughput ${rate} is less than required minimum throughput ${min}.` : '';
   throw refuse(
     `The ${isManual ? 'offer throughput' : 'autoscale maximum throughput'} must be between ${min} and ` +
-      `${THROUGHPUT_MAX} in increments of ${step}.`,
+      `${THROUGHPUT_MAX} in increments of ${step}.${tooLow}`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** Lists and queries: pages over one range after the other, each read from one snapshot of its partition. */
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { assert } from '../../base/index.ts';
+import { assert, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Partition, SourceView } from '../../partition/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
@@ -59,6 +59,7 @@ import {
 } from './feed-token.ts';
 
 export interface FeedsOptions {
+  readonly settings?: Settings | undefined;
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly containers: Containers;
@@ -136,7 +137,7 @@ export class Feeds {
     await pace.turn();
     const scope = scopeOf(handle, request);
     const { confine, asked, records, all, ...found } =
-      scope.records.length === 1 || scope.isWhole
+      (scope.records.length === 1 && !this.#needsKeyFilter(handle, request)) || scope.isWhole
         ? scope
         : await this.#narrowed(handle, request, compiled, scope, pace);
     const { partitionKey } = request;
@@ -204,6 +205,15 @@ export class Feeds {
     }
     assert(answer !== undefined, 'a request touches at least one range');
     return answer;
+  }
+
+  /** The hosted service refuses an undeclared cross-partition query even over one range. */
+  #needsKeyFilter(
+    { record }: ContainerHandle,
+    { staysInOneKey, partitionKey, rangeId }: QueryRequest,
+  ): boolean {
+    if (!this.#options.settings?.strict || record.definition.partitionKey.systemKey) return false;
+    return staysInOneKey === true && partitionKey === undefined && rangeId === undefined;
   }
 
   #functionCaller({ record }: ContainerHandle, page: Page, pace: Pace): FunctionCaller {

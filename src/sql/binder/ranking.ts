@@ -106,7 +106,9 @@ function compileVector(
 ): Ranking {
   // Plans ask for the farthest of a score whose weight is negative.
   if (item.isExplicit && call.name.toUpperCase() === 'VECTORDISTANCE') {
-    const message = 'ASC and DESC cannot be used with VectorDistance: the nearest always come first.';
+    const message =
+      'Specifying a sorting order (ASC or DESC) with VectorDistance function is not supported. ' +
+      'ASC and DESC cannot be used: the nearest always come first.';
     throw queryErrors([{ code: 2206, message, location: item.location }]);
   }
   const compile = (operand: Expression | undefined) =>
