@@ -37,6 +37,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
 }
 
 function describeSeeding({ copiedBytes, totalBytes }: NonNullable<StorageRow['seeding']>): string {
+  if (totalBytes === 0) return 'seeding: waiting for checkpoints';
   return `seeding: copied ${megabytes(copiedBytes)} of ${megabytes(totalBytes)}`;
 }
 

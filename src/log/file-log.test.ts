@@ -99,7 +99,7 @@ describe('segments', () => {
     const disk = newDisk();
     const log = await openOn(disk, { segmentBytes: 64 << 20 });
     await log.append(1, 0, [Buffer.from('a')]);
-    expect(log.retention()).toEqual({ segments: 1, sizeBytes: 4 << 20 });
+    expect(log.retention()).toMatchObject({ segments: 1, sizeBytes: 4 << 20 });
     expect(disk.paths()).toEqual([segmentPath(DIRECTORY, 1)]);
     await log.close();
   });

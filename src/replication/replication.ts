@@ -95,7 +95,8 @@ export class Replication {
   readonly #reach: Reach;
   #members: readonly Member[] = [];
   readonly #repair = new Repair();
-  readonly #told: SentWatermarks;
+  /** Own writes that leave in a checkpoint must be noted here too. */
+  readonly told: SentWatermarks;
   #epoch: number;
   #listener: NetworkListener | undefined;
   #cancelTick: Cancel | undefined;
@@ -122,7 +123,7 @@ export class Replication {
         for (const feed of this.#feeds) feed.markCommitted(number);
       }),
     ];
-    this.#told = new SentWatermarks(options.self.origin);
+    this.told = new SentWatermarks(options.self.origin);
     this.#reach = new Reach({
       self: options.self.origin,
       members: () => this.#members.map(({ origin }) => origin),
@@ -150,7 +151,7 @@ export class Replication {
   #opened(number: PartitionNumber, parent?: PartitionNumber): void {
     const { levels, onReport } = this.#options;
     levels.opened(number, parent);
-    this.#told.open(number, this.#options.table.get(number)?.vector, parent);
+    this.told.open(number, this.#options.table.get(number)?.vector, parent);
     for (const link of this.#links.values()) link.subscribe(number);
     for (const feed of this.#feeds) feed.markOpened(number);
     // Nobody tells again what they told of the parent.
@@ -281,7 +282,7 @@ export class Replication {
       knownOf: (partition, origin) => this.#knownOf(partition, origin),
       onKnown: (partition, origin, known) => this.#isWhole(partition, origin, known),
       answer: (origin, question) => this.#answer(origin, question),
-      onTold: (partition, n) => this.#told.note(partition, n),
+      onTold: (partition, n) => this.told.note(partition, n),
       committedOf: (partition) => levels.committedVector(partition),
       onTransfer: this.#options.seeding?.onTransfer,
       onMet: (met) => this.#endOlderFeeds(met),
@@ -306,7 +307,7 @@ export class Replication {
     const { table, onReport, self, levels } = this.#options;
     if (origin === self.origin || table.get(partition) === undefined) return;
     if (!this.#members.some((member) => member.origin === origin)) return;
-    const problem = this.#told.problem(partition, origin, vector);
+    const problem = this.told.problem(partition, origin, vector);
     if (problem !== undefined) {
       this.#giveUpDisk(problem);
       return;

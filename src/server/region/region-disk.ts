@@ -8,7 +8,7 @@ import { DiskSpace } from '../storage/disk-space.ts';
 import type { StorageOptions } from '../storage/storage-options.ts';
 import type { LocalRegionOptions } from './local-region.ts';
 
-const CHECKPOINT_BYTES = Number.POSITIVE_INFINITY;
+const CHECKPOINT_BYTES = 16 << 20;
 /** Trimming frees whole segments, and two are allocated ahead. */
 const SEGMENT_BYTES_MAX = 64 << 20;
 /** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */

@@ -32,16 +32,16 @@ export class Checkpointer {
     const { host, checkpointBytes, isStopped, warn } = this.#context;
     const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
     for (const partition of partitions) {
-      const { appendedBytes } = partition.history.log;
+      const { history } = partition;
+      const { appendedBytes } = history.log;
+      const isNew = !this.#counted.has(partition);
+      if (isNew && history.base.lsn > 0 && history.checkpoints().length === 0) this.hurry();
       this.#growth += appendedBytes - (this.#counted.get(partition) ?? 0);
       this.#counted.set(partition, appendedBytes);
     }
     if (this.#growth < checkpointBytes) return;
     const changed = partitions.filter((partition) => this.#hasChanged(partition));
-    const cost = Math.max(
-      checkpointBytes,
-      changed.reduce((sum, partition) => sum + this.#cost(partition), 0),
-    );
+    const cost = this.#cost(changed);
     if (this.#growth < cost) return;
     for (const partition of changed) {
       if (isStopped()) return;
@@ -49,7 +49,7 @@ export class Checkpointer {
       else warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
     }
     // What remains of a long log pays for the second round, which it takes to trim that log.
-    this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, 2 * cost);
+    this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, this.#cost(changed));
   }
 
   /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */
@@ -58,9 +58,12 @@ export class Checkpointer {
   }
 
   /** New items do not count: a log that only inserts would otherwise never pay for a round. */
-  #cost({ number, applied }: Partition): number {
-    const last = this.#context.catalog.of(number).at(-1);
-    return Math.min(last?.position.itemBytes ?? 0, applied.itemBytes);
+  #cost(partitions: readonly Partition[]): number {
+    const { catalog, checkpointBytes } = this.#context;
+    let bytes = 0;
+    for (const { number, applied } of partitions)
+      bytes += Math.min(catalog.of(number).at(-1)?.position.itemBytes ?? 0, applied.itemBytes);
+    return Math.max(checkpointBytes, bytes);
   }
 
   /** Checkpoints what the partition has applied by now. False when the disk has no room for that. */

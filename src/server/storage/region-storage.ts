@@ -69,12 +69,13 @@ export class RegionStorage {
 
   /** Call before any partition opens. */
   async open(parts: RegionParts): Promise<void> {
-    const context = {
+    const context: Jobs['context'] = {
       ...this.#options,
       ...this.#storage,
       ...parts,
       catalog: this.#catalog,
       reports: (partition: PartitionNumber) => parts.replication()?.reports(partition),
+      onSent: (partition, writes) => parts.replication()?.told.note(partition, writes.get(parts.origin)),
       warn: (line: string) => this.#options.warn?.(`region ${this.#options.region}: ${line}`),
       isStopped: () => this.#isStopped,
     };

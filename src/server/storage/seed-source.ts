@@ -98,6 +98,7 @@ export class SeedSource {
     }
     if (chosen === undefined || partition.isEnded) return undefined;
     this.#trimmer.pin(chosen);
+    this.#context.onSent(partition.number, chosen.position.vector);
     return (await catalog.verify(chosen)) ? chosen : undefined;
   }
 

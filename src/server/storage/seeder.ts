@@ -86,6 +86,7 @@ export class Seeder {
     if (this.#context.isStopped()) return;
     const client = new TransferClient<SeedRequest>(this.#context.runtime, this.#network, address);
     this.#clients.add(client);
+    this.#progress.set(partition, { copiedBytes: 0, totalBytes: 0 });
     try {
       const offer = await this.#negotiate(client, partition);
       if (offer.kind === 'checkpoint') await this.#download(client, partition, offer);

@@ -31,6 +31,8 @@ export interface StorageContext extends StorageOptions {
   readonly stableIn: (partition: Partition) => VersionVector;
   /** What the other regions have reported to hold. */
   readonly reports: (partition: PartitionNumber) => ReadonlyMap<Origin, VersionVector> | undefined;
+  /** Another region is about to get these writes by another way than replication. */
+  readonly onSent: (partition: PartitionNumber, writes: VersionVector) => void;
   readonly warn: (line: string) => void;
   readonly isStopped: () => boolean;
 }

@@ -1,0 +1,68 @@
+// Disk use under overwrites, the CPU that checkpoints add, and seeding beside a plain copy over loopback.
+// Usage: node bench/storage.mjs [ITEMS] [OVERWRITES]
+import { once } from 'node:events';
+import { createReadStream, createWriteStream, readdirSync, statSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { runLoad } from './lib/load.mjs';
+import { cpuSeconds } from './lib/process-figures.mjs';
+import { startOrrery } from './lib/servers.mjs';
+import { makeContainer, makeDatabase } from './lib/wire.mjs';
+
+const [items = 50_000, count = 200_000] = process.argv.slice(2).map(Number);
+const manage = async (server, path, init) => (await fetch(`http://127.0.0.1:${server.managementPort}${path}`, init)).json();
+
+/** Hard links count once. */
+function folderMb(folder) {
+  const files = readdirSync(folder, { recursive: true }).flatMap((name) => statSync(`${folder}/${name}`, { throwIfNoEntry: false }) ?? []);
+  return [...new Map(files.map(({ ino, size }) => [ino, size])).values()].reduce((sum, size) => sum + size, 0) / 1e6;
+}
+
+async function overwrite(title, flags) {
+  const server = await startOrrery({ flags });
+  await makeDatabase(server.port);
+  const job = { port: server.port, containerLink: await makeContainer(server.port, 'items'), items };
+  await runLoad({ ...job, scenario: 'create', count: items });
+  let peakMb = 0;
+  const timer = setInterval(() => {
+    peakMb = Math.max(peakMb, folderMb(`${server.data}/regions`));
+  }, 200);
+  const cpuBefore = cpuSeconds([server.pid]);
+  await runLoad({ ...job, scenario: 'upsert', count });
+  await sleep(3000);
+  clearInterval(timer);
+  const cpuUs = ((cpuSeconds([server.pid]) - cpuBefore) * 1e6) / count;
+  const liveMb = (await manage(server, '/replication'))[0].bytes / 1e6;
+  console.log(`${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, at most ${peakMb.toFixed(0)} MB on disk`);
+  return { server, liveMb };
+}
+
+async function timed(title, megabytes, pid, work) {
+  const before = { ms: performance.now(), cpu: cpuSeconds([pid]) };
+  await work();
+  const perSecond = (megabytes * 1000) / (performance.now() - before.ms);
+  const perCpuSecond = megabytes / (cpuSeconds([pid]) - before.cpu);
+  console.log(`${title}: ${perSecond.toFixed(1)} MB/s, ${perCpuSecond.toFixed(1)} MB a CPU second of both sides`);
+}
+
+async function copyOverLoopback(from, to) {
+  const listener = createServer((socket) => createReadStream(from).pipe(socket)).listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  await pipeline(connect(listener.address().port, '127.0.0.1'), createWriteStream(to, { flush: true }));
+  listener.close();
+}
+
+await (await overwrite('without checkpoints', ['--checkpoint-bytes', String(2 ** 39)])).server.dispose();
+const { server, liveMb } = await overwrite('with checkpoints', []);
+try {
+  await timed('seeding', liveMb, server.pid, async () => {
+    await manage(server, '/regions/add', { method: 'POST', body: '{"region":"Seeded"}' });
+    while ((await manage(server, '/regions')).some(({ status }) => status !== 'online')) await sleep(50);
+  });
+  console.log(`peak memory of both regions: ${server.memory().peakMb.toFixed(0)} MB`);
+  const folder = `${server.data}/regions/Seeded/checkpoints`;
+  await timed('plain copy', liveMb, process.pid, () => copyOverLoopback(`${folder}/${readdirSync(folder)[0]}`, `${server.data}/copy`));
+} finally {
+  await server.dispose();
+}
