@@ -11,12 +11,18 @@ import { startOrrery } from './lib/servers.mjs';
 import { makeContainer, makeDatabase } from './lib/wire.mjs';
 
 const [items = 50_000, count = 200_000] = process.argv.slice(2).map(Number);
-const manage = async (server, path, init) => (await fetch(`http://127.0.0.1:${server.managementPort}${path}`, init)).json();
+const manage = async (server, path, init) =>
+  (await fetch(`http://127.0.0.1:${server.managementPort}${path}`, init)).json();
 
 /** Hard links count once. */
 function folderMb(folder) {
-  const files = readdirSync(folder, { recursive: true }).flatMap((name) => statSync(`${folder}/${name}`, { throwIfNoEntry: false }) ?? []);
-  return [...new Map(files.map(({ ino, size }) => [ino, size])).values()].reduce((sum, size) => sum + size, 0) / 1e6;
+  const files = readdirSync(folder, { recursive: true }).flatMap(
+    (name) => statSync(`${folder}/${name}`, { throwIfNoEntry: false }) ?? [],
+  );
+  return (
+    [...new Map(files.map(({ ino, size }) => [ino, size])).values()].reduce((sum, size) => sum + size, 0) /
+    1e6
+  );
 }
 
 async function overwrite(title, flags) {
@@ -34,7 +40,9 @@ async function overwrite(title, flags) {
   clearInterval(timer);
   const cpuUs = ((cpuSeconds([server.pid]) - cpuBefore) * 1e6) / count;
   const liveMb = (await manage(server, '/replication'))[0].bytes / 1e6;
-  console.log(`${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, at most ${peakMb.toFixed(0)} MB on disk`);
+  console.log(
+    `${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, at most ${peakMb.toFixed(0)} MB on disk`,
+  );
   return { server, liveMb };
 }
 
@@ -43,7 +51,9 @@ async function timed(title, megabytes, pid, work) {
   await work();
   const perSecond = (megabytes * 1000) / (performance.now() - before.ms);
   const perCpuSecond = megabytes / (cpuSeconds([pid]) - before.cpu);
-  console.log(`${title}: ${perSecond.toFixed(1)} MB/s, ${perCpuSecond.toFixed(1)} MB a CPU second of both sides`);
+  console.log(
+    `${title}: ${perSecond.toFixed(1)} MB/s, ${perCpuSecond.toFixed(1)} MB a CPU second of both sides`,
+  );
 }
 
 async function copyOverLoopback(from, to) {
@@ -62,7 +72,9 @@ try {
   });
   console.log(`peak memory of both regions: ${server.memory().peakMb.toFixed(0)} MB`);
   const folder = `${server.data}/regions/Seeded/checkpoints`;
-  await timed('plain copy', liveMb, process.pid, () => copyOverLoopback(`${folder}/${readdirSync(folder)[0]}`, `${server.data}/copy`));
+  await timed('plain copy', liveMb, process.pid, () =>
+    copyOverLoopback(`${folder}/${readdirSync(folder)[0]}`, `${server.data}/copy`),
+  );
 } finally {
   await server.dispose();
 }

@@ -14,83 +14,112 @@ async function expectExit(code: number, ...argv: string[]) {
   return run.output;
 }
 
-test('restores to 20 random moments equal what was recorded then', async () => {
-  const from = `${own.data}/backup`;
-  const { ready, client, server } = await startTrimming(own, `${own.data}/live`, '--regions', 'A');
-  const backUp = async () => {
-    const run = orrery('backup', '--to', from, '--continuous', '--management', ready.management);
-    await eventually(() => expect(run.output).toContain('covers'));
-    return run;
-  };
-  await client.makeContainer('d', 'c');
-  const [writer, random] = [new Writer(), new SeededRandom(1)];
-  const moments = new Map<string, Map<string, number>>();
-  let backup: ReturnType<typeof orrery> | undefined;
-  for (let step = 0; step < 20; step++) {
-    await writer.churn(client, step === 0 ? 2 : random.integer(1, 20));
-    await pause(5);
-    moments.set(new Date().toISOString(), new Map(writer.values));
-    await pause(150);
-    // The first moment lies before the first backup.
-    if (step === 0 || step === 9) backup = await backUp();
-    if (step === 6) backup?.child.kill('SIGKILL');
-    if (step === 12) await manage(ready, 'POST', '/split', { container: 'd/c' });
-  }
-  await client.ask('DELETE', '/dbs/d');
-  const deletedMs = Date.now();
-  backup?.child.kill('SIGKILL');
-  await backup?.done;
-  const { until } = JSON.parse((await expectExit(0, 'backup', '--to', from, '--json', '--management', ready.management)).match(/.*"backup".*/)?.[0] ?? '');
-  expect(Date.parse(until)).toBeGreaterThan(deletedMs);
-  await server.stop('SIGKILL');
-  for (const [at, values] of moments) {
-    const data = `${own.data}/${Date.parse(at)}`;
-    expect(await expectExit(0, 'restore', '--from', from, '--at', at, '--data', data)).not.toContain('orrery:');
-    const restored = await startTrimming(own, data);
-    expect((await readFeed(restored.client)).values, at).toEqual(values);
-    await restored.server.stop('SIGKILL');
-  }
-}, TIMEOUT_MS);
+test(
+  'restores to 20 random moments equal what was recorded then',
+  async () => {
+    const from = `${own.data}/backup`;
+    const { ready, client, server } = await startTrimming(own, `${own.data}/live`, '--regions', 'A');
+    const backUp = async () => {
+      const run = orrery('backup', '--to', from, '--continuous', '--management', ready.management);
+      await eventually(() => expect(run.output).toContain('covers'));
+      return run;
+    };
+    await client.makeContainer('d', 'c');
+    const [writer, random] = [new Writer(), new SeededRandom(1)];
+    const moments = new Map<string, Map<string, number>>();
+    let backup: ReturnType<typeof orrery> | undefined;
+    for (let step = 0; step < 20; step++) {
+      await writer.churn(client, step === 0 ? 2 : random.integer(1, 20));
+      await pause(5);
+      moments.set(new Date().toISOString(), new Map(writer.values));
+      await pause(150);
+      // The first moment lies before the first backup.
+      if (step === 0 || step === 9) backup = await backUp();
+      if (step === 6) backup?.child.kill('SIGKILL');
+      if (step === 12) await manage(ready, 'POST', '/split', { container: 'd/c' });
+    }
+    await client.ask('DELETE', '/dbs/d');
+    const deletedMs = Date.now();
+    backup?.child.kill('SIGKILL');
+    await backup?.done;
+    const { until } = JSON.parse(
+      (await expectExit(0, 'backup', '--to', from, '--json', '--management', ready.management)).match(
+        /.*"backup".*/,
+      )?.[0] ?? '',
+    );
+    expect(Date.parse(until)).toBeGreaterThan(deletedMs);
+    await server.stop('SIGKILL');
+    for (const [at, values] of moments) {
+      const data = `${own.data}/${Date.parse(at)}`;
+      expect(await expectExit(0, 'restore', '--from', from, '--at', at, '--data', data)).not.toContain(
+        'orrery:',
+      );
+      const restored = await startTrimming(own, data);
+      expect((await readFeed(restored.client)).values, at).toEqual(values);
+      await restored.server.stop('SIGKILL');
+    }
+  },
+  TIMEOUT_MS,
+);
 
-test('a trimmed Strong account is restored whole; damage is named and nothing is overwritten', async () => {
-  const [live, from, data] = [`${own.data}/live`, `${own.data}/backup`, `${own.data}/new`];
-  const flags = ['--regions', 'A,B', '--write', 'single', '--consistency', 'Strong', '--isolation', 'process'];
-  const { ready, client, server, trimmed } = await startTrimming(own, live, ...flags);
-  await client.makeContainer('d', 'c');
-  await client.ask('POST', '/dbs/d/colls/c/udfs', { body: { id: 'one', body: 'function () { return 1; }' } });
-  const writer = new Writer();
-  await eventually(async () => {
+test(
+  'a trimmed Strong account is restored whole; damage is named and nothing is overwritten',
+  async () => {
+    const [live, from, data] = [`${own.data}/live`, `${own.data}/backup`, `${own.data}/new`];
+    const flags = [
+      '--regions',
+      'A,B',
+      '--write',
+      'single',
+      '--consistency',
+      'Strong',
+      '--isolation',
+      'process',
+    ];
+    const { ready, client, server, trimmed } = await startTrimming(own, live, ...flags);
+    await client.makeContainer('d', 'c');
+    await client.ask('POST', '/dbs/d/colls/c/udfs', {
+      body: { id: 'one', body: 'function () { return 1; }' },
+    });
+    const writer = new Writer();
+    await eventually(async () => {
+      await writer.churn(client);
+      expect(await trimmed()).toBeGreaterThan(0);
+    });
     await writer.churn(client);
-    expect(await trimmed()).toBeGreaterThan(0);
-  });
-  await writer.churn(client);
-  const backup = ['backup', '--to', from, '--management', ready.management];
-  expect(await expectExit(1, ...backup, '--key', 'b3RoZXI=')).toContain("needs the account's key");
-  await expectExit(0, ...backup);
-  await server.stop();
+    const backup = ['backup', '--to', from, '--management', ready.management];
+    expect(await expectExit(1, ...backup, '--key', 'b3RoZXI=')).toContain("needs the account's key");
+    await expectExit(0, ...backup);
+    await server.stop();
 
-  const restore = ['restore', '--from', from, '--data'];
-  expect(await expectExit(1, ...restore, live)).toContain('never overwrites');
-  expect(await expectExit(1, ...restore, data, '--at', '2021-01-01T00:00:00Z')).toContain('it covers');
-  expect(await expectExit(2, ...restore, data, '--at', '2027-02-30T00:00:00Z')).toContain('--at must be');
-  mkdirSync(data);
-  const killed = orrery(...restore, data);
-  const watcher = watch(data, (_, name) => name === 'regions' && killed.child.kill('SIGKILL'));
-  await killed.done.finally(() => watcher.close());
-  if (existsSync(`${data}/unfinished-orrery-restore`)) {
-    expect(await expectExit(1, 'start', '--port', '0', '--data', data)).toContain('has not finished');
-    await expectExit(0, ...restore, data);
-  }
-  const restored = await startTrimming(own, data);
-  expect((await restored.client.ask('GET', '/dbs/d/colls/c/udfs/one')).status).toBe(200);
-  await writer.put(restored.client, 'after');
-  expect((await readFeed(restored.connect(restored.ready.regions[1]?.endpoint ?? ''))).values).toEqual(writer.values);
+    const restore = ['restore', '--from', from, '--data'];
+    expect(await expectExit(1, ...restore, live)).toContain('never overwrites');
+    expect(await expectExit(1, ...restore, data, '--at', '2021-01-01T00:00:00Z')).toContain('it covers');
+    expect(await expectExit(2, ...restore, data, '--at', '2027-02-30T00:00:00Z')).toContain('--at must be');
+    mkdirSync(data);
+    const killed = orrery(...restore, data);
+    const watcher = watch(data, (_, name) => name === 'regions' && killed.child.kill('SIGKILL'));
+    await killed.done.finally(() => watcher.close());
+    if (existsSync(`${data}/unfinished-orrery-restore`)) {
+      expect(await expectExit(1, 'start', '--port', '0', '--data', data)).toContain('has not finished');
+      await expectExit(0, ...restore, data);
+    }
+    const restored = await startTrimming(own, data);
+    expect((await restored.client.ask('GET', '/dbs/d/colls/c/udfs/one')).status).toBe(200);
+    await writer.put(restored.client, 'after');
+    expect((await readFeed(restored.connect(restored.ready.regions[1]?.endpoint ?? ''))).values).toEqual(
+      writer.values,
+    );
 
-  const [checkpoint, entries] = ['.checkpoint', '.entries'].map((end) => readdirSync(from).find((name) => name.endsWith(end)));
-  rmSync(`${from}/${checkpoint}`);
-  writeFileSync(`${from}/${entries}`, readFileSync(`${from}/${entries}`).fill('!', 20, 24));
-  const refusal = await expectExit(1, ...restore, `${own.data}/never`);
-  expect(refusal).toContain(`${checkpoint} is missing`);
-  expect(refusal).toContain(`${entries} is damaged`);
-  expect(existsSync(`${own.data}/never`)).toBe(false);
-}, TIMEOUT_MS);
+    const [checkpoint, entries] = ['.checkpoint', '.entries'].map((end) =>
+      readdirSync(from).find((name) => name.endsWith(end)),
+    );
+    rmSync(`${from}/${checkpoint}`);
+    writeFileSync(`${from}/${entries}`, readFileSync(`${from}/${entries}`).fill('!', 20, 24));
+    const refusal = await expectExit(1, ...restore, `${own.data}/never`);
+    expect(refusal).toContain(`${checkpoint} is missing`);
+    expect(refusal).toContain(`${entries} is damaged`);
+    expect(existsSync(`${own.data}/never`)).toBe(false);
+  },
+  TIMEOUT_MS,
+);

@@ -21,7 +21,13 @@ test('logs are trimmed, ranges split, regions seeded and backups restored, and e
   // With two regions, a seed has writes that its source never replicated.
   const excerpt = { regions: 2 };
   for (let seed = 0; missing.length > 0 && seed < SEEDS_MAX; seed++) {
-    const { violations, counts } = await simulate({ seed, adjust, excerpt, scale: SCALES.brief, makeDeployment: makeProductDeployment });
+    const { violations, counts } = await simulate({
+      seed,
+      adjust,
+      excerpt,
+      scale: SCALES.brief,
+      makeDeployment: makeProductDeployment,
+    });
     expect(violations, `seed ${seed}`).toEqual([]);
     missing = missing.filter((event) => !counts.get(event));
   }

@@ -1,9 +1,8 @@
-import { StoreFailedError } from '../../store/index.ts';
-import { wrapped } from '../../../test/kit/wrapped.ts';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { wrapped } from '../../../test/kit/wrapped.ts';
 import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { loggerOf } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
@@ -11,13 +10,17 @@ import { createMemoryLog } from '../../log/index.ts';
 import { PartitionHost, ViewsForgetfulError } from '../../partition/index.ts';
 import { createLocalNetwork, createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { createInProcessRunner } from '../../script/index.ts';
+import { StoreFailedError } from '../../store/index.ts';
 import { LocalRegion } from './local-region.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const runtime = createNodeRuntime();
 
 /** The only region of a Strong account; `onListen` takes place each time that it is about to be open. */
-async function openAlone(onListen = (): void => undefined, disk = createNodeDisk()): Promise<{ local: LocalRegion; root: string }> {
+async function openAlone(
+  onListen = (): void => undefined,
+  disk = createNodeDisk(),
+): Promise<{ local: LocalRegion; root: string }> {
   const root = await mkdtemp(join(tmpdir(), 'orrery-region-'));
   const initial = initialAccountState({
     id: 'tested',
@@ -92,15 +95,24 @@ test('a full disk refuses writes, serves reads, and recovers when there is room'
     open: async (...args) => {
       const file = await real.open(...args);
       return wrapped(file, {
-        writeDurably: (...written) => (space.failsWrites ? Promise.reject(full) : file.writeDurably(...written)),
+        writeDurably: (...written) =>
+          space.failsWrites ? Promise.reject(full) : file.writeDurably(...written),
       });
     },
   });
   local.admit();
   await local.region?.engine.resources.createDatabase({ id: 'd' }, undefined);
-  await local.region?.engine.resources.createContainer('d', { id: 'c', partitionKey: { paths: ['/id'] } }, undefined);
+  await local.region?.engine.resources.createContainer(
+    'd',
+    { id: 'c', partitionKey: { paths: ['/id'] } },
+    undefined,
+  );
   const create = async (id: string) =>
-    local.region?.engine.items.create({ path: PATH, partitionKey: [id], body: Buffer.from(`{"id":"${id}"}`) });
+    local.region?.engine.items.create({
+      path: PATH,
+      partitionKey: [id],
+      body: Buffer.from(`{"id":"${id}"}`),
+    });
   const read = async (id: string) => local.region?.engine.items.read({ path: PATH, partitionKey: [id], id });
   const until = (isDiskFull: boolean) =>
     vi.waitUntil(() => local.status()?.storage?.isDiskFull === isDiskFull, { timeout: 30_000 });

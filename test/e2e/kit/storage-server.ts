@@ -6,11 +6,20 @@ import { keyHeader, SqlClient } from './sql-client.ts';
 
 export const DOCS = '/dbs/d/colls/c/docs';
 
-export const eventually = <T>(check: () => T | Promise<T>) => vi.waitFor(check, { timeout: 90_000, interval: 50 });
+export const eventually = <T>(check: () => T | Promise<T>) =>
+  vi.waitFor(check, { timeout: 90_000, interval: 50 });
 
 /** A server that checkpoints after a few writes. */
 export async function startTrimming(own: OwnServers, data: string, ...flags: string[]) {
-  const { server, ready } = await ServerProcess.start('--data', data, '--checkpoint-bytes', '16384', '--apis', 'sql', ...flags);
+  const { server, ready } = await ServerProcess.start(
+    '--data',
+    data,
+    '--checkpoint-bytes',
+    '16384',
+    '--apis',
+    'sql',
+    ...flags,
+  );
   own.running.push(server);
   const connect = (endpoint: string) => {
     const client = new SqlClient(endpoint);
@@ -66,7 +75,11 @@ export class Writer {
 export async function readFeed(client: SqlClient, etag?: string) {
   const values = new Map<string, number>();
   for (let place = etag; ; ) {
-    const headers = { 'a-im': 'Incremental feed', 'x-ms-max-item-count': '7', ...(place && { 'if-none-match': place }) };
+    const headers = {
+      'a-im': 'Incremental feed',
+      'x-ms-max-item-count': '7',
+      ...(place && { 'if-none-match': place }),
+    };
     const answer = await client.ask('GET', DOCS, { headers });
     place = answer.headers.etag;
     if (answer.status === 304) return { values, etag: place };

@@ -245,6 +245,18 @@ describe.each([
     expect(await readAll(bench.log, 2)).toEqual(['c1']);
   });
 
+  test('startAt empties a log and moves its tail, also over a restart', async () => {
+    const log = await start();
+    await log.append(1, 0, many('a', 2));
+    await log.startAt(1, 10);
+    await log.startAt(2, 7);
+    await log.append(1, 10, many('b', 1));
+    for await (const each of lives(bench, 3)) {
+      expect([each.head(1), each.tail(1), each.head(2), each.tail(2)]).toEqual([11, 11, 8, 7]);
+      expect(await readAll(each, 1)).toEqual(['b1']);
+    }
+  });
+
   test('a dropped partition is gone, for ever', async () => {
     const log = await start();
     await log.append(1, 0, many('a', 2));

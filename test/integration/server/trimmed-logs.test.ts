@@ -1,0 +1,127 @@
+import { afterEach, expect, test } from 'vitest';
+import { createFileBlobStore } from '../../../src/log/index.ts';
+import { PATH, RegionDeployment, type RegionDeploymentOptions } from '../../kit/region-deployment.ts';
+import { SimulatedDisk } from '../../simulation/environment/simulated-disk.ts';
+
+const KEY = { path: PATH, partitionKey: ['p'] };
+let deployment: RegionDeployment;
+let disks: Record<string, SimulatedDisk>;
+
+async function open(options: RegionDeploymentOptions) {
+  disks = {};
+  deployment = await RegionDeployment.open({
+    regions: ['A', 'B'],
+    ...options,
+    interpose: (own, region, machine) => {
+      disks[region] ??= new SimulatedDisk({ random: () => 0.5 });
+      const blobs = createFileBlobStore(disks[region].mount(machine), 'checkpoints');
+      return { ...own, storage: { blobs, checkpointBytes: 1 } };
+    },
+  });
+}
+
+afterEach(async () => {
+  await deployment.close();
+  expect(deployment.failures).toEqual([]);
+});
+
+const write = (region, id, value) => deployment.until(deployment.write(region, id, value));
+const trimmed = (region) => deployment.region(region).status().partitions[0]?.trimmed;
+
+/** Lets time pass, with enough writes for two rounds of checkpoints. */
+async function churn() {
+  const [region] = deployment.names;
+  for (let round = 0; round < 3; round++) {
+    for (let n = 0; n < 6; n++) await write(region, 'filler', n);
+    await deployment.run(2_000);
+  }
+}
+
+async function changes(region, mode, start, itemCountMax = 100) {
+  const { rows, etag } = await deployment.until(
+    deployment.items(region).changes({ path: PATH, mode, start, itemCountMax }),
+  );
+  return { rows: rows.map((row) => JSON.parse(String(row))), next: { kind: 'etag', etag } };
+}
+
+test('all versions stay for their retention, and a later delete still names its partition key', async () => {
+  await open({ container: { changeFeedPolicy: { retentionDuration: 1 } } });
+  const old = await changes('A', 'all', { kind: 'now' });
+  await write('A', 'x', 1);
+  await churn();
+  await deployment.run(45_000);
+  expect(trimmed('A')).toBe(0);
+  const recent = await changes('A', 'all', old.next);
+  expect(recent.rows).toHaveLength(19);
+  await deployment.run(20_000);
+  expect(trimmed('A')).toBeGreaterThan(1);
+  await deployment.until(deployment.items('A').delete({ ...KEY, id: 'x' }));
+  expect((await changes('A', 'all', recent.next)).rows).toMatchObject([
+    { metadata: { operationType: 'delete', id: 'x', partitionKey: { pk: 'p' }, previousImageLSN: 1 } },
+  ]);
+  await expect(changes('A', 'all', old.next)).rejects.toThrow(/retention period/);
+});
+
+test('below the base, a transaction stays on one page and a start time is honoured', async () => {
+  await open({});
+  const operations = ['t1', 't2'].map((id) => ({
+    kind: 'upsert' as const,
+    body: Buffer.from(`{"id":"${id}","pk":"p"}`),
+  }));
+  await deployment.until(deployment.items('A').batch({ ...KEY, operations }));
+  await deployment.run(100);
+  const ms = deployment.machine('A').nowMs();
+  await write('A', 'x', 1);
+  await churn();
+  expect(trimmed('B')).toBeGreaterThan(2);
+  const first = await changes('B', 'latest', { kind: 'beginning' }, 1);
+  expect(first.rows).toMatchObject([
+    { id: 't1', _lsn: 1 },
+    { id: 't2', _lsn: 1 },
+  ]);
+  for (const start of [first.next, { kind: 'time', ms }])
+    expect((await changes('A', 'latest', start)).rows).toMatchObject([
+      { id: 'x', _lsn: 2 },
+      { id: 'filler' },
+    ]);
+});
+
+test('a fenced write is rolled back to a value that only a checkpoint has', async () => {
+  await open({
+    regions: ['A', 'B', 'C'],
+    consistency: { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 },
+  });
+  await write('A', 'x', 1);
+  await churn();
+  expect(trimmed('A')).toBeGreaterThan(1);
+  deployment.isolate('A');
+  // Enough for a checkpoint that shows them.
+  await deployment.until(Promise.allSettled([2, 3, 4, 5].map((value) => deployment.write('A', 'x', value))));
+  await deployment.until(deployment.changes.takeOffline('A'));
+  await churn();
+  deployment.heal();
+  await deployment.until(deployment.changes.bringOnline('A'));
+  expect(await deployment.until(deployment.read('A', 'x', { consistency: 'Eventual' }))).toBe(1);
+  await churn();
+  expect(trimmed('A')).toBeGreaterThan(41);
+  deployment.crash('A');
+  deployment.loseStore('A');
+  await deployment.start('A');
+  expect(await deployment.until(deployment.read('A', 'x', { consistency: 'Eventual' }))).toBe(1);
+});
+
+test('lost checkpoints are written again from the store', async () => {
+  await open({});
+  await write('A', 'x', 1);
+  await churn();
+  for (const lose of [() => delete disks.A, () => deployment.loseStore('A')]) {
+    deployment.crash('A');
+    lose();
+    await deployment.start('A');
+    expect((await changes('A', 'latest', { kind: 'beginning' })).rows).toMatchObject([
+      { id: 'x' },
+      { id: 'filler' },
+    ]);
+    await deployment.run(5_000);
+  }
+});
