@@ -41,7 +41,8 @@ async function overwrite(title, flags) {
   const cpuUs = ((cpuSeconds([server.pid]) - cpuBefore) * 1e6) / count;
   const liveMb = (await manage(server, '/replication'))[0].bytes / 1e6;
   console.log(
-    `${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, at most ${peakMb.toFixed(0)} MB on disk`,
+    `${title}: ${cpuUs.toFixed(0)} µs an upsert, ${liveMb.toFixed(1)} MB live, ` +
+      `at most ${peakMb.toFixed(0)} MB on disk`,
   );
   return { server, liveMb };
 }

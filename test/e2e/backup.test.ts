@@ -1,12 +1,39 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  watch,
+  writeFileSync,
+} from 'node:fs';
 import { expect, test } from 'vitest';
+import { loggerOf } from '../../src/base/index.ts';
+import { readOptions } from '../../src/config/index.ts';
+import { restoreFromFolder, startServer } from '../../src/server/index.ts';
 import { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { ownServers } from './kit/own-servers.ts';
 import { manage, pause } from './kit/server-process.ts';
+import { SqlClient } from './kit/sql-client.ts';
 import { eventually, orrery, readFeed, startTrimming, Writer } from './kit/storage-server.ts';
 
 const own = ownServers();
 const TIMEOUT_MS = 400_000;
+
+/** Opens a data directory in this process, which is much cheaper than starting another. */
+async function valuesIn(data: string) {
+  const read = readOptions(['--data', data, '--port', '0', '--apis', 'sql'], {});
+  if (read.kind === 'problems') throw new Error(String(read.problems));
+  const server = await startServer(read.options, { logger: loggerOf(() => undefined), entry: '' });
+  const client = new SqlClient(server.endpoint);
+  try {
+    return (await readFeed(client)).values;
+  } finally {
+    client.close();
+    await server.close();
+  }
+}
 
 async function expectExit(code: number, ...argv: string[]) {
   const run = orrery(...argv);
@@ -51,12 +78,10 @@ test(
     await server.stop('SIGKILL');
     for (const [at, values] of moments) {
       const data = `${own.data}/${Date.parse(at)}`;
-      expect(await expectExit(0, 'restore', '--from', from, '--at', at, '--data', data)).not.toContain(
-        'orrery:',
-      );
-      const restored = await startTrimming(own, data);
-      expect((await readFeed(restored.client)).values, at).toEqual(values);
-      await restored.server.stop('SIGKILL');
+      const plan = await restoreFromFolder({ from, data, atMs: Date.parse(at), onProgress: () => undefined });
+      expect(plan.warnings).toEqual([]);
+      cpSync(`${own.data}/live/tls`, `${data}/tls`, { recursive: true });
+      expect(await valuesIn(data), at).toEqual(values);
     }
   },
   TIMEOUT_MS,

@@ -15,7 +15,7 @@ afterEach(() => {
   uproot();
 });
 
-test('logs are trimmed, ranges split, regions seeded and backups restored, and every promise holds', async () => {
+test('every promise holds through trims, splits, seeding and restores', async () => {
   let missing = ['logs trimmed', 'ranges split', 'partitions seeded', 'backups restored'];
   const adjust = storageWorld('wipe', 'split', 'powerLoss');
   // With two regions, a seed has writes that its source never replicated.
