@@ -9,6 +9,7 @@
  */
 import { assert } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
+import { CELLS_PRIORITY } from '../resource/index.ts';
 import {
   headsOf,
   type ItemState,
@@ -31,7 +32,7 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   if (operation.kind === 'expire') return withdraw(state, seenBy(operation), operation.dot);
   if (operation.kind === 'delete') return applyDelete(state, operation);
   const { priority, incarnation, context } = operation;
-  assert(priority === undefined || Number.isFinite(priority), 'a priority is a finite number');
+  assert(priority === undefined || Number.isFinite(priority) || priority === CELLS_PRIORITY, 'a priority is a finite number');
   const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);
   assert(!grave?.deletes.some((dot) => context.covers(dot)), 'nobody writes to an incarnation they saw end');
   // A put that a delete has ended does to the others what any put does: otherwise they would live on only in

@@ -9,7 +9,7 @@ import {
   type ItemState,
   isEmpty,
   isInLineage,
-  isRival,
+  isRival, joinCells, joinsCells,
   parseItem,
   type StoredPut,
   visiblePut,
@@ -91,6 +91,7 @@ function withoutLosers(state: ItemState, isStable: IsStable, isAgreed: boolean):
   const [best] = siblings;
   if (best === undefined || siblings.length === 1 || !siblings.every(({ dot }) => isStable(dot)))
     return state;
+  if (joinsCells(state)) return { ...state, siblings: [joinCells(state)] };
   const loses = (put: StoredPut) => isRival(best, put);
   // A loser that somebody has to decide about may leave any day, and then only the others compete.
   if (siblings.some((put) => loses(put) && (put.keeps === true || (isInLineage(put) && !isAgreed))))

@@ -1,7 +1,7 @@
 import { asBuffer, assert, type JsonObject, murmur3x64Hash128, stringifyJson } from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, type VersionVector } from '../causality/index.ts';
 import {
-  etagWithin,
+  CELLS_PRIORITY, decodeRow, encodeRow, joinRows, retentionOf, etagWithin,
   formatEtag,
   ownTtl,
   SYSTEM_PROPERTIES,
@@ -127,7 +127,8 @@ export function compareWinners(a: Ranked, b: Ranked): number {
 
 /** The item as readers see it; undefined when it is deleted or was never written. */
 export function visiblePut(state: ItemState): StoredPut | undefined {
-  return isMerged(state) ? mergePatches(state) : state.siblings[0];
+  if (!isMerged(state)) return state.siblings[0];
+  return joinsCells(state) ? joinCells(state) : mergePatches(state);
 }
 
 /**
@@ -171,10 +172,11 @@ export function headsOf({ siblings, withdrawn = [] }: ItemState, base: Dot): Sto
   return [...siblings, ...withdrawn.map(({ put }) => put)].filter((put) => isOfBase(put, base));
 }
 
-/** Whether several concurrent patches make the visible item together. */
+/** Whether several concurrent writes make the visible item together. */
 export function isMerged(state: ItemState): boolean {
   const { siblings, withdrawn } = state;
   if (siblings.length < 2 && withdrawn === undefined) return false;
+  if (joinsCells(state)) return true;
   const [best] = siblings;
   return best !== undefined && isInLineage(best) && headsOf(state, best.patch.base).length > 1;
 }
@@ -192,6 +194,31 @@ function mergePatches(state: ItemState): StoredPut {
   for (const name of SYSTEM_PROPERTIES) delete item[name];
   const own = state.pending?.filter((edit) => sameDot(edit.base, patch.base)) ?? [];
   applyPending(item, own, { dot, context: patch.context }, compareWinners);
+  const body = mergedBody(item, { rid, self }, merged, time);
+  const ttl = ownTtl(item);
+  const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
+  return best.isUnindexed === true ? { ...put, isUnindexed: true } : put;
+}
+
+/** @internal Whether the siblings are concurrent versions of a row under the `cells` rule. */
+export function joinsCells({ siblings }: ItemState): boolean {
+  return siblings.length > 1 && siblings[0]?.priority === CELLS_PRIORITY;
+}
+
+/** @internal The join of all siblings, as one write that lists their dots like a merge of patches. */
+export function joinCells({ siblings }: ItemState): StoredPut {
+  const { dot, time, incarnation, priority } = siblings[0] as StoredPut;
+  const items = siblings.map(({ body }) => parseItem(body));
+  const { _rid: rid, _self: self } = items[0] as JsonObject;
+  const row = items.map(decodeRow).reduce(joinRows);
+  const merged = siblings.map((one) => one.dot).sort(compareDots);
+  const body = mergedBody(encodeRow(row), { rid, self }, merged, time);
+  const { ttl, isUnindexed } = retentionOf(row, Math.floor(unixMs(time) / 1000));
+  const put = { dot, time, incarnation, priority, ttl, body, patch: { base: dot, context: undefined, merged } };
+  return isUnindexed ? { ...put, isUnindexed } : put;
+}
+
+function mergedBody(item: JsonObject, { rid, self }: { rid: unknown; self: unknown }, merged: readonly Dot[], time: number): Buffer {
   const text = Buffer.from(stringifyJson(item));
   const system = {
     rid: String(rid),
@@ -199,10 +226,7 @@ function mergePatches(state: ItemState): StoredPut {
     etag: mergedEtag(merged, time, text),
     ts: Math.floor(unixMs(time) / 1000),
   };
-  const body = withSystemProperties(text, system);
-  const ttl = ownTtl(item);
-  const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
-  return best.isUnindexed === true ? { ...put, isUnindexed: true } : put;
+  return withSystemProperties(text, system);
 }
 
 /** @internal Bodies were checked to be JSON objects before they became part of any operation. */

@@ -49,7 +49,7 @@ export {
   withVersionOf,
 } from './item-text.ts';
 export { checkJson, NESTING_MAX } from './json-check.ts';
-export type { ContainerModel, Model, ModelUniqueKey } from './model.ts';
+export { CELLS_PRIORITY, type ContainerModel, type Model, type ModelUniqueKey } from './model.ts';
 export {
   completeKey,
   extractPartitionKey,
@@ -127,3 +127,5 @@ export type {
   Throughput,
 } from './types.ts';
 export { shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
+export { type Cell, type CellGroup, type CellRow, type CellTime, deleteCells, deleteRange, emptyRow, GRACE_SECONDS, groupOf, joinRows, NEVER_DELETED, purgeCells, putCell, ROW_MARKER, retentionOf, setsOf } from './cells/cell-row.ts';
+export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';

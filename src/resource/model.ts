@@ -9,9 +9,17 @@ export interface Model {
 }
 
 export interface ContainerModel extends Model {
+  /** Items are `CellRow`s, whose concurrent versions are joined. The SQL API can only read them. */
+  readonly mergeRule?: 'cells';
   /** Unlike the SQL API's `uniqueKeyPolicy`, these may change after the container is created. */
   readonly uniqueKeys?: readonly ModelUniqueKey[];
 }
+
+/**
+ * The conflict priority of every write under the `cells` rule. No JSON number has this value, so a write
+ * carries its rule through the log, the store and replication.
+ */
+export const CELLS_PRIORITY = Number.POSITIVE_INFINITY;
 
 /** Values that no two items of one logical partition may share. */
 export interface ModelUniqueKey {

@@ -2,7 +2,7 @@
 import type { Directory } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { etagOf, itemKey, type PutIntent, type StoredPut, type Transaction } from '../../partition/index.ts';
-import { checkTtl, ownTtl, type PartitionKey } from '../../resource/index.ts';
+import { CELLS_PRIORITY, checkTtl, ownTtl, type PartitionKey } from '../../resource/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -132,6 +132,8 @@ class ModelTransaction implements ItemTransaction {
     const item = readReplacement(this.#handle, body, { id, partitionKey: this.#partitionKey });
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const intent = putIntent(this.#handle, item, {}, ownTtl);
+    if (this.#handle.record.definition.model?.mergeRule === 'cells')
+      return { kind: 'put', render: intent.render, priority: CELLS_PRIORITY, ttl, isUnindexed: isUnindexed || undefined };
     if (edits === undefined && ttl === undefined && isUnindexed !== true) return intent;
     return {
       ...intent,

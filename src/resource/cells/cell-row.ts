@@ -1,0 +1,142 @@
+/** A row of timestamped cells: a state-based CRDT. `joinRows` is commutative, associative and idempotent. */
+import type { Json, JsonObject } from '../../base/index.ts';
+
+/** Microseconds. A bigint only outside the range of safe integers. */
+export type CellTime = number | bigint;
+
+export const NEVER_DELETED = Number.NEGATIVE_INFINITY;
+/** The name of the cell that makes a row exist even if it has no values. */
+export const ROW_MARKER = '';
+/** How long a tombstone is kept. */
+export const GRACE_SECONDS = 864_000;
+
+export interface Cell {
+  readonly time: CellTime;
+  /** Unix seconds, or 0 for never. For a tombstone, the time of the deletion. */
+  readonly expiry: number;
+  /** Null for a tombstone. */
+  readonly value: Json;
+}
+
+/** Cells, and a tombstone for all that were written up to `deletedAt`. */
+export interface CellSet {
+  deletedAt: CellTime;
+  readonly cells: Map<string, Cell>;
+}
+
+/** A column with one cell per element. */
+export interface CellGroup extends CellSet {
+  /** The column's value: the elements in key order, an array indexed by key, or the sum of integers. */
+  readonly shape: 'elements' | 'fields' | 'sum';
+}
+
+/** Deletes the rows of a logical partition with ids from `from` (inclusive) to `to` (exclusive). */
+export interface RangeTombstone {
+  readonly from: string;
+  readonly to: string;
+  readonly time: CellTime;
+}
+
+export interface CellRow extends CellSet {
+  /** The id, the partition key and the key columns. */
+  readonly key: JsonObject;
+  readonly groups: Map<string, CellGroup>;
+  ranges: readonly RangeTombstone[];
+}
+
+export function emptyRow(key: JsonObject): CellRow {
+  return { key, deletedAt: NEVER_DELETED, cells: new Map(), groups: new Map(), ranges: [] };
+}
+
+/** Writes a cell, unless a tombstone or the present cell beats it. */
+export function putCell(set: CellSet, name: string, cell: Cell): void {
+  const present = set.cells.get(name);
+  if (cell.time > set.deletedAt && (present === undefined || beats(cell, present))) set.cells.set(name, cell);
+}
+
+/** The later timestamp wins, then the tombstone, then the larger value, then the later expiry. */
+function beats(a: Cell, b: Cell): boolean {
+  if (a.time !== b.time) return a.time > b.time;
+  if ((a.value === null) !== (b.value === null)) return a.value === null;
+  const order = compareValues(a.value, b.value);
+  return order === 0 ? a.expiry > b.expiry : order > 0;
+}
+
+/** A total order. Integers and strings compare as their bytes do, so negative integers are the largest. */
+function compareValues(a: Json, b: Json): number {
+  if (typeof a !== typeof b) return typeof a > typeof b ? 1 : -1;
+  if (typeof a === 'number' && typeof b === 'number') return Number(a < 0) - Number(b < 0) || a - b;
+  const bytesOf = (value: Json) => Buffer.from(typeof value === 'string' ? value : JSON.stringify(value));
+  return Buffer.compare(bytesOf(a), bytesOf(b));
+}
+
+/** The group of that name, created if need be. */
+export function groupOf(row: CellRow, name: string, shape: CellGroup['shape']): CellGroup {
+  const group = row.groups.get(name) ?? { shape, deletedAt: row.deletedAt, cells: new Map() };
+  row.groups.set(name, group);
+  return group;
+}
+
+/** Deletes what was written to a row or a group up to `time`. */
+export function deleteCells(set: CellGroup | CellRow, time: CellTime): void {
+  if (time <= set.deletedAt) return;
+  set.deletedAt = time;
+  for (const [name, cell] of set.cells) if (cell.time <= time) set.cells.delete(name);
+  if ('groups' in set) for (const group of set.groups.values()) deleteCells(group, time);
+}
+
+/** Adds a range tombstone. Only those that no other covers are kept. */
+export function deleteRange(row: CellRow, range: RangeTombstone): void {
+  const covers = (a: RangeTombstone, b: RangeTombstone) => a.time >= b.time && a.from <= b.from && a.to >= b.to;
+  if (row.ranges.some((other) => covers(other, range))) return;
+  const kept = row.ranges.filter((other) => !covers(range, other));
+  const next = kept.findIndex(({ from, to }) => (from === range.from ? to > range.to : from > range.from));
+  row.ranges = kept.toSpliced(next < 0 ? kept.length : next, 0, range);
+}
+
+/** The least row that includes both. Neither is changed. */
+export function joinRows(a: CellRow, b: CellRow): CellRow {
+  const joined = emptyRow(compareValues(a.key, b.key) >= 0 ? a.key : b.key);
+  for (const row of [a, b]) {
+    absorb(joined, row);
+    for (const [name, group] of row.groups) absorb(groupOf(joined, name, group.shape), group);
+  }
+  joined.ranges = a.ranges;
+  const textOf = ({ from, to, time }: RangeTombstone) => `${from}/${to}/${time}`;
+  const known = new Set(a.ranges.map(textOf));
+  for (const range of b.ranges) if (!known.has(textOf(range))) deleteRange(joined, range);
+  return joined;
+}
+
+function absorb(target: CellGroup | CellRow, source: CellSet): void {
+  deleteCells(target, source.deletedAt);
+  for (const [name, cell] of source.cells) putCell(target, name, cell);
+}
+
+/** The row's own cells, then those of each group. */
+export function setsOf(row: CellRow): CellSet[] {
+  return [row, ...row.groups.values()];
+}
+
+/** Forgets the cells that expired, or were deleted, up to the given Unix time. */
+export function purgeCells(row: CellRow, seconds: number): void {
+  for (const { cells } of setsOf(row))
+    for (const [name, { expiry }] of cells) if (expiry !== 0 && expiry <= seconds) cells.delete(name);
+}
+
+/** How a row written at `nowSeconds` is stored: its time to live, and whether queries skip it. */
+export function retentionOf(row: CellRow, nowSeconds: number): { ttl: number; isUnindexed: boolean } {
+  let remaining = 0;
+  for (const { cells } of setsOf(row)) {
+    for (const { value, expiry } of cells.values()) {
+      if (value === null) continue;
+      if (expiry === 0) return { ttl: -1, isUnindexed: false };
+      remaining = Math.max(remaining, expiry - nowSeconds);
+    }
+  }
+  const isUnindexed = remaining === 0;
+  // Rows that a range tombstone covers may still be stored, and would reappear without it.
+  if (row.ranges.length > 0) return { ttl: -1, isUnindexed };
+  const isTombstone = isUnindexed || row.deletedAt !== NEVER_DELETED;
+  return { ttl: Math.max(remaining, isTombstone ? GRACE_SECONDS : 0), isUnindexed };
+}

@@ -1,0 +1,136 @@
+/** A row as an item: key properties, then column values, then `_cql` with timestamps and tombstones. */
+import type { Json, JsonObject } from '../../base/index.ts';
+import { type Cell, type CellGroup, type CellRow, type CellTime, emptyRow, NEVER_DELETED, ROW_MARKER, setsOf } from './cell-row.ts';
+
+type StoredTime = number | string;
+/** A name, then timestamp and expiry unless they are the row's, then the value unless the column shows it. */
+type StoredCell = [name: string, time?: StoredTime, expiry?: number, value?: Json];
+
+/** The `_cql` property. */
+export interface RowMetadata {
+  /** How many leading properties of the item are its key. */
+  keys: number;
+  /** The timestamp and expiry of all cells that state none. */
+  time?: StoredTime;
+  expiry?: number;
+  /** The row has a marker. */
+  marker?: true;
+  /** The row has only tombstones. */
+  empty?: true;
+  firstExpiry?: number;
+  deleted?: StoredTime;
+  cells?: StoredCell[];
+  groups?: [name: string, shape: CellGroup['shape'], deleted: StoredTime | null, cells: StoredCell[]][];
+  ranges?: [from: string, to: string, time: StoredTime][];
+}
+
+const storeTime = (time: CellTime): StoredTime => (typeof time === 'bigint' ? String(time) : time);
+const byName = (a: [string, unknown], b: [string, unknown]) => (a[0] < b[0] ? -1 : 1);
+
+/** The timestamp that a JSON integer stands for. */
+export function cellTimeOf(time: StoredTime): CellTime {
+  return typeof time === 'string' ? BigInt(time) : time;
+}
+
+/** An integer as JSON: a number if that is exact, otherwise its digits. */
+export function jsonInteger(value: bigint): number | string {
+  const number = Number(value);
+  return Number.isSafeInteger(number) ? number : String(value);
+}
+
+export function metadataOf({ _cql }: JsonObject): RowMetadata {
+  return _cql as unknown as RowMetadata;
+}
+
+/** Equal rows give equal JSON text. */
+export function encodeRow(row: CellRow): JsonObject {
+  const item: JsonObject = {};
+  const metadata: RowMetadata = { keys: 0 };
+  for (const name in row.key) {
+    item[name] = row.key[name] as Json;
+    metadata.keys++;
+  }
+  for (const [name, cell] of [...row.cells].sort(byName)) {
+    if (name === ROW_MARKER) metadata.marker = true;
+    else if (cell.value !== null) item[name] = cell.value;
+    const stored = storeCell(metadata, name, cell, cell.value !== null);
+    if (stored.length === 1) continue;
+    metadata.cells ??= [];
+    metadata.cells.push(stored);
+  }
+  for (const [name, { shape, deletedAt, cells }] of [...row.groups].sort(byName)) {
+    const deleted = deletedAt > row.deletedAt ? storeTime(deletedAt) : null;
+    if (deleted === null && cells.size === 0) continue;
+    const sorted = [...cells].sort(byName);
+    const live = sorted.filter(([, cell]) => cell.value !== null);
+    if (live.length > 0) item[name] = valueOfGroup(shape, live);
+    const stored = sorted.map(([key, cell]) => storeCell(metadata, key, cell, cell.value !== null && shape !== 'sum'));
+    metadata.groups ??= [];
+    metadata.groups.push([name, shape, deleted, stored]);
+  }
+  summarize(row, metadata);
+  return Object.assign(item, { _cql: metadata as unknown as Json });
+}
+
+function summarize(row: CellRow, metadata: RowMetadata): void {
+  let isEmpty = true;
+  for (const { cells } of setsOf(row)) {
+    for (const { value, expiry } of cells.values()) {
+      if (value === null) continue;
+      isEmpty = false;
+      if (expiry !== 0) metadata.firstExpiry = Math.min(expiry, metadata.firstExpiry ?? expiry);
+    }
+  }
+  if (isEmpty) metadata.empty = true;
+  if (row.deletedAt !== NEVER_DELETED) metadata.deleted = storeTime(row.deletedAt);
+  if (row.ranges.length > 0) metadata.ranges = row.ranges.map(({ from, to, time }) => [from, to, storeTime(time)]);
+}
+
+function storeCell(metadata: RowMetadata, name: string, cell: Cell, isShown: boolean): StoredCell {
+  const time = storeTime(cell.time);
+  if (!isShown) return [name, time, cell.expiry, cell.value];
+  if (metadata.time === undefined) {
+    metadata.time = time;
+    if (cell.expiry !== 0) metadata.expiry = cell.expiry;
+  }
+  return time === metadata.time && cell.expiry === (metadata.expiry ?? 0) ? [name] : [name, time, cell.expiry];
+}
+
+function valueOfGroup(shape: CellGroup['shape'], live: [string, Cell][]): Json {
+  if (shape === 'elements') return live.map(([, cell]) => cell.value);
+  if (shape === 'sum')
+    return jsonInteger(BigInt.asIntN(64, live.reduce((sum, [, cell]) => sum + BigInt(cell.value as string), 0n)));
+  const fields: Json[] = [];
+  for (const [key, cell] of live) fields[Number(key)] = cell.value;
+  return Array.from(fields, (value) => value ?? null);
+}
+
+/** The inverse of `encodeRow`. Ignores system properties. */
+export function decodeRow(item: JsonObject): CellRow {
+  const metadata = metadataOf(item);
+  const { time: rowTime = 0, expiry: rowExpiry = 0 } = metadata;
+  const load = ([, time = rowTime, expiry = rowExpiry, value]: StoredCell, shown: Json = null): Cell => ({
+    time: cellTimeOf(time), expiry, value: value === undefined ? shown : value,
+  });
+  const row = emptyRow({});
+  row.deletedAt = cellTimeOf(metadata.deleted ?? NEVER_DELETED);
+  if (metadata.ranges) row.ranges = metadata.ranges.map(([from, to, time]) => ({ from, to, time: cellTimeOf(time) }));
+  for (const [name, shape, deleted, stored] of metadata.groups ?? []) {
+    const cells = new Map<string, Cell>();
+    const values = item[name] as Json[];
+    let next = 0;
+    for (const cell of stored) {
+      const shown = cell.length === 4 ? null : values[shape === 'fields' ? Number(cell[0]) : next++];
+      cells.set(cell[0], load(cell, shown));
+    }
+    row.groups.set(name, { shape, deletedAt: deleted === null ? row.deletedAt : cellTimeOf(deleted), cells });
+  }
+  if (metadata.marker) row.cells.set(ROW_MARKER, load([ROW_MARKER], true));
+  let position = 0;
+  for (const name in item) {
+    if (position++ < metadata.keys) row.key[name] = item[name] as Json;
+    else if (name[0] !== '_' && !row.groups.has(name)) row.cells.set(name, load([name], item[name]));
+  }
+  for (const cell of metadata.cells ?? []) row.cells.set(cell[0], load(cell, row.cells.get(cell[0])?.value));
+  return row;
+}
