@@ -32,7 +32,10 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   if (operation.kind === 'expire') return withdraw(state, seenBy(operation), operation.dot);
   if (operation.kind === 'delete') return applyDelete(state, operation);
   const { priority, incarnation, context } = operation;
-  assert(priority === undefined || Number.isFinite(priority) || priority === CELLS_PRIORITY, 'a priority is a finite number');
+  assert(
+    priority === undefined || Number.isFinite(priority) || priority === CELLS_PRIORITY,
+    'a priority is a finite number',
+  );
   const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);
   assert(!grave?.deletes.some((dot) => context.covers(dot)), 'nobody writes to an incarnation they saw end');
   // A put that a delete has ended does to the others what any put does: otherwise they would live on only in

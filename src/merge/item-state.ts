@@ -1,9 +1,14 @@
 import { asBuffer, assert, type JsonObject, murmur3x64Hash128, stringifyJson } from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, type VersionVector } from '../causality/index.ts';
 import {
-  CELLS_PRIORITY, decodeRow, encodeRow, joinRows, retentionOf, etagWithin,
+  CELLS_PRIORITY,
+  decodeRow,
+  encodeRow,
+  etagWithin,
   formatEtag,
+  joinRows,
   ownTtl,
+  retentionOf,
   SYSTEM_PROPERTIES,
   withSystemProperties,
 } from '../resource/index.ts';
@@ -214,11 +219,24 @@ export function joinCells({ siblings }: ItemState): StoredPut {
   const merged = siblings.map((one) => one.dot).sort(compareDots);
   const body = mergedBody(encodeRow(row), { rid, self }, merged, time);
   const { ttl, isUnindexed } = retentionOf(row, Math.floor(unixMs(time) / 1000));
-  const put = { dot, time, incarnation, priority, ttl, body, patch: { base: dot, context: undefined, merged } };
+  const put = {
+    dot,
+    time,
+    incarnation,
+    priority,
+    ttl,
+    body,
+    patch: { base: dot, context: undefined, merged },
+  };
   return isUnindexed ? { ...put, isUnindexed } : put;
 }
 
-function mergedBody(item: JsonObject, { rid, self }: { rid: unknown; self: unknown }, merged: readonly Dot[], time: number): Buffer {
+function mergedBody(
+  item: JsonObject,
+  { rid, self }: { rid: unknown; self: unknown },
+  merged: readonly Dot[],
+  time: number,
+): Buffer {
   const text = Buffer.from(stringifyJson(item));
   const system = {
     rid: String(rid),

@@ -10,6 +10,25 @@ export {
   permissionScope,
 } from './access-definition.ts';
 export {
+  type Cell,
+  type CellGroup,
+  type CellRow,
+  type CellTime,
+  deleteCells,
+  deleteRange,
+  emptyRow,
+  GRACE_SECONDS,
+  groupOf,
+  joinRows,
+  NEVER_DELETED,
+  purgeCells,
+  putCell,
+  ROW_MARKER,
+  retentionOf,
+  setsOf,
+} from './cells/cell-row.ts';
+export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';
+export {
   checkReplacement,
   containerBody,
   normalizeContainer,
@@ -127,5 +146,3 @@ export type {
   Throughput,
 } from './types.ts';
 export { shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
-export { type Cell, type CellGroup, type CellRow, type CellTime, deleteCells, deleteRange, emptyRow, GRACE_SECONDS, groupOf, joinRows, NEVER_DELETED, purgeCells, putCell, ROW_MARKER, retentionOf, setsOf } from './cells/cell-row.ts';
-export { cellTimeOf, decodeRow, encodeRow, jsonInteger, metadataOf } from './cells/row-item.ts';

@@ -210,7 +210,7 @@ class Server {
       placesMax: this.#placesMax,
       entry: terminal.entry,
       portOf: (region) => this.#portOf(region),
-      onListening: ({ region, apiPorts }) => apis.setPorts(region, apiPorts),
+      onListening: ({ region, apiPorts, globalApiPorts }) => apis.setPorts(region, apiPorts, globalApiPorts),
       listenAt: (own, handle) =>
         listenHttp({ host, port: own, handler: handle, tls, bodyBytesMax: BODY_BYTES_MAX }),
       processConfigOf: (region, own) => ({

@@ -97,7 +97,7 @@ export function createConflictFeed(options: {
     const { key, loser } = await find(handle, id, named);
     const epk = epkOf(key);
     const record = partitionFor(handle, epk);
-    const { partition } = await items.openForWrite(handle, record, key, {});
+    const { partition } = await items.openForWrite(handle, record, key, {}, true);
     const transaction = partition.begin(epk);
     // In the step that writes: whoever deletes at the same time may have come first.
     if (!conflictsIn(partition, key).some(({ dot }) => sameDot(dot, loser.dot))) {

@@ -332,7 +332,9 @@ export class ItemOperations {
     record: PartitionRecord,
     key: string,
     context: RequestContext,
+    allowsCells = false,
   ): ItemLocation | Promise<ItemLocation> {
+    if (!allowsCells) refuseCells(handle);
     const { directory, region, containers, backpressure } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
@@ -352,7 +354,9 @@ export class ItemOperations {
     record: PartitionRecord,
     epk: string,
     context: RequestContext,
+    allowsCells = false,
   ): Promise<ItemLocation> {
+    if (!allowsCells) refuseCells(handle);
     const { directory, region, containers } = this.#options;
     demandWriteRole(directory.state, region);
     const partition = containers.partition(handle, record);
@@ -416,4 +420,10 @@ export function answerOf(
 ): ItemResult {
   const { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge } = head;
   return { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge, status, etag, body };
+}
+
+/** Only `modify` and `transact` may write rows: any other write would lack the cells' timestamps. */
+function refuseCells({ record }: ContainerHandle): void {
+  if (record.definition.model?.mergeRule === 'cells')
+    throw new DatabaseError('BadRequest', 'This container is a Cassandra table. Write to it with CQL.');
 }

@@ -57,7 +57,7 @@ export function transact(
       owner,
       partitionFor(owner, epk),
       epk,
-      scope,
+      scope, true,
     );
     const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);
@@ -133,7 +133,13 @@ class ModelTransaction implements ItemTransaction {
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const intent = putIntent(this.#handle, item, {}, ownTtl);
     if (this.#handle.record.definition.model?.mergeRule === 'cells')
-      return { kind: 'put', render: intent.render, priority: CELLS_PRIORITY, ttl, isUnindexed: isUnindexed || undefined };
+      return {
+        kind: 'put',
+        render: intent.render,
+        priority: CELLS_PRIORITY,
+        ttl,
+        isUnindexed: isUnindexed || undefined,
+      };
     if (edits === undefined && ttl === undefined && isUnindexed !== true) return intent;
     return {
       ...intent,

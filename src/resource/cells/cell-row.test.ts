@@ -7,12 +7,26 @@ const time = fc.constantFrom(-1, 1, 2, 3, 2n ** 60n);
 const cellOf = (...values) => fc.record({ time, expiry: fc.nat(2), value: fc.constantFrom(...values) });
 const shape = fc.constantFrom('elements', 'fields', 'sum');
 const edit = fc.oneof(
-  fc.tuple(fc.constantFrom('a', 'b'), cellOf(null, 0, 1, -1, '', 'x', false, [1])).map(([name, cell]) => (row) => putCell(row, name, cell)),
+  fc.tuple(fc.constantFrom('a', 'b'), cellOf(null, 0, 1, -1, '', 'x', false, [1])).map(
+    ([name, cell]) =>
+      (row) =>
+        putCell(row, name, cell),
+  ),
   cellOf(true).map((cell) => (row) => putCell(row, ROW_MARKER, cell)),
-  fc.tuple(shape, fc.nat(2), cellOf(null, 0, 7, '9007199254740993')).map(([name, key, cell]) => (row) => putCell(groupOf(row, name, name), `${key}`, cell)),
-  fc.tuple(shape, time).map(([name, at]) => (row) => deleteCells(groupOf(row, name, name), at)),
+  fc.tuple(shape, fc.nat(2), cellOf(null, 0, 7, '9007199254740993')).map(
+    ([name, key, cell]) =>
+      (row) =>
+        putCell(groupOf(row, name, name), `${key}`, cell),
+  ),
+  fc.tuple(shape, time).map(
+    ([name, at]) =>
+      (row) =>
+        deleteCells(groupOf(row, name, name), at),
+  ),
   fc.constantFrom(-1, 1, 2).map((at) => (row) => deleteCells(row, at)),
-  fc.record({ from: fc.constantFrom('a', 'b'), to: fc.constantFrom('c', 'd'), time }).map((range) => (row) => deleteRange(row, range)),
+  fc
+    .record({ from: fc.constantFrom('a', 'b'), to: fc.constantFrom('c', 'd'), time })
+    .map((range) => (row) => deleteRange(row, range)),
 );
 const rowOf = (edits) => {
   const row = emptyRow({ id: 'r' });
@@ -24,16 +38,20 @@ const text = (row) => JSON.stringify(encodeRow(row));
 const check = (property) => fc.assert(property, { numRuns: 500 });
 
 test('the join is commutative, associative and idempotent', () => {
-  check(fc.property(rows, rows, rows, (a, b, c) => {
-    expect(text(joinRows(a, b))).toBe(text(joinRows(b, a)));
-    expect(text(joinRows(joinRows(a, b), c))).toBe(text(joinRows(a, joinRows(b, c))));
-    expect(text(joinRows(a, a))).toBe(text(a));
-  }));
+  check(
+    fc.property(rows, rows, rows, (a, b, c) => {
+      expect(text(joinRows(a, b))).toBe(text(joinRows(b, a)));
+      expect(text(joinRows(joinRows(a, b), c))).toBe(text(joinRows(a, joinRows(b, c))));
+      expect(text(joinRows(a, a))).toBe(text(a));
+    }),
+  );
 });
 
 test('joining two stored rows equals applying all their writes to one row', () => {
   const stored = (edits) => decodeRow(JSON.parse(text(rowOf(edits))));
-  check(fc.property(fc.array(edit), fc.array(edit), (a, b) => {
-    expect(text(joinRows(stored(a), stored(b)))).toBe(text(rowOf([...b, ...a])));
-  }));
+  check(
+    fc.property(fc.array(edit), fc.array(edit), (a, b) => {
+      expect(text(joinRows(stored(a), stored(b)))).toBe(text(rowOf([...b, ...a])));
+    }),
+  );
 });

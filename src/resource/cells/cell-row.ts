@@ -87,7 +87,8 @@ export function deleteCells(set: CellGroup | CellRow, time: CellTime): void {
 
 /** Adds a range tombstone. Only those that no other covers are kept. */
 export function deleteRange(row: CellRow, range: RangeTombstone): void {
-  const covers = (a: RangeTombstone, b: RangeTombstone) => a.time >= b.time && a.from <= b.from && a.to >= b.to;
+  const covers = (a: RangeTombstone, b: RangeTombstone) =>
+    a.time >= b.time && a.from <= b.from && a.to >= b.to;
   if (row.ranges.some((other) => covers(other, range))) return;
   const kept = row.ranges.filter((other) => !covers(range, other));
   const next = kept.findIndex(({ from, to }) => (from === range.from ? to > range.to : from > range.from));

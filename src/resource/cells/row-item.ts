@@ -1,6 +1,15 @@
 /** A row as an item: key properties, then column values, then `_cql` with timestamps and tombstones. */
 import type { Json, JsonObject } from '../../base/index.ts';
-import { type Cell, type CellGroup, type CellRow, type CellTime, emptyRow, NEVER_DELETED, ROW_MARKER, setsOf } from './cell-row.ts';
+import {
+  type Cell,
+  type CellGroup,
+  type CellRow,
+  type CellTime,
+  emptyRow,
+  NEVER_DELETED,
+  ROW_MARKER,
+  setsOf,
+} from './cell-row.ts';
 
 type StoredTime = number | string;
 /** A name, then timestamp and expiry unless they are the row's, then the value unless the column shows it. */
@@ -64,7 +73,9 @@ export function encodeRow(row: CellRow): JsonObject {
     const sorted = [...cells].sort(byName);
     const live = sorted.filter(([, cell]) => cell.value !== null);
     if (live.length > 0) item[name] = valueOfGroup(shape, live);
-    const stored = sorted.map(([key, cell]) => storeCell(metadata, key, cell, cell.value !== null && shape !== 'sum'));
+    const stored = sorted.map(([key, cell]) =>
+      storeCell(metadata, key, cell, cell.value !== null && shape !== 'sum'),
+    );
     metadata.groups ??= [];
     metadata.groups.push([name, shape, deleted, stored]);
   }
@@ -83,7 +94,8 @@ function summarize(row: CellRow, metadata: RowMetadata): void {
   }
   if (isEmpty) metadata.empty = true;
   if (row.deletedAt !== NEVER_DELETED) metadata.deleted = storeTime(row.deletedAt);
-  if (row.ranges.length > 0) metadata.ranges = row.ranges.map(({ from, to, time }) => [from, to, storeTime(time)]);
+  if (row.ranges.length > 0)
+    metadata.ranges = row.ranges.map(({ from, to, time }) => [from, to, storeTime(time)]);
 }
 
 function storeCell(metadata: RowMetadata, name: string, cell: Cell, isShown: boolean): StoredCell {
@@ -93,13 +105,20 @@ function storeCell(metadata: RowMetadata, name: string, cell: Cell, isShown: boo
     metadata.time = time;
     if (cell.expiry !== 0) metadata.expiry = cell.expiry;
   }
-  return time === metadata.time && cell.expiry === (metadata.expiry ?? 0) ? [name] : [name, time, cell.expiry];
+  return time === metadata.time && cell.expiry === (metadata.expiry ?? 0)
+    ? [name]
+    : [name, time, cell.expiry];
 }
 
 function valueOfGroup(shape: CellGroup['shape'], live: [string, Cell][]): Json {
   if (shape === 'elements') return live.map(([, cell]) => cell.value);
   if (shape === 'sum')
-    return jsonInteger(BigInt.asIntN(64, live.reduce((sum, [, cell]) => sum + BigInt(cell.value as string), 0n)));
+    return jsonInteger(
+      BigInt.asIntN(
+        64,
+        live.reduce((sum, [, cell]) => sum + BigInt(cell.value as string), 0n),
+      ),
+    );
   const fields: Json[] = [];
   for (const [key, cell] of live) fields[Number(key)] = cell.value;
   return Array.from(fields, (value) => value ?? null);
@@ -110,11 +129,14 @@ export function decodeRow(item: JsonObject): CellRow {
   const metadata = metadataOf(item);
   const { time: rowTime = 0, expiry: rowExpiry = 0 } = metadata;
   const load = ([, time = rowTime, expiry = rowExpiry, value]: StoredCell, shown: Json = null): Cell => ({
-    time: cellTimeOf(time), expiry, value: value === undefined ? shown : value,
+    time: cellTimeOf(time),
+    expiry,
+    value: value === undefined ? shown : value,
   });
   const row = emptyRow({});
   row.deletedAt = cellTimeOf(metadata.deleted ?? NEVER_DELETED);
-  if (metadata.ranges) row.ranges = metadata.ranges.map(([from, to, time]) => ({ from, to, time: cellTimeOf(time) }));
+  if (metadata.ranges)
+    row.ranges = metadata.ranges.map(([from, to, time]) => ({ from, to, time: cellTimeOf(time) }));
   for (const [name, shape, deleted, stored] of metadata.groups ?? []) {
     const cells = new Map<string, Cell>();
     const values = item[name] as Json[];

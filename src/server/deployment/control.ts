@@ -56,6 +56,8 @@ export interface RegionLocation {
   readonly region: string;
   readonly port: number;
   readonly apiPorts: ApiPorts;
+  /** Where the global ports forward to. */
+  readonly globalApiPorts: ApiPorts;
   readonly addresses: RegionAddresses;
 }
 

@@ -20,7 +20,7 @@ import {
   unproxied,
 } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
-import { type ApiListeners, listenApis } from '../listeners/api-listeners.ts';
+import { type ApiListeners, behindGlobalPorts, listenApis } from '../listeners/api-listeners.ts';
 import { endpointsFor } from '../listeners/endpoints.ts';
 import { BODY_BYTES_MAX } from '../listeners/limits.ts';
 import { createLogger } from '../logging.ts';
@@ -54,6 +54,7 @@ class RegionProcess {
   #places: readonly RegionLocation[] = [];
   #region: LocalRegion | undefined;
   #listener: HttpListener | undefined;
+  #globalListeners: ApiListeners | undefined;
   #apiListeners: ApiListeners | undefined;
 
   constructor(processConfig: RegionProcessConfig) {
@@ -117,7 +118,7 @@ class RegionProcess {
         return bytes === undefined ? { kind: 'done' } : { kind: 'bytes', base64: bytes.toString('base64') };
       }
       case 'close':
-        await Promise.all([this.#listener?.close(), this.#apiListeners?.close()]);
+        await Promise.all([this.#listener?.close(), this.#apiListeners?.close(), this.#globalListeners?.close()]);
         await this.#region?.close();
         return { kind: 'done' };
     }
@@ -179,9 +180,11 @@ class RegionProcess {
       bodyBytesMax: BODY_BYTES_MAX,
     });
     this.#apiListeners = await listenApis(this.#processConfig.apis, () => local.apis);
+    this.#globalListeners = await listenApis(behindGlobalPorts(this.#processConfig.apis), () => local.apis);
     const apiPorts = this.#apiListeners.ports;
+    const globalApiPorts = { ...apiPorts, ...this.#globalListeners.ports };
     assert(local.region !== undefined, 'the region was just opened');
-    return { region, port: this.#listener.port, apiPorts, addresses: local.region.addresses };
+    return { region, port: this.#listener.port, apiPorts, globalApiPorts, addresses: local.region.addresses };
   }
 
   #regionAt(address: string): string {

@@ -1,5 +1,5 @@
 /** The global and regional endpoints of the APIs besides SQL, for a server on one machine. */
-import { type Directory, findRegion, servingRegions } from '../../account/index.ts';
+import { type Directory, findRegion } from '../../account/index.ts';
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { RegionListening } from '../deployment/local-deployment.ts';
 import type { ApiAddressOf, RegionApis } from '../region/region-apis.ts';
@@ -23,9 +23,9 @@ export class ApiEndpoints {
   readonly #global: ApiListenOptions;
   readonly #publicKey: string | undefined;
   readonly #regionPorts = new Map<string, ApiPorts>();
+  readonly #proxyTargets = new Map<string, ApiPorts>();
   readonly #regionListeners = new Map<string, ApiListeners>();
   #globalListeners: ApiListeners | undefined;
-  #globalRegion: () => string | undefined = () => undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: StartOptions, directory: Directory, tls: ApiListenOptions['tls']) {
@@ -51,7 +51,8 @@ export class ApiEndpoints {
   }
 
   /** Records where a region's own process listens. */
-  setPorts(region: string, ports: ApiPorts): void {
+  setPorts(region: string, ports: ApiPorts, proxyTargets = ports): void {
+    this.#proxyTargets.set(region, proxyTargets);
     this.#regionPorts.set(region, ports);
   }
 
@@ -84,19 +85,18 @@ export class ApiEndpoints {
 
   /** Opens the global ports in front of the regions of this process. */
   async openGlobal(
-    first: () => { readonly name: string; readonly apis: RegionApis | undefined },
+    first: () => { readonly apis: RegionApis | undefined },
   ): Promise<void> {
-    this.#follow(await listenApis(this.#global, () => first().apis), () => first().name);
+    this.#follow(await listenApis(this.#global, () => first().apis));
   }
 
   /** Opens the global ports in front of regions that run in processes of their own. */
   async proxyGlobal(first: () => string | undefined): Promise<void> {
-    this.#follow(await proxyApis(this.#global, () => this.#regionPorts.get(first() ?? '')), first);
+    this.#follow(await proxyApis(this.#global, () => this.#proxyTargets.get(first() ?? '')));
   }
 
-  #follow(listeners: ApiListeners, first: () => string | undefined): void {
+  #follow(listeners: ApiListeners): void {
     this.#globalListeners = listeners;
-    this.#globalRegion = first;
     this.#unsubscribe = this.#directory.onChange(() => listeners.dropStale());
   }
 
@@ -108,7 +108,7 @@ export class ApiEndpoints {
       ports: (region === undefined ? this.#globalListeners?.ports : this.#regionPorts.get(region)) ?? {},
       account: state.id,
       key: this.#publicKey,
-      region: region ?? this.#globalRegion() ?? servingRegions(state)[0]?.name ?? '',
+      region: region ?? state.foundingRegions[0] ?? '',
       isGlobal: region === undefined,
     });
   }

@@ -76,6 +76,12 @@ export async function listenApis(
   return { ...listeners, dropStale };
 }
 
+/** The extra port of a region's process by which Cassandra recognizes clients of the global port. */
+export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
+  const ports = options.ports.filter(({ api }) => api === 'cassandra');
+  return { ...options, ports: ports.map(({ api }) => ({ api, port: 0, isRequired: false })) };
+}
+
 /** Forwards to the region in another process whose ports `target` returns. */
 export async function proxyApis(
   options: ApiListenOptions,

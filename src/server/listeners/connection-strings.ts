@@ -15,7 +15,7 @@ export interface ConnectionFacts {
   readonly account: string;
   /** Undefined for a secret key: `<key>` stands in its place. */
   readonly key: string | undefined;
-  /** The region that the ports lead to now. */
+  /** For global ports, the account's first founding region: it names their Cassandra data center. */
   readonly region: string;
   readonly isGlobal: boolean;
 }

@@ -5,6 +5,7 @@ export const API_LOADERS: Partial<Record<ApiName, () => Promise<ApiFactory>>> = 
   // Wire protocol over TCP.
   mongo: async () => (await import('../../api/mongo/index.ts')).createMongoApi,
   // CQL native protocol over TCP.
+  cassandra: async () => (await import('../../api/cassandra/index.ts')).createCassandraApi,
   // Gremlin over WebSocket.
   // OData over HTTP.
   table: async () => (await import('../../api/table/index.ts')).createTableApi,

@@ -1,0 +1,97 @@
+"""The unmodified Python driver, and its object mapper, against the server that run.mjs starts."""
+import datetime
+import decimal
+import json
+import os
+import unittest
+import uuid
+
+from cassandra import AlreadyExists, InvalidRequest, util
+from cassandra.auth import PlainTextAuthProvider
+from cassandra.cluster import Cluster
+from cassandra.cqlengine import columns, connection, management, models, query
+from cassandra.query import BatchStatement, SimpleStatement, dict_factory
+
+
+def connect(keyspace=None, **options):
+    settings = json.loads(os.environ["CASSANDRA_SETTINGS"])
+    host, port = settings["contactPoint"].rsplit(":", 1)
+    auth = PlainTextAuthProvider(settings["username"], settings["password"])
+    cluster = Cluster([host], port=int(port), auth_provider=auth, connect_timeout=30,
+                      control_connection_timeout=30, **options)
+    unittest.addModuleCleanup(cluster.shutdown)
+    return cluster.connect(keyspace)
+
+
+class Person(models.Model):
+    __keyspace__ = "ks"
+    id = columns.Integer(primary_key=True)
+    name = columns.Text(index=True)
+    scores = columns.List(columns.Integer)
+    phones = columns.Map(columns.Text, columns.Text)
+
+
+class DriverTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.session = connect()
+        cls.execute = cls.session.execute
+        cls.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy'}")
+        cls.session.set_keyspace("ks")
+
+    def test_negotiates_version_4(self):
+        self.assertEqual(self.session.cluster.protocol_version, 4)
+
+    def test_types_as_literals_and_as_bound_values(self):
+        samples = {
+            "text": "it's ü", "blob": b"\0\xff", "boolean": True, "bigint": -2**63, "varint": 10**30,
+            "decimal": decimal.Decimal("-1.5"), "double": float("inf"), "inet": "::1", "uuid": uuid.uuid4(),
+            "timestamp": datetime.datetime(2020, 1, 2, 3, 4, 5), "date": util.Date("1969-12-31"),
+            "time": util.Time("01:02:03.000000004"), "duration": util.Duration(1, 2, 3),
+            "list<int>": [2, 1], "set<text>": {"a", "b"}, "map<int, text>": {1: "a"},
+        }
+        names = [f"c{index}" for index in range(len(samples))]
+        self.execute(f"CREATE TABLE every (k int PRIMARY KEY, {','.join(map(' '.join, zip(names, samples)))})")
+        insert = f"INSERT INTO every (k, {','.join(names)}) VALUES (?{', ?' * len(names)})"
+        self.execute(self.session.prepare(insert), [1, *samples.values()])
+        self.execute(insert.replace("?", "%s"), [2, *samples.values()])
+        rows = self.execute(f"SELECT {','.join(names)} FROM every")
+        self.assertEqual([list(row) for row in rows], [list(samples.values())] * 2)
+
+    def test_batches_and_paging_in_version_3(self):
+        session = connect("ks", protocol_version=3)
+        session.execute("CREATE TABLE pages (k int, c int, PRIMARY KEY (k, c))")
+        insert, batch = session.prepare("INSERT INTO pages (k, c) VALUES (1, ?)"), BatchStatement()
+        for c in range(20):
+            batch.add(insert, [c])
+        session.execute(batch)
+        rows = session.execute(SimpleStatement("SELECT c FROM pages WHERE k = 1", fetch_size=5))
+        self.assertEqual([row.c for row in rows], list(range(20)))
+
+    def test_the_exported_schema_recreates_a_table(self):
+        self.execute("CREATE TYPE point (x int, y int)")
+        self.execute('CREATE TABLE shapes (a int, b text, c int, "At" list<frozen<point>> STATIC, '
+                     "PRIMARY KEY ((a, b), c)) WITH CLUSTERING ORDER BY (c DESC) AND comment = 'x'")
+        described = self.execute("DESCRIBE TABLE shapes").one()
+        exported = self.session.cluster.metadata.keyspaces["ks"].tables["shapes"].export_as_string()
+        self.assertRaises(AlreadyExists, self.execute, exported)
+        self.execute("DROP TABLE shapes")
+        self.assertRaises(InvalidRequest, self.execute, "SELECT * FROM shapes")
+        self.execute(exported)
+        self.assertEqual(self.execute("DESCRIBE TABLE shapes").one(), described)
+
+    def test_object_mapper(self):
+        session = connect("ks")
+        session.row_factory = dict_factory
+        connection.set_session(session)
+        management.sync_table(Person)
+        person = Person.create(id=1, name="Ada", scores=[2], phones={"home": "1"})
+        person.update(scores=[1, 2, 3], phones={"work": "2"})
+        self.assertEqual(dict(Person.get(name="Ada")), dict(person))
+        self.assertRaises(query.LWTException, Person.if_not_exists().create, id=1)
+        person.delete()
+        self.assertEqual(Person.objects.count(), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,127 @@
+import { createHash } from 'node:crypto';
+import { WeightedCache } from '../../base/index.ts';
+import type { Cancel } from '../../runtime/index.ts';
+import type { ApiContext } from '../protocol/index.ts';
+import { parseCql } from './cql/parse.ts';
+import { CqlError, refuse } from './errors.ts';
+import { compilePlan, type Plan } from './plan/plan.ts';
+import type { Node, QueryOptions, Request, Session } from './request.ts';
+import { Catalog, type SchemaChange } from './schema/catalog.ts';
+
+interface Prepared {
+  readonly text: string;
+  readonly keyspace: string | undefined;
+  plan: Plan;
+  /** The schema version that the plan was compiled for. */
+  version: string;
+}
+
+type SchemaListener = (change: SchemaChange) => void;
+
+/** In characters of statement text; each statement also counts for its plan. */
+const PREPARED_WEIGHT = { total: 4 << 20, plan: 400, textMax: 1 << 20 };
+const SCHEMA_POLL_MS = 250;
+
+/** What the connections of one region share: the schema, prepared statements and the clock. */
+export class CqlNode implements Node {
+  readonly context: ApiContext;
+  readonly #prepared = new WeightedCache<string, Prepared>(PREPARED_WEIGHT.total);
+  readonly #listeners = new Set<SchemaListener>();
+  #catalog: Catalog;
+  #lastTick = 0;
+  #cancelPoll: Cancel | undefined;
+
+  constructor(context: ApiContext) {
+    this.context = context;
+    this.#catalog = new Catalog(context.engine.account);
+  }
+
+  get catalog(): Catalog {
+    this.#refresh();
+    return this.#catalog;
+  }
+
+  #refresh(): void {
+    const earlier = this.#catalog;
+    if (earlier.account === this.context.engine.account) return;
+    this.#catalog = new Catalog(this.context.engine.account);
+    for (const change of this.#catalog.changesSince(earlier))
+      for (const listener of this.#listeners) listener(change);
+  }
+
+  /** Reports schema changes made in any region. */
+  subscribe(listener: SchemaListener): Cancel {
+    if (this.#listeners.size === 0) this.#poll();
+    this.#listeners.add(listener);
+    return () => {
+      this.#listeners.delete(listener);
+      if (this.#listeners.size === 0) this.close();
+    };
+  }
+
+  #poll(): void {
+    this.#cancelPoll = this.context.runtime.after(SCHEMA_POLL_MS, () => this.#poll());
+    this.#refresh();
+  }
+
+  close(): void {
+    this.#cancelPoll?.();
+  }
+
+  tick(): number {
+    this.#lastTick = Math.max(this.#lastTick + 1, Math.floor(this.context.runtime.nowMs() * 1000));
+    return this.#lastTick;
+  }
+
+  compile(text: string, keyspace: string | undefined): Plan {
+    return compilePlan(parseCql(text), this.catalog, keyspace);
+  }
+
+  /** The id is the same in every region. */
+  prepare(text: string, keyspace: string | undefined): { id: Buffer; plan: Plan } {
+    if (text.length > PREPARED_WEIGHT.textMax) refuse('A prepared statement is limited to 1 MiB');
+    const plan = this.compile(text, keyspace);
+    const id = createHash('sha256')
+      .update(`${keyspace ?? ''} ${text}`)
+      .digest()
+      .subarray(0, 16);
+    this.#prepared.set(
+      id.toString('latin1'),
+      { text, keyspace, plan, version: this.catalog.version },
+      text.length + PREPARED_WEIGHT.plan,
+    );
+    return { id, plan };
+  }
+
+  /** Compiles the statement again if the schema has changed. */
+  planOf(id: Buffer): Plan {
+    const prepared = this.#prepared.get(id.toString('latin1'));
+    if (prepared === undefined)
+      throw new CqlError('unprepared', `Prepared query with ID ${id.toString('hex')} not found`, { id });
+    const { version } = this.catalog;
+    if (prepared.version !== version) {
+      prepared.plan = this.compile(prepared.text, prepared.keyspace);
+      prepared.version = version;
+    }
+    return prepared.plan;
+  }
+
+  /** Checks that the session may run the plan. */
+  request(
+    plan: Pick<Plan, 'isRead'>,
+    session: Session,
+    options: QueryOptions,
+    values: Request['values'],
+  ): Request {
+    if (session.isReadOnly && !plan.isRead)
+      throw new CqlError('unauthorized', 'A read-only key has no MODIFY permission');
+    return {
+      node: this,
+      session,
+      options,
+      values,
+      nowSeconds: Math.floor(this.context.runtime.nowMs() / 1000),
+      charge: 0,
+    };
+  }
+}

@@ -1,0 +1,100 @@
+/** Parses CREATE, ALTER and DROP. */
+import { refuse } from '../errors.ts';
+import { parseName, parseOrdering, parseType } from './parse-term.ts';
+import type { ColumnSyntax, Definition } from './syntax.ts';
+import type { Tokens } from './tokens.ts';
+
+/** Parses what follows the statement's first keyword. */
+export function parseDefinition(tokens: Tokens, kind: Definition['kind']): Definition {
+  const object = parseObject(tokens);
+  const isOptional = kind === 'create' ? tokens.accept('if', 'not', 'exists') : tokens.accept('if', 'exists');
+  const clauses = { options: new Map(), added: [], dropped: [], renamed: [], primaryKeys: [], order: [] };
+  if (object === 'index' && kind === 'create')
+    return { kind, object, isOptional, ...clauses, ...parseIndex(tokens) };
+  if (object === 'index' && kind === 'alter') tokens.fail();
+  const target = object === 'keyspace' ? { name: tokens.name() } : tokens.qualifiedName();
+  const definition: Definition = { kind, object, target, isOptional, ...clauses };
+  if (kind === 'drop') return definition;
+  if (object === 'keyspace' || (object === 'table' && kind === 'alter' && tokens.is('with')))
+    parseOptions(tokens, definition);
+  else if (kind === 'alter') parseAlteration(tokens, definition);
+  else {
+    tokens.expect('(').until(')', () => parseMember(tokens, definition));
+    if (object === 'table' && tokens.is('with')) parseOptions(tokens, definition);
+  }
+  return definition;
+}
+
+function parseObject(tokens: Tokens): Definition['object'] {
+  tokens.accept('or', 'replace');
+  if (tokens.is('materialized')) refuse('Materialized views are not supported');
+  if (tokens.is('custom')) refuse('Custom indexes are not supported');
+  const unsupported = tokens.oneOf('function', 'aggregate', 'trigger', 'role', 'user');
+  if (unsupported) refuse(`${unsupported.toUpperCase()} statements are not supported`);
+  if (tokens.accept('columnfamily')) return 'table';
+  if (tokens.accept('schema')) return 'keyspace';
+  return tokens.oneOf('keyspace', 'table', 'type', 'index') ?? tokens.fail();
+}
+
+function parseIndex(tokens: Tokens): Pick<Definition, 'target' | 'index'> {
+  const name = tokens.is('on') ? undefined : tokens.name();
+  const target = tokens.expect('on').qualifiedName();
+  tokens.expect('(');
+  const part = ['keys', 'values', 'entries', 'full'].find((word) => tokens.accept(word, '('));
+  const column = tokens.name();
+  if (part !== undefined) tokens.expect(')');
+  tokens.expect(')');
+  return { target, index: { name, column, part } };
+}
+
+function parseColumn(tokens: Tokens): ColumnSyntax {
+  return { name: tokens.name(), type: parseType(tokens), isStatic: tokens.accept('static') };
+}
+
+function parseMember(tokens: Tokens, { added, primaryKeys }: Definition): void {
+  // A trailing comma is allowed.
+  if (tokens.is(')')) return;
+  if (tokens.accept('primary', 'key', '(')) {
+    const partition = tokens.accept('(') ? tokens.until(')', parseName) : [tokens.name()];
+    if (partition.length === 0) tokens.fail();
+    primaryKeys.push({ partition, clustering: tokens.accept(',') ? tokens.separated(parseName) : [] });
+    tokens.expect(')');
+    return;
+  }
+  const column = parseColumn(tokens);
+  added.push(column);
+  if (tokens.accept('primary', 'key')) primaryKeys.push({ partition: [column.name], clustering: [] });
+}
+
+function parseAlteration(tokens: Tokens, definition: Definition): void {
+  const list = <T>(parse: (tokens: Tokens) => T) =>
+    tokens.accept('(') ? tokens.until(')', parse) : tokens.separated(parse);
+  if (tokens.is('alter')) refuse('Altering of types is not allowed');
+  if (tokens.accept('add')) definition.added = list(parseColumn);
+  else if (definition.object === 'table' && tokens.accept('drop')) definition.dropped = list(parseName);
+  else
+    definition.renamed = tokens
+      .expect('rename')
+      .separated(() => [tokens.name(), tokens.expect('to').name()], 'and');
+}
+
+function parseOptions(tokens: Tokens, definition: Definition): void {
+  const constant = () =>
+    ['symbol', 'end'].includes(tokens.peek().kind) ? tokens.fail() : tokens.take().text;
+  const entry = (): [string, string] => {
+    const key = constant();
+    tokens.expect(':');
+    return [key, constant()];
+  };
+  tokens.expect('with').separated(() => {
+    if (tokens.accept('compact', 'storage')) refuse('COMPACT STORAGE is not supported');
+    if (definition.kind === 'create' && tokens.accept('clustering', 'order', 'by', '(')) {
+      definition.order = tokens.until(')', parseOrdering);
+      return;
+    }
+    const name = tokens.name();
+    if (definition.options.has(name)) tokens.fail(`Multiple definition for property '${name}'`);
+    const value = tokens.expect('=').accept('{') ? Object.fromEntries(tokens.until('}', entry)) : constant();
+    definition.options.set(name, value);
+  }, 'and');
+}

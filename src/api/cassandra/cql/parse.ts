@@ -1,0 +1,170 @@
+/** A recursive descent parser for CQL 3.4. */
+import { refuse } from '../errors.ts';
+import { parseDefinition } from './parse-definition.ts';
+import { parseName, parseOrdering, parseRelation, parseTerm } from './parse-term.ts';
+import type {
+  Assignment,
+  Batch,
+  CqlStatement,
+  Describe,
+  Modification,
+  Relation,
+  Select,
+  Term,
+  Using,
+} from './syntax.ts';
+import { Tokens } from './tokens.ts';
+
+/** Parses exactly one statement. */
+export function parseCql(text: string): CqlStatement {
+  const tokens = new Tokens(text);
+  const statement = parseStatement(tokens);
+  while (tokens.is(';')) tokens.take();
+  if (tokens.peek().kind !== 'end') tokens.fail(`missing EOF at '${tokens.peek().text}'`);
+  if (tokens.markerCount > 0xffff) refuse('Too many markers(?). The maximum is 65535');
+  return statement;
+}
+
+function parseStatement(tokens: Tokens): CqlStatement {
+  if (tokens.accept('select')) return parseSelect(tokens);
+  if (tokens.accept('begin')) return parseBatch(tokens);
+  if (tokens.accept('use')) return { kind: 'use', keyspace: tokens.name() };
+  if (tokens.oneOf('describe', 'desc')) return parseDescribe(tokens);
+  if (tokens.oneOf('grant', 'revoke', 'list')) refuse('Roles and permissions are not supported');
+  if (tokens.accept('truncate')) {
+    tokens.oneOf('table', 'columnfamily');
+    return { kind: 'truncate', table: tokens.qualifiedName() };
+  }
+  const kind = tokens.oneOf('create', 'alter', 'drop');
+  return kind === undefined ? parseModification(tokens) : parseDefinition(tokens, kind);
+}
+
+const parseWhere = (tokens: Tokens): Relation[] => tokens.expect('where').separated(parseRelation, 'and');
+
+function parseSelect(tokens: Tokens): Select {
+  // Both modifiers are also valid column names.
+  const modifier = (word: string) =>
+    !['from', ',', 'as', '.'].some((next) => tokens.is(next, 1)) && tokens.accept(word);
+  const selector = () => ({
+    term: parseTerm(tokens),
+    alias: tokens.accept('as') ? tokens.name() : undefined,
+  });
+  return {
+    kind: 'select',
+    isJson: modifier('json'),
+    isDistinct: modifier('distinct'),
+    selectors: tokens.accept('*') ? [] : tokens.separated(selector),
+    table: tokens.expect('from').qualifiedName(),
+    where: tokens.is('where') ? parseWhere(tokens) : [],
+    groupBy: tokens.accept('group', 'by') ? tokens.separated(parseName) : [],
+    orderBy: tokens.accept('order', 'by') ? tokens.separated(parseOrdering) : [],
+    partitionLimit: tokens.accept('per', 'partition', 'limit') ? parseTerm(tokens) : undefined,
+    limit: tokens.accept('limit') ? parseTerm(tokens) : undefined,
+    allowsFiltering: tokens.accept('allow', 'filtering'),
+  };
+}
+
+function parseUsing(tokens: Tokens): Using {
+  const using: Using = {};
+  if (!tokens.accept('using')) return using;
+  tokens.separated(() => {
+    const name = tokens.oneOf('ttl', 'timestamp') ?? tokens.fail();
+    if (name in using) tokens.fail(`${name} is given twice`);
+    using[name] = parseTerm(tokens);
+  }, 'and');
+  return using;
+}
+
+function parseModification(tokens: Tokens): Modification {
+  const kind = tokens.oneOf('insert', 'update', 'delete') ?? tokens.fail();
+  if (kind === 'insert') return parseInsert(tokens);
+  const deleted = kind === 'update' || tokens.is('from') ? [] : tokens.separated(parseTerm);
+  if (kind === 'delete') tokens.expect('from');
+  const table = tokens.qualifiedName();
+  const using = parseUsing(tokens);
+  if (kind === 'delete' && using.ttl) tokens.fail('DELETE takes no TTL');
+  const assignments =
+    kind === 'update'
+      ? tokens.expect('set').separated(parseAssignment)
+      : deleted.map((target): Assignment => ({ target, operator: 'delete', value: { kind: 'null' } }));
+  const where = parseWhere(tokens);
+  const condition = tokens.accept('if')
+    ? (tokens.oneOf('exists') ?? tokens.separated(parseRelation, 'and'))
+    : undefined;
+  return { kind, table, using, assignments, where, condition };
+}
+
+function parseInsert(tokens: Tokens): Modification {
+  const table = tokens.expect('into').qualifiedName();
+  const content = parseInserted(tokens);
+  const condition = tokens.accept('if', 'not', 'exists') ? 'not exists' : undefined;
+  return { kind: 'insert', table, ...content, where: [], condition, using: parseUsing(tokens) };
+}
+
+function parseInserted(tokens: Tokens): Pick<Modification, 'assignments' | 'json'> {
+  if (tokens.accept('json')) {
+    const text = parseTerm(tokens);
+    const keepsOmitted = !tokens.accept('default', 'null') && tokens.accept('default', 'unset');
+    return { assignments: [], json: { text, keepsOmitted } };
+  }
+  const names = tokens.expect('(').until(')', parseName);
+  const values = tokens.expect('values', '(').until(')', parseTerm);
+  if (names.length !== values.length) refuse('Unmatched column names/values');
+  if (new Set(names).size < names.length) refuse('The column names contains duplicates');
+  return {
+    assignments: names.map((name, index) => ({
+      target: { kind: 'column', name },
+      operator: 'set',
+      value: values[index] as Term,
+    })),
+  };
+}
+
+function parseAssignment(tokens: Tokens): Assignment {
+  const target = parseTerm(tokens);
+  const isTarget = (term: Term) =>
+    term.kind === 'column' && target.kind === 'column' && term.name === target.name;
+  const symbol = tokens.oneOf('=', '+=', '-=') ?? tokens.fail();
+  const value = parseTerm(tokens);
+  if (symbol !== '=') return { target, operator: symbol === '+=' ? 'add' : 'subtract', value };
+  // In `c = c -1` the lexer takes the minus as the number's sign.
+  const isSigned = tokens.peek().kind === 'integer' && tokens.peek().text.startsWith('-');
+  const sign = isSigned ? '+' : tokens.oneOf('+', '-');
+  if (sign === undefined) return { target, operator: 'set', value };
+  const operand = parseTerm(tokens);
+  if (isTarget(value)) return { target, operator: sign === '+' ? 'add' : 'subtract', value: operand };
+  if (sign === '+' && isTarget(operand)) return { target, operator: 'prepend', value };
+  return tokens.fail(`Only expressions of the form X = X ${sign} <value> are supported.`);
+}
+
+function parseBatch(tokens: Tokens): Batch {
+  const type = tokens.oneOf('unlogged', 'counter') ?? 'logged';
+  const using = parseUsing(tokens.expect('batch'));
+  const statements: Modification[] = [];
+  while (!tokens.accept('apply', 'batch')) {
+    statements.push(parseModification(tokens));
+    tokens.accept(';');
+  }
+  return { kind: 'batch', type, using, statements };
+}
+
+function parseDescribe(tokens: Tokens): Describe {
+  const isOnly = tokens.oneOf('only', 'full') === 'only';
+  const object = tokens.oneOf(
+    'cluster',
+    'schema',
+    'keyspaces',
+    'tables',
+    'types',
+    'functions',
+    'aggregates',
+    'keyspace',
+    'table',
+    'type',
+    'index',
+  );
+  const needsName = object === undefined || ['table', 'type', 'index'].includes(object);
+  const target = needsName || (object === 'keyspace' && tokens.isName()) ? tokens.qualifiedName() : undefined;
+  tokens.accept('with', 'internals');
+  return { kind: 'describe', object, isOnly, target };
+}

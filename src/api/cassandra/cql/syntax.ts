@@ -1,0 +1,129 @@
+/** The syntax tree of CQL. */
+import type { ConstantForm } from '../types/scalar.ts';
+
+export interface QualifiedName {
+  readonly keyspace?: string;
+  readonly name: string;
+}
+
+/** A type as written. `frozen` is a name with one part. */
+export interface TypeSyntax extends QualifiedName {
+  readonly parts: readonly TypeSyntax[];
+}
+
+/** A value or a selector. */
+export type Term =
+  | { readonly kind: 'null' }
+  | { readonly kind: 'constant'; readonly form: ConstantForm; readonly text: string }
+  | { readonly kind: 'marker'; readonly index: number; readonly name: string | undefined }
+  | { readonly kind: 'list' | 'set' | 'tuple'; readonly items: readonly Term[] }
+  /** Also a user-defined value, whose keys parse as columns. */
+  | { readonly kind: 'map'; readonly entries: readonly (readonly [Term, Term])[] }
+  | { readonly kind: 'call'; readonly name: string; readonly items: readonly Term[] }
+  | { readonly kind: 'hint' | 'cast'; readonly of: Term; readonly type: TypeSyntax }
+  | { readonly kind: 'column'; readonly name: string }
+  | { readonly kind: 'field'; readonly of: Term; readonly name: string }
+  | { readonly kind: 'element'; readonly of: Term; readonly key: Term };
+
+export type TermOf<Kind extends Term['kind']> = Term & { readonly kind: Kind };
+
+export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'contains' | 'contains key';
+
+export interface Relation {
+  readonly left: Term;
+  readonly operator: Operator;
+  readonly right: Term;
+}
+
+export interface Ordering {
+  readonly name: string;
+  readonly isDescending: boolean;
+}
+
+export interface Select {
+  readonly kind: 'select';
+  readonly table: QualifiedName;
+  readonly isJson: boolean;
+  readonly isDistinct: boolean;
+  /** Empty for `*`. */
+  readonly selectors: readonly { readonly term: Term; readonly alias: string | undefined }[];
+  readonly where: readonly Relation[];
+  readonly groupBy: readonly string[];
+  readonly orderBy: readonly Ordering[];
+  readonly partitionLimit: Term | undefined;
+  readonly limit: Term | undefined;
+  readonly allowsFiltering: boolean;
+}
+
+export interface Assignment {
+  readonly target: Term;
+  readonly operator: 'set' | 'add' | 'subtract' | 'prepend' | 'delete';
+  readonly value: Term;
+}
+
+export interface Using {
+  ttl?: Term;
+  timestamp?: Term;
+}
+
+export interface Modification {
+  readonly kind: 'insert' | 'update' | 'delete';
+  readonly table: QualifiedName;
+  /** For an INSERT these include the key columns. */
+  readonly assignments: readonly Assignment[];
+  readonly json?: { readonly text: Term; readonly keepsOmitted: boolean };
+  readonly where: readonly Relation[];
+  readonly condition: 'exists' | 'not exists' | readonly Relation[] | undefined;
+  readonly using: Using;
+}
+
+export type BatchType = 'logged' | 'unlogged' | 'counter';
+
+export interface Batch {
+  readonly kind: 'batch';
+  readonly type: BatchType;
+  readonly using: Using;
+  readonly statements: readonly Modification[];
+}
+
+export type Options = Map<string, string | Record<string, string>>;
+
+export interface ColumnSyntax {
+  readonly name: string;
+  readonly type: TypeSyntax;
+  readonly isStatic: boolean;
+}
+
+/** A CREATE, ALTER or DROP statement. The clauses that it lacks are empty. */
+export interface Definition {
+  readonly kind: 'create' | 'alter' | 'drop';
+  readonly object: 'keyspace' | 'table' | 'type' | 'index';
+  /** For CREATE INDEX, the table. */
+  target: QualifiedName;
+  /** IF EXISTS or IF NOT EXISTS. */
+  readonly isOptional: boolean;
+  readonly options: Options;
+  added: ColumnSyntax[];
+  dropped: string[];
+  renamed: [from: string, to: string][];
+  primaryKeys: { partition: string[]; clustering: string[] }[];
+  order: Ordering[];
+  index?: { readonly name: string | undefined; readonly column: string; readonly part: string | undefined };
+}
+
+export interface Describe {
+  readonly kind: 'describe';
+  /** The keyword after DESCRIBE, if any. */
+  readonly object: string | undefined;
+  readonly isOnly: boolean;
+  readonly target: QualifiedName | undefined;
+}
+
+export type CqlStatement =
+  | Select
+  | Modification
+  | Batch
+  | Definition
+  | Describe
+  | { readonly kind: 'use'; readonly keyspace: string }
+  | { readonly kind: 'truncate'; readonly table: QualifiedName };

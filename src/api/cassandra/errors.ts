@@ -1,0 +1,44 @@
+/** The error codes of the native protocol. */
+export const ERROR_CODES = {
+  server: 0x0000,
+  protocol: 0x000a,
+  credentials: 0x0100,
+  unavailable: 0x1000,
+  overloaded: 0x1001,
+  writeTimeout: 0x1100,
+  readTimeout: 0x1200,
+  syntax: 0x2000,
+  unauthorized: 0x2100,
+  invalid: 0x2200,
+  configuration: 0x2300,
+  alreadyExists: 0x2400,
+  unprepared: 0x2500,
+} as const;
+
+interface Details {
+  /** Of a syntax error: the offset in the statement. */
+  readonly position?: number;
+  /** What already exists. */
+  readonly keyspace?: string;
+  readonly table?: string;
+  /** Of the statement that is not prepared. */
+  readonly id?: Buffer;
+}
+
+/** An error that the client receives in an ERROR frame. */
+export class CqlError extends Error {
+  override readonly name = 'CqlError';
+  readonly kind: keyof typeof ERROR_CODES;
+  readonly details: Details;
+
+  constructor(kind: keyof typeof ERROR_CODES, message: string, details: Details = {}) {
+    super(message);
+    this.kind = kind;
+    this.details = details;
+  }
+}
+
+/** Refuses a request as invalid. */
+export function refuse(message: string): never {
+  throw new CqlError('invalid', message);
+}

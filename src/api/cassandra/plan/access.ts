@@ -1,0 +1,85 @@
+/** Chooses how a SELECT reaches its rows: by key, by secondary index or by a scan. */
+import { ANY_ELEMENT, type Filter, type FilterValue } from '../../../resource/index.ts';
+import { refuse } from '../errors.ts';
+import type { Request } from '../request.ts';
+import { hashOf, partitionKeyOf } from '../rows/keys.ts';
+import type { Row } from '../rows/row.ts';
+import type { Access } from '../rows/row-reader.ts';
+import type { Table } from '../schema/table.ts';
+import { isCollection } from '../types/cql-type.ts';
+import { combinationsOf, hashRangeOf, slicesOf } from './key-ranges.ts';
+import { predicateOf, type Restriction, requiredOperands } from './restriction.ts';
+import { checkClusteringOrder, type Where } from './where.ts';
+
+const NEEDS_FILTERING =
+  'Cannot execute this query as it might involve data filtering and thus may have unpredictable ' +
+  'performance. If you want to execute this query despite the performance unpredictability, ' +
+  'use ALLOW FILTERING';
+
+export interface BoundAccess extends Access {
+  /** Applies the restrictions that the access does not guarantee. */
+  matches(row: Row): boolean;
+}
+
+/** The kind of index that serves a restriction. */
+function indexPartOf({ form, operator, left }: Restriction): string | undefined {
+  if (form !== 'column') return form === 'element' ? 'entries' : undefined;
+  if (operator === '=') return isCollection(left.type) ? 'full' : '';
+  if (operator === 'contains') return 'values';
+  return operator === 'contains key' ? 'keys' : undefined;
+}
+
+/** Undefined where equal values need not be equal JSON scalars, or the value is not in the row's item. */
+function indexFilter(restriction: Restriction, request: Request): Filter | undefined {
+  const {
+    columns: [{ property, type, kind }],
+    operandType,
+    operator,
+  } = restriction;
+  if (kind === 'static' || !operandType.scalar || operandType.kind === 'decimal') return undefined;
+  const path = isCollection(type) ? [property, ANY_ELEMENT] : [property];
+  if (type.kind === 'map') path.push(operator === 'contains key' ? 'key' : 'value');
+  return { kind: 'equals', path, value: requiredOperands(restriction, request)[0] as FilterValue };
+}
+
+export function compileAccess(
+  table: Table,
+  where: Where,
+  allowsFiltering: boolean,
+): (request: Request) => BoundAccess {
+  const { all, partition, prefix, bounds, tokens } = where;
+  const unserved = partition ? where.residual : all;
+  const indexed = unserved.find((restriction) =>
+    table.stored.indexes.some(
+      ({ column, part }) => column === restriction.columns[0].name && part === indexPartOf(restriction),
+    ),
+  );
+  if (!allowsFiltering && !table.keyspace.isSystem) {
+    if (indexed === undefined) checkClusteringOrder(where);
+    if (unserved.length > (indexed ? 1 : 0)) refuse(NEEDS_FILTERING);
+  }
+  const tested = table.keyspace.isSystem ? all : unserved;
+  const withStaticRows = all.every(
+    ({ columns: [{ kind }] }) => kind === 'partition_key' || kind === 'static',
+  );
+  return (request) => {
+    const hashes = hashRangeOf(tokens, request);
+    const tests: ((row: Row) => boolean)[] = tested.map((each) =>
+      predicateOf(each, requiredOperands(each, request), request),
+    );
+    if (tokens.length > 0)
+      tests.push(({ item }) => {
+        const hash = hashOf(item._pk);
+        return hash >= hashes.min && hash < hashes.max;
+      });
+    return {
+      partitions:
+        partition && combinationsOf(partition, request).map((values) => partitionKeyOf(table, values)),
+      hashes,
+      slices: slicesOf(table, combinationsOf(prefix, request), bounds, request),
+      filter: indexed && indexFilter(indexed, request),
+      withStaticRows,
+      matches: (row) => tests.every((test) => test(row)),
+    };
+  };
+}

@@ -1,0 +1,205 @@
+/** Compiles assignments and deletions of columns to edits of cells. */
+import type { Json } from '../../../base/index.ts';
+import {
+  type Cell,
+  type CellGroup,
+  type CellRow,
+  type CellTime,
+  cellTimeOf,
+  decodeRow,
+  deleteCells,
+  groupOf,
+  jsonInteger,
+  putCell,
+} from '../../../resource/index.ts';
+import type { Assignment, Term } from '../cql/syntax.ts';
+import { refuse } from '../errors.ts';
+import type { ColumnSpec, Request } from '../request.ts';
+import type { ItemKey } from '../rows/keys.ts';
+import type { PartitionWriter } from '../rows/partition-writer.ts';
+import type { Column } from '../schema/table.ts';
+import { isCollection, partOf } from '../types/cql-type.ts';
+import { hexOf } from '../types/scalar.ts';
+import { elementKey, sortKey } from '../types/values.ts';
+import { compileOptional, compileSubscript, type Evaluate, fieldIndex, type Scope } from './terms.ts';
+
+/** The row that a statement is changing. */
+export interface Edit {
+  readonly request: Request;
+  readonly writer: PartitionWriter;
+  readonly row: CellRow;
+  readonly time: CellTime;
+  readonly expiry: number;
+}
+
+type Apply = (edit: Edit, value: Json) => void;
+
+export interface ColumnWrite {
+  readonly column: Column;
+  /** Undefined leaves the column as it is. */
+  readonly value: Evaluate<Json | undefined>;
+  readonly apply: Apply;
+}
+
+interface Operation {
+  readonly receiver: ColumnSpec;
+  readonly apply: Apply;
+}
+
+export function cellOf({ time, expiry, request }: Edit, value: Json): Cell {
+  return { time, expiry: value === null ? request.nowSeconds : expiry, value };
+}
+
+function groupIn({ row }: Edit, { property, type }: Column): CellGroup {
+  if (type.kind === 'counter') return groupOf(row, property, 'sum');
+  return groupOf(row, property, type.udt ? 'fields' : 'elements');
+}
+
+function putElement(edit: Edit, column: Column, key: string, value: Json): void {
+  putCell(groupIn(edit, column), key, cellOf(edit, value));
+}
+
+/** A number that no other region has, nor this region after it loses its disk. */
+function originOf({ request }: Edit): number {
+  const { account, region } = request.node.context.engine;
+  return account.regions.find(({ name }) => name === region)?.origin ?? refuse('The region was removed');
+}
+
+/** List elements are keyed by time, region and position. Prepended ones count the time backwards. */
+function addElements(edit: Edit, column: Column, value: Json, isPrepended = false): void {
+  const { type } = column;
+  let keyOf = (element: Json, index: number) => (type.udt ? String(index) : elementKey(type, element));
+  if (type.kind === 'list') {
+    const now = edit.request.node.tick();
+    const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
+    const prefix = `${time}.${originOf(edit)}.`;
+    keyOf = (_, index) => prefix + hexOf(index, 5);
+  }
+  for (const [index, element] of ((value ?? []) as Json[]).entries())
+    if (element !== null) putElement(edit, column, keyOf(element, index), element);
+}
+
+/** The live elements of a list before the statement, in order. */
+function listCells({ writer, row }: Edit, { property }: Column): [string, Cell][] {
+  const item = writer.live((row.key as ItemKey).id);
+  return [...((item && decodeRow(item).groups.get(property)?.cells) ?? [])].filter(
+    ([, cell]) => cell.value !== null,
+  );
+}
+
+/** Replaces a column's value. */
+export function setterOf(column: Column): Apply {
+  if (!column.type.isMultiCell)
+    return (edit, value) => putCell(edit.row, column.property, cellOf(edit, value));
+  return (edit, value) => {
+    // One microsecond earlier, so that the tombstone spares the new elements.
+    deleteCells(groupIn(edit, column), cellTimeOf(jsonInteger(BigInt(edit.time) - 1n)));
+    addElements(edit, column, value);
+  };
+}
+
+/** Each region adds to a total of its own, so concurrent increments never meet in one cell. */
+function incrementOf(column: Column, sign: bigint): Apply {
+  return (edit, value) => {
+    if (value === null) refuse('Invalid null value for counter increment');
+    const { cells, deletedAt } = groupIn(edit, column);
+    const origin = String(originOf(edit));
+    const total = BigInt((cells.get(origin)?.value ?? 0) as string) + sign * BigInt(value as string);
+    if (edit.time > deletedAt) cells.set(origin, cellOf(edit, jsonInteger(total)));
+  };
+}
+
+function removalOf(column: Column): Operation {
+  const { name, type } = column;
+  const element = partOf(type, 0);
+  return {
+    receiver: type.kind === 'map' ? { name, type: { kind: 'set', parts: [element] } } : column,
+    apply(edit, value) {
+      const removed = new Set(((value ?? []) as Json[]).map((each) => sortKey(element, each)));
+      const keys =
+        type.kind === 'list'
+          ? listCells(edit, column)
+              .filter(([, cell]) => removed.has(sortKey(element, cell.value)))
+              .map(([key]) => key)
+          : removed;
+      for (const key of keys) putElement(edit, column, key, null);
+    },
+  };
+}
+
+function columnOperation(column: Column, operator: Assignment['operator']): Operation {
+  const { name, type } = column;
+  const on = (apply: Apply) => ({ receiver: column, apply });
+  if (operator === 'delete' && (type.isMultiCell || type.kind === 'counter'))
+    return on((edit) => deleteCells(groupIn(edit, column), edit.time));
+  if (operator === 'prepend' && type.kind !== 'list') refuse(`Invalid operation for non list column ${name}`);
+  if (type.kind === 'counter') {
+    if (operator === 'set')
+      refuse(
+        `Cannot set the value of counter column ${name} (counters can only be incremented/decremented, not set)`,
+      );
+    return on(incrementOf(column, operator === 'add' ? 1n : -1n));
+  }
+  if (operator === 'set' || operator === 'delete') return on(setterOf(column));
+  if (!isCollection(type)) refuse(`Invalid operation for non counter column ${name}`);
+  if (!type.isMultiCell) refuse(`Invalid operation for frozen collection column ${name}`);
+  return operator === 'subtract'
+    ? removalOf(column)
+    : on((edit, value) => addElements(edit, column, value, operator === 'prepend'));
+}
+
+function elementOperation(column: Column, keyTerm: Term, isDeletion: boolean, scope: Scope): Operation {
+  const { name, type } = column;
+  if (!isCollection(type) || (type.kind === 'set' && !isDeletion))
+    refuse(`Invalid operation for ${type.kind} column ${name}`);
+  const subscript = compileSubscript(keyTerm, column, scope);
+  const setByKey: Apply = (edit, value) => {
+    const key = subscript(edit.request);
+    putElement(edit, column, sortKey(partOf(type, 0), key), value === null ? null : { key, value });
+  };
+  const setByIndex: Apply = (edit, value) => {
+    const [cells, index] = [listCells(edit, column), Number(subscript(edit.request))];
+    if (cells.length === 0)
+      refuse(
+        `Attempted to ${isDeletion ? 'delete an element from' : 'set an element on'} a list which is null`,
+      );
+    const [key] = cells[index] ?? refuse(`List index ${index} out of bound, list has size ${cells.length}`);
+    putElement(edit, column, key, value);
+  };
+  return {
+    receiver: { name: `value(${name})`, type: partOf(type, -1) },
+    apply: type.kind === 'list' ? setByIndex : setByKey,
+  };
+}
+
+function operationOf(column: Column, { target, operator }: Assignment, scope: Scope): Operation {
+  if (target.kind !== 'element' && target.kind !== 'field') return columnOperation(column, operator);
+  if (!column.type.isMultiCell || (operator !== 'set' && operator !== 'delete'))
+    refuse(`Invalid operation for a part of column ${column.name} of type ${column.typeText}`);
+  if (target.kind === 'element') return elementOperation(column, target.key, operator === 'delete', scope);
+  const index = fieldIndex(column.type, target.name);
+  return {
+    receiver: { name: `${column.name}.${target.name}`, type: partOf(column.type, index) },
+    apply: (edit, value) => putElement(edit, column, String(index), value),
+  };
+}
+
+export function compileAssignments(assignments: readonly Assignment[], scope: Scope): ColumnWrite[] {
+  const wasReplaced = new Map<Column, boolean>();
+  return assignments.map((assignment) => {
+    const { target, operator } = assignment;
+    const root = target.kind === 'element' || target.kind === 'field' ? target.of : target;
+    const column =
+      root.kind === 'column'
+        ? scope.table.column(root.name)
+        : refuse('Only a column, an element or a field can be changed');
+    if (column.isKey)
+      refuse(`PRIMARY KEY part ${column.name} found in ${operator === 'delete' ? 'DELETE' : 'SET'} part`);
+    const replaces = operator === 'set' && root === target;
+    if (wasReplaced.get(column) || (replaces && wasReplaced.has(column)))
+      refuse(`Multiple incompatible setting of column ${column.name}`);
+    wasReplaced.set(column, replaces);
+    const { receiver, apply } = operationOf(column, assignment, scope);
+    return { column, apply, value: compileOptional(assignment.value, receiver, scope) };
+  });
+}

@@ -1,0 +1,270 @@
+/** Compiles INSERT, UPDATE and DELETE to mutations. */
+import type { Json } from '../../../base/index.ts';
+import {
+  type CellTime,
+  cellTimeOf,
+  deleteCells,
+  deleteRange,
+  putCell,
+  ROW_MARKER,
+} from '../../../resource/index.ts';
+import type { Modification, Relation, Term } from '../cql/syntax.ts';
+import { refuse } from '../errors.ts';
+import type { Request } from '../request.ts';
+import { itemKeyOf, STATIC_ID } from '../rows/keys.ts';
+import type { Condition, Mutation } from '../rows/mutations.ts';
+import { checkModifiable } from '../schema/catalog.ts';
+import { TTL_MAX } from '../schema/options.ts';
+import { type Column, namesOf, type Table } from '../schema/table.ts';
+import { TYPES } from '../types/cql-type.ts';
+import { fromJson, namedMembers, parseJson } from '../types/json.ts';
+import { type ColumnWrite, cellOf, compileAssignments, setterOf } from './assignments.ts';
+import { checkKeyCount, combinationsOf, slicesOf } from './key-ranges.ts';
+import { compileRestriction, predicateOf, type Restriction } from './restriction.ts';
+import { compileOptional, compileValue, type Evaluate, type Scope } from './terms.ts';
+import { checkClusteringOrder, compileWhere, routingMarkers, type Where } from './where.ts';
+
+export interface CompiledModification {
+  readonly routing: readonly number[];
+  readonly mutations: Evaluate<Mutation[]>;
+}
+
+/** A statement's clauses with their bound values. */
+interface Bound {
+  readonly kind: Modification['kind'];
+  readonly table: Table;
+  readonly request: Request;
+  readonly writes: readonly ColumnWrite[];
+  readonly timestamp: CellTime | undefined;
+  readonly expiry: number;
+  readonly condition: Condition | undefined;
+}
+
+type Bind = (request: Request, writes: readonly ColumnWrite[]) => Bound;
+
+const isStatic = ({ kind }: Column) => kind === 'static';
+
+export function compileModification(statement: Modification, scope: Scope): CompiledModification {
+  const { table } = scope;
+  const { kind, using, condition, json } = statement;
+  checkModifiable(table.keyspace.name);
+  if (table.hasCounters) checkCounterStatement(statement);
+  const tests =
+    typeof condition === 'object' ? condition.map((relation) => compileTest(relation, scope)) : [];
+  const timestamp = compileTimestamp(using.timestamp, scope);
+  const expiry = compileExpiry(using.ttl, scope);
+  const bind: Bind = (request, writes) => ({
+    kind,
+    table,
+    request,
+    writes,
+    timestamp: timestamp(request),
+    expiry: expiry(request),
+    condition: condition && bindCondition(table, typeof condition === 'string' ? condition : tests, request),
+  });
+  return json
+    ? compileJsonInsert(json, bind, scope)
+    : compileKeyed(withKeyInWhere(statement, table), tests, bind, scope);
+}
+
+function checkCounterStatement({ kind, using, condition }: Modification): void {
+  if (kind === 'insert') refuse('INSERT statements are not allowed on counter tables, use UPDATE instead');
+  if (using.ttl || using.timestamp)
+    refuse(`Cannot provide custom ${using.ttl ? 'TTL' : 'timestamp'} for counter updates`);
+  if (condition) refuse('Conditional updates are not supported on counter tables');
+}
+
+function compileTimestamp(term: Term | undefined, scope: Scope): Evaluate<CellTime | undefined> {
+  const evaluate = compileOptional(term, { name: '[timestamp]', type: TYPES.bigint }, scope);
+  return (request) => {
+    const value = evaluate(request);
+    if (value === null || value === '') refuse('Invalid null value of timestamp');
+    return value === undefined ? undefined : cellTimeOf(value as number | string);
+  };
+}
+
+function compileExpiry(term: Term | undefined, scope: Scope): Evaluate<number> {
+  const evaluate = compileOptional(term, { name: '[ttl]', type: TYPES.int }, scope);
+  return (request) => {
+    const value = evaluate(request);
+    const ttl = value === undefined ? scope.table.defaultTtl : Number(value);
+    if (ttl < 0) refuse(`A TTL must be greater or equal to 0, but was ${ttl}`);
+    if (ttl > TTL_MAX) refuse(`ttl is too large. requested (${ttl}) maximum (${TTL_MAX})`);
+    return ttl === 0 ? 0 : request.nowSeconds + ttl;
+  };
+}
+
+function compileTest(relation: Relation, scope: Scope): Restriction {
+  const test = compileRestriction(relation, scope);
+  const key = test.columns.find(({ isKey }) => isKey);
+  return key ? refuse(`PRIMARY KEY column '${key.name}' cannot have IF conditions`) : test;
+}
+
+function bindCondition(
+  table: Table,
+  tests: 'exists' | 'not exists' | Restriction[],
+  request: Request,
+): Condition {
+  if (typeof tests === 'string')
+    return {
+      columns: table.columns,
+      holds: (writer, id) => (writer.live(id) !== undefined) === (tests === 'exists'),
+    };
+  const predicates = tests.map((test) => predicateOf(test, test.operands(request), request));
+  return {
+    columns: tests.flatMap(({ columns }) => columns),
+    holds: (writer, id) => predicates.every((holds) => holds(writer.row(id))),
+  };
+}
+
+/** Rewrites the key columns of an INSERT as relations. */
+function withKeyInWhere(statement: Modification, table: Table): Modification {
+  if (statement.kind !== 'insert') return statement;
+  const keys = statement.assignments.filter(
+    ({ target }) => target.kind === 'column' && table.column(target.name).isKey,
+  );
+  return {
+    ...statement,
+    where: keys.map(({ target, value }) => ({ left: target, operator: '=', right: value })),
+    assignments: statement.assignments.filter((assignment) => !keys.includes(assignment)),
+  };
+}
+
+function checkKeyRestrictions(
+  table: Table,
+  where: Where,
+  { condition }: Modification,
+): readonly Restriction[] {
+  if (where.tokens.length > 0)
+    refuse('The token function cannot be used in WHERE clauses for UPDATE and DELETE statements');
+  const restricted = where.all.flatMap(({ columns }) => columns);
+  const missing = table.partitionKey.filter((column) => !restricted.includes(column));
+  if (missing.length > 0) refuse(`Some partition key parts are missing: ${namesOf(missing)}`);
+  const others = restricted.filter(({ isKey }) => !isKey);
+  if (others.length > 0) refuse(`Non PRIMARY KEY columns found in where clause: ${namesOf(others)}`);
+  if (condition && where.all.some(({ operator }) => operator === 'in'))
+    refuse('IN on the primary key is not supported with conditional updates');
+  return where.partition ?? refuse('Only EQ and IN relation are supported on the partition key');
+}
+
+/** What a statement changes in each partition. */
+function targetOf(
+  { kind, condition }: Modification,
+  where: Where,
+  written: Column[],
+  tested: Column[],
+): 'rows' | 'statics' | 'slices' {
+  const restricted = where.all
+    .flatMap(({ columns }) => columns)
+    .filter((column) => column.kind === 'clustering');
+  if (written.length > 0 && [...written, ...tested].every(isStatic)) {
+    if (restricted.length === 0) return 'statics';
+    if (kind !== 'insert')
+      refuse('Invalid restrictions on clustering columns since the statement modifies only static columns');
+  }
+  if (where.open.length === 0) return 'rows';
+  if (kind !== 'delete') {
+    const missing = where.open.filter((column) => !restricted.includes(column));
+    refuse(
+      missing.length > 0
+        ? `Some clustering keys are missing: ${namesOf(missing)}`
+        : 'Slice restrictions are not supported on the clustering columns in UPDATE statements',
+    );
+  }
+  checkClusteringOrder(where);
+  if (written.length > 0) refuse('Range deletions are not supported for specific columns');
+  if (condition === 'exists' || !tested.every(isStatic))
+    refuse('DELETE statements must restrict all PRIMARY KEY columns with equality relations to use IF');
+  return 'slices';
+}
+
+function compileKeyed(
+  statement: Modification,
+  tests: Restriction[],
+  bind: Bind,
+  scope: Scope,
+): CompiledModification {
+  const writes = compileAssignments(statement.assignments, scope);
+  const where = compileWhere(statement.where, scope);
+  const partitionKey = checkKeyRestrictions(scope.table, where, statement);
+  const target = targetOf(
+    statement,
+    where,
+    writes.map(({ column }) => column),
+    tests.flatMap(({ columns }) => columns),
+  );
+  const mutations = (request: Request) => {
+    const bound = bind(request, writes);
+    const partitions = combinationsOf(partitionKey, request);
+    const prefixes = combinationsOf(where.prefix, request);
+    checkKeyCount(partitions.length * prefixes.length);
+    if (target === 'slices')
+      return partitions.map((partition) => rangeDeletion(bound, partition, prefixes, where));
+    if (target === 'statics') return partitions.map((partition) => rowMutation(bound, partition, undefined));
+    return partitions.flatMap((partition) =>
+      prefixes.map((clustering) => rowMutation(bound, partition, clustering)),
+    );
+  };
+  return { routing: routingMarkers(where), mutations };
+}
+
+function compileJsonInsert(
+  { text, keepsOmitted }: NonNullable<Modification['json']>,
+  bind: Bind,
+  scope: Scope,
+): CompiledModification {
+  const { columns, partitionKey, clustering } = scope.table;
+  const evaluate = compileValue(text, { name: '[json]', type: TYPES.text }, scope);
+  const names = columns.map(({ name }) => name);
+  const mutations = (request: Request) => {
+    const members = namedMembers(parseJson(String(evaluate(request))), names);
+    const valueIn = (column: Column) => fromJson(column.type, members[columns.indexOf(column)]);
+    const keyPart = (column: Column) =>
+      valueIn(column) ?? refuse(`Invalid null value in condition for column ${column.name}`);
+    const writes = columns
+      .filter(({ isKey }, index) => !isKey && !(keepsOmitted && members[index] === undefined))
+      .map((column) => ({ column, value: () => valueIn(column), apply: setterOf(column) }));
+    return [rowMutation(bind(request, writes), partitionKey.map(keyPart), clustering.map(keyPart))];
+  };
+  return { routing: [], mutations };
+}
+
+function rowMutation(
+  { kind, table, request, writes, timestamp, expiry, condition }: Bound,
+  partition: Json[],
+  clustering: Json[] | undefined,
+): Mutation {
+  const key = itemKeyOf(table, partition, clustering);
+  // Evaluated now, so that a bad value refuses a whole batch before any of it is written.
+  const values = writes.map(({ value }) => value(request));
+  const apply: Mutation['apply'] = (writer, time) => {
+    const edit = { request, writer, row: writer.edit(key), time, expiry };
+    if (kind === 'insert' && key.id !== STATIC_ID) putCell(edit.row, ROW_MARKER, cellOf(edit, true));
+    if (kind === 'delete' && writes.length === 0) deleteCells(edit.row, time);
+    for (const [index, write] of writes.entries()) {
+      const value = values[index];
+      if (value === undefined) continue;
+      write.apply(
+        isStatic(write.column) ? { ...edit, row: writer.edit(itemKeyOf(table, partition)) } : edit,
+        value,
+      );
+    }
+  };
+  return { table, key, timestamp, condition, apply };
+}
+
+function rangeDeletion(
+  { table, request, timestamp, condition }: Bound,
+  partition: Json[],
+  prefixes: Json[][],
+  { prefix, bounds }: Where,
+): Mutation {
+  const key = itemKeyOf(table, partition);
+  const deletedSlices = slicesOf(table, prefixes, bounds, request);
+  const apply: Mutation['apply'] = (writer, time) => {
+    const row = writer.edit(key);
+    if (prefix.length === 0 && bounds.length === 0) deleteCells(row, time);
+    for (const { from, to } of deletedSlices) deleteRange(row, { from, to, time });
+  };
+  return { table, key, timestamp, condition, deletedSlices, apply };
+}

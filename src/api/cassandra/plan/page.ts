@@ -1,0 +1,148 @@
+/** Builds one page of a SELECT from rows in order: groups, limits and the paging state. */
+import type { Json } from '../../../base/index.ts';
+import { CqlError, refuse } from '../errors.ts';
+import type { Request, Rows } from '../request.ts';
+import type { Row } from '../rows/row.ts';
+import type { Verdict } from '../rows/row-reader.ts';
+import type { Accumulator } from './aggregates.ts';
+import type { Selection } from './selection.ts';
+
+/** The last row read, and how many results were returned in all and from its partition. Valid in any region. */
+interface Position {
+  _pk: string;
+  id: string;
+  total: number;
+  inPartition: number;
+}
+
+export interface PageRules {
+  readonly selection: Selection;
+  readonly limit: number;
+  readonly partitionLimit: number;
+  /** With GROUP BY, gives the same text for the rows of a group. */
+  readonly groupKey: ((row: Row) => string) | undefined;
+}
+
+const PAGE_BYTES = 16 << 20;
+const UNPAGED_BYTES_MAX = 128 << 20;
+const NO_ROW: Row = { item: { id: '', _pk: '' } };
+
+function parsePosition(state: Buffer): Position {
+  const [, total, inPartition, id = '', _pk] =
+    /^(\d{1,15}) (\d{1,15}) (\w+) (.+)$/s.exec(state.toString()) ?? [];
+  if (_pk === undefined) throw new CqlError('protocol', 'Invalid value for the paging state');
+  return { _pk, id, total: Number(total), inPartition: Number(inPartition) };
+}
+
+/** An estimate of the memory that a value takes. */
+function sizeOf(value: Json): number {
+  if (typeof value === 'string') return 16 + value.length;
+  if (typeof value !== 'object' || value === null) return 8;
+  let size = 32;
+  for (const part of Array.isArray(value) ? value : Object.values(value)) size += sizeOf(part);
+  return size;
+}
+
+function checkUnpagedSize(bytes: number): void {
+  if (bytes > UNPAGED_BYTES_MAX) refuse('The result exceeds 128 MiB: use paging or a LIMIT');
+}
+
+export class Page {
+  /** Where the previous page ended. */
+  readonly after: Position | undefined;
+  readonly #request: Request;
+  readonly #rules: PageRules;
+  readonly #size: number;
+  readonly #position: Position;
+  /** Aggregates without GROUP BY: all rows make one result, and PER PARTITION LIMIT counts rows. */
+  readonly #isOneGroup: boolean;
+  readonly #rows: Json[][] = [];
+  #group: { key: string; first: Row; accumulators: Accumulator[] } | undefined;
+  #bytes = 0;
+  #hasMore = false;
+
+  constructor(request: Request, rules: PageRules) {
+    const { pagingState, pageSize = Number.POSITIVE_INFINITY } = request.options;
+    this.after = pagingState && parsePosition(pagingState);
+    this.#request = request;
+    this.#rules = rules;
+    this.#size = pageSize;
+    this.#position = { _pk: '', id: '', total: 0, inPartition: 0, ...this.after };
+    this.#isOneGroup = rules.groupKey === undefined && rules.selection.aggregates.length > 0;
+  }
+
+  /** How many rows to fetch at first. One more than the page holds shows whether another page follows. */
+  get expected(): number {
+    const { limit, partitionLimit } = this.#rules;
+    return Math.max(1, Math.min(this.#size + 1, limit - this.#position.total, partitionLimit));
+  }
+
+  add(row: Row): Verdict {
+    const position = this.#position;
+    const { limit, partitionLimit, groupKey } = this.#rules;
+    const key = this.#isOneGroup ? '' : groupKey?.(row);
+    const startsResult = key === undefined || key !== this.#group?.key;
+    const counts = startsResult || this.#isOneGroup;
+    const inPartition = (row.item._pk === position._pk ? position.inPartition : 0) + Number(counts);
+    if (inPartition > partitionLimit) return 'next partition';
+    if (startsResult && !this.#startResult()) return 'stop';
+    position._pk = row.item._pk;
+    position.id = row.item.id;
+    position.inPartition = inPartition;
+    if (key !== undefined) {
+      this.#accumulate(key, row);
+      return 'next row';
+    }
+    this.#emit(row);
+    if (position.total >= limit) return 'stop';
+    return inPartition === partitionLimit ? 'next partition' : 'next row';
+  }
+
+  /** Returns false if the page has no room for another result. */
+  #startResult(): boolean {
+    this.#closeGroup();
+    if (this.#position.total >= this.#rules.limit) return false;
+    this.#hasMore =
+      this.#rows.length >= this.#size || (this.#bytes > PAGE_BYTES && Number.isFinite(this.#size));
+    if (!this.#hasMore) this.#position.total++;
+    return !this.#hasMore;
+  }
+
+  #openGroup(key: string, first: Row): Accumulator[] {
+    this.#group ??= {
+      key,
+      first,
+      accumulators: this.#rules.selection.aggregates.map(({ start }) => start()),
+    };
+    return this.#group.accumulators;
+  }
+
+  #accumulate(key: string, row: Row): void {
+    const accumulators = this.#openGroup(key, row);
+    for (const [index, { argument }] of this.#rules.selection.aggregates.entries()) {
+      const value = argument(this.#request, row);
+      if (value !== null) accumulators[index]?.add(value);
+    }
+  }
+
+  #closeGroup(): void {
+    if (this.#group === undefined) return;
+    this.#emit({ ...this.#group.first, aggregates: this.#group.accumulators.map((each) => each.result()) });
+    this.#group = undefined;
+  }
+
+  #emit(row: Row): void {
+    const values = this.#rules.selection.project(this.#request, row);
+    this.#rows.push(values);
+    this.#bytes += sizeOf(values);
+    checkUnpagedSize(this.#bytes);
+  }
+
+  finish(): Rows {
+    if (this.#isOneGroup) this.#openGroup('', NO_ROW);
+    this.#closeGroup();
+    const { total, inPartition, id, _pk } = this.#position;
+    const pagingState = this.#hasMore ? Buffer.from(`${total} ${inPartition} ${id} ${_pk}`) : undefined;
+    return { kind: 'rows', columns: this.#rules.selection.specs, rows: this.#rows, pagingState };
+  }
+}

@@ -1,0 +1,124 @@
+/** Compiles a statement against the schema. */
+import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
+import { refuse } from '../errors.ts';
+import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts';
+import { commitMutations, type Mutation, truncate } from '../rows/mutations.ts';
+import { type Catalog, checkModifiable } from '../schema/catalog.ts';
+import { define } from '../schema/define.ts';
+import { describe } from '../schema/describe.ts';
+import { TYPES } from '../types/cql-type.ts';
+import { compileModification } from './modification.ts';
+import { compileSelect } from './select.ts';
+
+export interface Plan {
+  readonly variables: readonly ColumnSpec[];
+  /** The variables that make up the partition key. */
+  readonly routing?: readonly number[];
+  /** The result columns, if they are known beforehand. */
+  readonly columns?: readonly ColumnSpec[];
+  readonly isRead?: boolean;
+  /** Present if the statement can be part of a batch. */
+  readonly mutations?: (request: Request) => Mutation[];
+  run(request: Request): Promise<Result>;
+}
+
+/** `keyspace` applies to names that have none. */
+export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace: string | undefined): Plan {
+  const variables: ColumnSpec[] = [];
+  switch (statement.kind) {
+    case 'select':
+      return {
+        variables,
+        isRead: true,
+        ...compileSelect(statement, { table: catalog.table(statement.table, keyspace), variables }),
+      };
+    case 'insert':
+    case 'update':
+    case 'delete': {
+      const { routing, mutations } = compileModification(statement, {
+        table: catalog.table(statement.table, keyspace),
+        variables,
+      });
+      return {
+        variables,
+        routing,
+        mutations,
+        run: (request) => commitMutations(request, mutations(request), false),
+      };
+    }
+    case 'batch':
+      return compileBatch(statement, catalog, keyspace);
+    case 'truncate': {
+      const table = catalog.table(statement.table, keyspace);
+      checkModifiable(table.keyspace.name);
+      return { variables, run: (request) => truncate(request, table) };
+    }
+    case 'use': {
+      const { name } = catalog.keyspace(statement.keyspace);
+      const run: Plan['run'] = async ({ session }) => {
+        session.keyspace = name;
+        return { kind: 'keyspace', name };
+      };
+      return { variables, isRead: true, run };
+    }
+    case 'describe': {
+      const { names, rows } = describe(catalog, statement, keyspace);
+      const columns = names.map((name) => ({ name, type: TYPES.text }));
+      return { variables, isRead: true, columns, run: async () => ({ kind: 'rows', columns, rows }) };
+    }
+    default: {
+      const run: Plan['run'] = async ({ node }) => {
+        const change = await define(node.context.engine, statement, keyspace);
+        return change ? { kind: 'schema', change } : VOID;
+      };
+      return { variables, run };
+    }
+  }
+}
+
+function compileBatch(
+  { type, using, statements }: Batch,
+  catalog: Catalog,
+  keyspace: string | undefined,
+): Plan {
+  if (using.ttl) refuse('Global TTL on the BATCH statement is not supported.');
+  const variables: ColumnSpec[] = [];
+  const parts = statements.map((statement) => {
+    if (using.timestamp && statement.using.timestamp)
+      refuse('Timestamp must be set either on BATCH or individual statements');
+    const table = catalog.table(statement.table, keyspace);
+    return compileModification(
+      { ...statement, using: { ...statement.using, ...using } },
+      { table, variables },
+    );
+  });
+  return {
+    variables,
+    run: (request) =>
+      runBatch(
+        request,
+        type,
+        parts.map((part) => () => part.mutations(request)),
+      ),
+  };
+}
+
+const BATCH_ROWS_MAX = 65_535;
+
+/** Binds all statements, then commits them. */
+export function runBatch(
+  request: Request,
+  type: BatchType,
+  statements: readonly (() => Mutation[])[],
+): Promise<Result> {
+  const mutations: Mutation[] = [];
+  for (const bind of statements)
+    if (mutations.push(...bind()) > BATCH_ROWS_MAX)
+      refuse(`Batch too large: it may change ${BATCH_ROWS_MAX} rows`);
+  const hasCounters = mutations.some(({ table }) => table.hasCounters);
+  const hasOthers = mutations.some(({ table }) => !table.hasCounters);
+  if (type === 'counter' && hasOthers) refuse('Cannot include non-counter statement in a counter batch');
+  if (type === 'logged' && hasCounters) refuse('Cannot include a counter statement in a logged batch');
+  if (hasCounters && hasOthers) refuse('Counter and non-counter mutations cannot exist in the same batch');
+  return commitMutations(request, mutations, true);
+}

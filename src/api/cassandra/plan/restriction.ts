@@ -1,0 +1,127 @@
+/** One relation of a WHERE or IF clause. */
+import type { Json } from '../../../base/index.ts';
+import type { Operator, Relation, Term } from '../cql/syntax.ts';
+import { refuse } from '../errors.ts';
+import type { ColumnSpec, Request } from '../request.ts';
+import { columnValue, type Row } from '../rows/row.ts';
+import { type Column, namesOf } from '../schema/table.ts';
+import { type CqlType, hasDuration, isCollection, partOf } from '../types/cql-type.ts';
+import { compareValues, type Entry, sortKey } from '../types/values.ts';
+import { compileTerm, compileValue, type Evaluate, type Expression, type Scope } from './terms.ts';
+
+export interface Restriction {
+  /** What the left side is: `call` stands for `token()`. */
+  readonly form: Term['kind'];
+  readonly columns: readonly [Column, ...Column[]];
+  readonly operator: Operator;
+  readonly left: Expression;
+  /** The type of the right side or, for IN, of its elements. */
+  readonly operandType: CqlType;
+  /** The one value of the right side, or all values of an IN. */
+  readonly operands: Evaluate<Json[]>;
+  /** The index of the bind marker that is the whole right side. */
+  readonly marker: number | undefined;
+}
+
+export const isEquality = ({ operator }: Restriction): boolean => operator === '=' || operator === 'in';
+export const isLowerBound = ({ operator }: Restriction): boolean => operator[0] === '>';
+export const isBound = ({ operator }: Restriction): boolean => operator[0] === '>' || operator[0] === '<';
+
+function columnsOf(left: Term, { table }: Scope): Restriction['columns'] {
+  const named = (term?: Term) =>
+    term?.kind === 'column' ? table.column(term.name) : refuse('A relation must start with a column');
+  if (left.kind === 'tuple' || (left.kind === 'call' && left.name === 'token'))
+    return [named(left.items[0]), ...left.items.slice(1).map(named)];
+  return [named(left.kind === 'element' || left.kind === 'field' ? left.of : left)];
+}
+
+function receiverOf(
+  { left, operator }: Relation,
+  columns: Restriction['columns'],
+  type: CqlType,
+): ColumnSpec {
+  const [{ name }] = columns;
+  if (operator === 'contains key')
+    return type.kind === 'map'
+      ? { name: `key(${name})`, type: partOf(type, 0) }
+      : refuse(`Cannot use CONTAINS KEY on non-map column ${name}`);
+  if (operator === 'contains')
+    return isCollection(type)
+      ? { name: `value(${name})`, type: partOf(type, -1) }
+      : refuse(`Cannot use CONTAINS on non-collection column ${name}`);
+  if (left.kind === 'call') return { name: 'partition key token', type };
+  if (left.kind === 'tuple') return { name: `(${columns.map((column) => column.name).join()})`, type };
+  return { name: left.kind === 'element' ? `value(${name})` : name, type };
+}
+
+export function compileRestriction(relation: Relation, scope: Scope): Restriction {
+  const {
+    operator,
+    right,
+    left: { kind: form },
+  } = relation;
+  const columns = columnsOf(relation.left, scope);
+  const left: Expression =
+    form === 'tuple'
+      ? {
+          type: { kind: 'tuple', parts: columns.map(({ type }) => type) },
+          evaluate: (_, row) => columns.map((column) => columnValue(row, column)),
+        }
+      : compileTerm(relation.left, { ...scope, columns: new Set() });
+  const receiver = receiverOf(relation, columns, left.type);
+  let operands: Evaluate<Json[]>;
+  if (operator === 'in' && right.kind !== 'list') {
+    const list = compileValue(
+      right,
+      { name: `in(${receiver.name})`, type: { kind: 'list', parts: [receiver.type] } },
+      scope,
+    );
+    operands = (request) =>
+      (list(request) as Json[] | null) ?? refuse(`Invalid null value for column ${namesOf(columns)}`);
+  } else {
+    const terms = operator === 'in' && right.kind === 'list' ? right.items : [right];
+    const values = terms.map((term) => compileValue(term, receiver, scope));
+    operands = (request) => values.map((value) => value(request));
+  }
+  const marker = right.kind === 'marker' ? right.index : undefined;
+  const restriction = { form, columns, operator, left, operandType: receiver.type, operands, marker };
+  if (isBound(restriction) && hasDuration(left.type))
+    refuse('Slice restrictions are not supported on duration columns');
+  return restriction;
+}
+
+/** The operands in a WHERE clause, where null is an error. */
+export function requiredOperands({ operands, form, columns }: Restriction, request: Request): Json[] {
+  const values = operands(request);
+  if (values.some((value) => value === null || (form === 'tuple' && (value as Json[]).includes(null))))
+    refuse(`Invalid null value in condition for column ${namesOf(columns)}`);
+  return values;
+}
+
+export function predicateOf(
+  restriction: Restriction,
+  operands: Json[],
+  request: Request,
+): (row: Row | undefined) => boolean {
+  const { operator, left, operandType: type } = restriction;
+  if (isBound(restriction)) {
+    const bound = operands[0] ?? refuse(`Invalid comparison with null for operator "${operator}"`);
+    return (row) => {
+      const value = left.evaluate(request, row);
+      if (value === null) return false;
+      const order = compareValues(type, value, bound);
+      return order === 0 ? operator.endsWith('=') : order > 0 === isLowerBound(restriction);
+    };
+  }
+  // An empty collection that is not frozen is the same as null.
+  const isEmpty = (value: Json) => type.isMultiCell && (value as Json[] | null)?.length === 0;
+  const keys = new Set(operands.map((value) => sortKey(type, isEmpty(value) ? null : value)));
+  const matches = (value: Json) => keys.has(sortKey(type, value));
+  if (!operator.startsWith('contains'))
+    return (row) => matches(left.evaluate(request, row)) !== (operator === '!=');
+  const side = operator === 'contains' ? 'value' : 'key';
+  return (row) =>
+    ((left.evaluate(request, row) ?? []) as Json[]).some((element) =>
+      matches(left.type.kind === 'map' ? (element as Entry)[side] : element),
+    );
+}

@@ -1,0 +1,156 @@
+/** Compiles SELECT. */
+import type { Select, Term } from '../cql/syntax.ts';
+import { refuse } from '../errors.ts';
+import type { Request, Rows } from '../request.ts';
+import { rowIdOf } from '../rows/keys.ts';
+import { columnValue, type Row } from '../rows/row.ts';
+import { RowReader } from '../rows/row-reader.ts';
+import type { Column, Table } from '../schema/table.ts';
+import { TYPES } from '../types/cql-type.ts';
+import { compareText } from '../types/values.ts';
+import { type BoundAccess, compileAccess } from './access.ts';
+import { Page, type PageRules } from './page.ts';
+import { compileSelection, type Selection } from './selection.ts';
+import { compileOptional, type Evaluate, type Scope } from './terms.ts';
+import { compileWhere, routingMarkers, type Where } from './where.ts';
+
+export function compileSelect(select: Select, scope: Scope) {
+  const { table } = scope;
+  const selection = compileSelection(select, scope);
+  const where = compileWhere(select.where, scope);
+  if (select.isDistinct) checkDistinct(table, select, selection, where);
+  const bindAccess = compileAccess(table, where, select.allowsFiltering);
+  const isReversed = checkOrder(table, select, where);
+  const groupKey = compileGroupKey(table, select, where);
+  const limit = compileLimit(select.limit, '[limit]', scope);
+  const partitionLimit = select.isDistinct
+    ? () => 1
+    : compileLimit(select.partitionLimit, '[per_partition_limit]', scope);
+  const read = async (request: Request, access: BoundAccess, rules: PageRules): Promise<Rows> => {
+    const page = new Page(request, rules);
+    const visit = (row: Row) => (access.matches(row) ? page.add(row) : 'next row');
+    await new RowReader(table, request, access, {
+      isReversed,
+      expected: page.expected,
+      after: page.after,
+      visit,
+    }).read();
+    return page.finish();
+  };
+  const run = (request: Request): Promise<Rows> => {
+    const access = bindAccess(request);
+    const rules = { selection, groupKey, limit: limit(request), partitionLimit: partitionLimit(request) };
+    const isMerged =
+      select.orderBy.length > 0 &&
+      (access.partitions?.length ?? 0) > 1 &&
+      (groupKey || selection.aggregates.length === 0);
+    if (!isMerged) return read(request, access, rules);
+    if (rules.limit > (request.options.pageSize ?? rules.limit))
+      refuse(
+        'Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either ' +
+          'remove the ORDER BY or the IN and sort client side, or disable paging for this query',
+      );
+    return mergePartitions(request, rules, isReversed, (unpaged, each) => read(unpaged, access, each));
+  };
+  return { columns: selection.specs, routing: routingMarkers(where), run };
+}
+
+/** Reads up to the limit from each partition, with the row's id as an extra column, and sorts by that. */
+async function mergePartitions(
+  request: Request,
+  rules: PageRules,
+  isReversed: boolean,
+  read: (request: Request, rules: PageRules) => Promise<Rows>,
+): Promise<Rows> {
+  const { selection, limit, partitionLimit } = rules;
+  const unpaged = { ...request, options: { ...request.options, pageSize: undefined } };
+  const result = await read(unpaged, {
+    ...rules,
+    selection: {
+      ...selection,
+      project: (_, row) => [row?.item.id ?? '', ...selection.project(request, row)],
+    },
+    limit: Number.POSITIVE_INFINITY,
+    partitionLimit: Math.min(limit, partitionLimit),
+  });
+  request.charge = unpaged.charge;
+  const sorted = result.rows.toSorted(
+    ([a], [b]) => (isReversed ? -1 : 1) * compareText(a as string, b as string),
+  );
+  return { ...result, rows: sorted.slice(0, limit).map((row) => row.slice(1)) };
+}
+
+function compileLimit(term: Term | undefined, name: string, scope: Scope): Evaluate<number> {
+  const evaluate = compileOptional(term, { name, type: TYPES.int }, scope);
+  return (request) => {
+    const limit = evaluate(request);
+    if (limit === undefined) return Number.POSITIVE_INFINITY;
+    if (limit === null) refuse('Invalid null value of limit');
+    return Number(limit) > 0 ? Number(limit) : refuse('LIMIT must be strictly positive');
+  };
+}
+
+function checkDistinct(table: Table, select: Select, { columns }: Selection, where: Where): void {
+  const isPerRow = ({ kind }: Column) => kind === 'clustering' || kind === 'regular';
+  const perRow = columns.find(isPerRow);
+  if (perRow)
+    refuse(
+      `SELECT DISTINCT queries must only request partition key columns and/or static columns (not ${perRow.name})`,
+    );
+  if (where.all.some((restriction) => restriction.columns.some(isPerRow)))
+    refuse(
+      'SELECT DISTINCT with WHERE clause only supports restriction by partition key and/or static columns.',
+    );
+  const missing = table.partitionKey.find((column) => !columns.includes(column));
+  if (missing && !where.partition)
+    refuse(`SELECT DISTINCT queries must request all the partition key columns (missing ${missing.name})`);
+  if (select.partitionLimit) refuse('PER PARTITION LIMIT is not allowed with SELECT DISTINCT queries');
+  if (select.groupBy.some((name) => isPerRow(table.column(name))))
+    refuse('Grouping on clustering columns is not allowed for SELECT DISTINCT queries');
+}
+
+/** Whether `columns` follow the order of `key` and skip only columns that are restricted by `=`. */
+function followsKey(columns: readonly Column[], key: readonly Column[], { all }: Where): boolean {
+  const isFixed = (column: Column) =>
+    all.some((each) => each.operator === '=' && each.columns.includes(column));
+  const expected = key.filter((column) => columns.includes(column) || !isFixed(column));
+  return columns.every((column, index) => column === expected[index]);
+}
+
+/** Returns whether the rows come in the reverse of the clustering order. */
+function checkOrder(table: Table, { orderBy }: Select, where: Where): boolean {
+  if (orderBy.length === 0) return false;
+  if (!where.partition)
+    refuse('ORDER BY is only supported when the partition key is restricted by an EQ or an IN.');
+  const columns = orderBy.map(({ name }) => table.column(name));
+  const other = columns.find(({ kind }) => kind !== 'clustering');
+  if (other)
+    refuse(
+      `Order by is currently only supported on the clustered columns of the PRIMARY KEY, got ${other.name}`,
+    );
+  if (!followsKey(columns, table.clustering, where))
+    refuse('Order by currently only support the ordering of columns following their declared order');
+  const reversals = new Set(
+    orderBy.map(({ name, isDescending }) => isDescending !== (table.column(name).isDescending ?? false)),
+  );
+  return reversals.size > 1 ? refuse('Unsupported order by relation') : reversals.has(true);
+}
+
+function compileGroupKey(table: Table, { groupBy }: Select, where: Where): PageRules['groupKey'] {
+  const columns = groupBy.map((name) => table.column(name));
+  const last = columns.at(-1);
+  if (last === undefined) return undefined;
+  const other = columns.find(({ isKey }) => !isKey);
+  if (other)
+    refuse(`Group by is currently only supported on the columns of the PRIMARY KEY, got ${other.name}`);
+  if (!followsKey(columns, table.primaryKey, where))
+    refuse('Group by currently only support groups of columns following their declared order');
+  if (table.primaryKey.indexOf(last) < table.partitionKey.length - 1)
+    refuse('Group by is not supported on only a part of the partition key');
+  const prefix = table.clustering.slice(0, table.clustering.indexOf(last) + 1);
+  return (row) =>
+    `${rowIdOf(
+      table,
+      prefix.map((column) => columnValue(row, column)),
+    )} ${row.item._pk}`;
+}

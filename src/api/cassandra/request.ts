@@ -1,0 +1,83 @@
+/** What a statement runs with, and what it gives. */
+import type { Json } from '../../base/index.ts';
+import type { CellTime } from '../../resource/index.ts';
+import type { ApiContext } from '../protocol/index.ts';
+import type { Catalog, SchemaChange } from './schema/catalog.ts';
+import type { Table } from './schema/table.ts';
+import type { CqlType } from './types/cql-type.ts';
+
+/** By protocol code. */
+export const CONSISTENCY_LEVELS = [
+  'ANY',
+  'ONE',
+  'TWO',
+  'THREE',
+  'QUORUM',
+  'ALL',
+  'LOCAL_QUORUM',
+  'EACH_QUORUM',
+  'SERIAL',
+  'LOCAL_SERIAL',
+  'LOCAL_ONE',
+] as const;
+
+/** One region's API instance. */
+export interface Node {
+  readonly context: ApiContext;
+  readonly catalog: Catalog;
+  /** Unix microseconds, strictly increasing. */
+  tick(): number;
+}
+
+/** The state of a connection. */
+export interface Session {
+  /** The address that the client connected to. */
+  readonly host: string;
+  readonly port: number;
+  /** The port follows the first region. */
+  readonly isGlobal: boolean;
+  keyspace: string | undefined;
+  isReadOnly: boolean;
+  isClosed: boolean;
+}
+
+export interface QueryOptions {
+  /** Undefined for the account's level. */
+  readonly consistency?: (typeof CONSISTENCY_LEVELS)[number];
+  readonly pageSize?: number | undefined;
+  readonly pagingState?: Buffer | undefined;
+  readonly timestamp?: CellTime | undefined;
+}
+
+export interface Request {
+  readonly node: Node;
+  readonly session: Session;
+  readonly options: QueryOptions;
+  /** By bind marker; undefined where unset. */
+  readonly values: readonly (Json | undefined)[];
+  readonly nowSeconds: number;
+  /** The request units spent so far. */
+  charge: number;
+}
+
+/** A result column or a bind marker. */
+export interface ColumnSpec {
+  readonly name: string;
+  readonly type: CqlType;
+  readonly table?: Table;
+}
+
+export interface Rows {
+  readonly kind: 'rows';
+  readonly columns: readonly ColumnSpec[];
+  readonly rows: readonly (readonly Json[])[];
+  readonly pagingState?: Buffer | undefined;
+}
+
+export type Result =
+  | Rows
+  | { readonly kind: 'void' }
+  | { readonly kind: 'keyspace'; readonly name: string }
+  | { readonly kind: 'schema'; readonly change: SchemaChange };
+
+export const VOID: Result = { kind: 'void' };

@@ -1,0 +1,71 @@
+/** How primary keys become partition keys, item ids and tokens. */
+import type { Json, JsonObject } from '../../../base/index.ts';
+import { effectivePartitionKey, type PartitionKeyDefinition } from '../../../resource/index.ts';
+import { refuse } from '../errors.ts';
+import type { Column, Table } from '../schema/table.ts';
+import { invertKey } from '../types/scalar.ts';
+import { sortKey } from '../types/values.ts';
+
+/** The item with a partition's static columns and range tombstones. It sorts before all rows. */
+export const STATIC_ID = 'partition';
+const ROW_PREFIX = 'r';
+const HASHED: PartitionKeyDefinition = { paths: ['/_pk'], kind: 'Hash', version: 2 };
+const TOKEN_BIAS = 2n ** 63n;
+/** An effective partition key has 126 bits, of which a token is the first 64. */
+const TOKEN_SHIFT = 62n;
+
+/** Item ids from `from` (inclusive) to `to` (exclusive). */
+export interface Slice {
+  readonly from: string;
+  readonly to: string;
+  /** `from` is a whole clustering key, the only one in the slice. */
+  readonly isPoint?: boolean;
+}
+
+/** The least id after all that start with `prefix`: ids go on in hex digits only. */
+export const afterPrefix = (prefix: string): string => `${prefix}g`;
+
+export function partitionKeyOf({ partitionKey }: Table, values: readonly Json[]): string {
+  if (values.length > 1)
+    return JSON.stringify(partitionKey.map((column, index) => keyPart(column, values[index] as Json)));
+  const column = partitionKey[0] as Column;
+  const text = String(keyPart(column, values[0] as Json));
+  return text === (column.type.kind === 'blob' ? '0x' : '') ? refuse('Key may not be empty') : text;
+}
+
+const keyPart = ({ type }: Column, value: Json) => (type.scalar ? value : sortKey(type, value));
+
+/** The id of a row or, for fewer values, the common prefix of ids. */
+export function rowIdOf({ clustering }: Table, values: readonly Json[]): string {
+  let id = ROW_PREFIX;
+  for (const [index, value] of values.entries()) {
+    const { type, isDescending } = clustering[index] as Column;
+    id += isDescending ? invertKey(sortKey(type, value)) : sortKey(type, value);
+  }
+  return id;
+}
+
+/** The leading properties of an item. */
+export type ItemKey = JsonObject & { readonly id: string; readonly _pk: string };
+
+/** The key of a row or, without clustering values, of the static item. */
+export function itemKeyOf(table: Table, partition: readonly Json[], clustering?: readonly Json[]): ItemKey {
+  const key: ItemKey = {
+    id: clustering ? rowIdOf(table, clustering) : STATIC_ID,
+    _pk: partitionKeyOf(table, partition),
+  };
+  for (const [index, value] of [...partition, ...(clustering ?? [])].entries())
+    key[(table.primaryKey[index] as Column).property] = value;
+  return key;
+}
+
+export const hashOf = (partitionKey: string): string => effectivePartitionKey(HASHED, [partitionKey]);
+
+export function tokenOf(partitionKey: string): bigint {
+  return (BigInt(`0x${hashOf(partitionKey)}`) >> TOKEN_SHIFT) - TOKEN_BIAS;
+}
+
+/** The least hash that has this token. */
+export function hashOfToken(token: bigint): string {
+  return ((token + TOKEN_BIAS) << TOKEN_SHIFT).toString(16).toUpperCase().padStart(32, '0');
+}

@@ -1,0 +1,101 @@
+import type { ItemTransaction } from '../../../engine/index.ts';
+import {
+  type CellRow,
+  type CellTime,
+  cellTimeOf,
+  decodeRow,
+  deleteCells,
+  emptyRow,
+  encodeRow,
+  GRACE_SECONDS,
+  jsonInteger,
+  purgeCells,
+  retentionOf,
+  setsOf,
+} from '../../../resource/index.ts';
+import type { Table } from '../schema/table.ts';
+import { type ItemKey, STATIC_ID } from './keys.ts';
+import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
+
+/** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
+export class PartitionWriter {
+  readonly #table: Table;
+  readonly #transaction: ItemTransaction;
+  readonly #nowSeconds: number;
+  readonly #stored = new Map<string, ItemKey | undefined>();
+  readonly #edited = new Map<string, CellRow>();
+
+  constructor(table: Table, transaction: ItemTransaction, nowSeconds: number) {
+    this.#table = table;
+    this.#transaction = transaction;
+    this.#nowSeconds = nowSeconds;
+  }
+
+  #load(id: string): ItemKey | undefined {
+    if (id === STATIC_ID && this.#table.clustering.length === 0) return undefined;
+    if (!this.#stored.has(id)) {
+      const body = this.#transaction.get(id)?.body;
+      this.#stored.set(id, body && parseItem(body));
+    }
+    return this.#stored.get(id);
+  }
+
+  #rangeDeletion(id: string): CellTime {
+    return rangeDeletionOf(this.#load(STATIC_ID), id);
+  }
+
+  live(id: string): ItemKey | undefined {
+    return liveItem(this.#load(id), this.#nowSeconds, this.#rangeDeletion(id));
+  }
+
+  /** The row, or else the partition's static values. */
+  row(id: string): Row | undefined {
+    const statics = this.live(STATIC_ID);
+    const item = this.live(id) ?? statics;
+    return item && { item, statics };
+  }
+
+  /** A timestamp of at least `floor` that beats everything in these items. */
+  timeAfter(ids: readonly string[], floor: CellTime): CellTime {
+    let latest = floor;
+    for (const id of new Set([STATIC_ID, ...ids])) {
+      const item = this.#load(id);
+      const sets = item ? setsOf(decodeRow(item)) : [];
+      const times = sets.flatMap(({ deletedAt, cells }) => [
+        deletedAt,
+        ...[...cells.values()].map(({ time }) => time),
+      ]);
+      for (const time of [this.#rangeDeletion(id), ...times]) if (time > latest) latest = time;
+    }
+    return cellTimeOf(jsonInteger(BigInt(latest) + 1n));
+  }
+
+  /** The row to change, with the partition's range tombstones applied. */
+  edit(key: ItemKey): CellRow {
+    const edited = this.#edited.get(key.id);
+    if (edited !== undefined) return edited;
+    const item = this.#load(key.id);
+    const row = item === undefined ? emptyRow(key) : decodeRow(item);
+    deleteCells(row, this.#rangeDeletion(key.id));
+    purgeCells(row, this.#nowSeconds - GRACE_SECONDS);
+    for (const property of this.#table.stored.droppedProperties) {
+      row.cells.delete(property);
+      row.groups.delete(property);
+    }
+    this.#edited.set(key.id, row);
+    return row;
+  }
+
+  /** Writes the edited rows to the transaction. */
+  flush(): void {
+    for (const [id, row] of this.#edited) {
+      const { ttl, isUnindexed } = retentionOf(row, this.#nowSeconds);
+      this.#transaction.write(id, {
+        kind: 'put',
+        body: Buffer.from(JSON.stringify(encodeRow(row))),
+        ttl,
+        isUnindexed,
+      });
+    }
+  }
+}

@@ -1,0 +1,220 @@
+/** Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order. */
+import type { RequestContext, ScanRequest } from '../../../engine/index.ts';
+import { type EpkRange, type Filter, pointRange } from '../../../resource/index.ts';
+import { refuse } from '../errors.ts';
+import type { Request } from '../request.ts';
+import type { Table } from '../schema/table.ts';
+import { compareText } from '../types/values.ts';
+import { readContextOf } from './consistency.ts';
+import { afterPrefix, hashOf, type ItemKey, type Slice, STATIC_ID } from './keys.ts';
+import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
+import { systemItems } from './system-rows.ts';
+
+/** The rows to read. Only the rows of listed partitions of user tables are certain to be within the slices. */
+export interface Access {
+  /** Undefined for all partitions with a hash in `hashes`. */
+  readonly partitions: readonly string[] | undefined;
+  readonly hashes: EpkRange;
+  /** Disjoint and ascending. */
+  readonly slices: readonly Slice[];
+  /** A condition that a secondary index serves. */
+  readonly filter: Filter | undefined;
+  /** Whether a partition with static values and no rows gives one row. */
+  readonly withStaticRows: boolean;
+}
+
+export interface ReadOptions {
+  readonly isReversed: boolean;
+  /** How many rows the visitor is likely to take. */
+  readonly expected: number;
+  /** The last row of the previous page. */
+  readonly after: Pick<ItemKey, 'id' | '_pk'> | undefined;
+  readonly visit: (row: Row) => Verdict;
+}
+
+export type Verdict = 'next row' | 'next partition' | 'stop';
+
+interface OpenPartition {
+  readonly key: string;
+  readonly staticItem: ItemKey | undefined;
+  readonly statics: ItemKey | undefined;
+  hasRows: boolean;
+}
+
+const BATCH_MAX = 1000;
+/** Index matches are sorted in memory. With more than this, the table is scanned instead. */
+const INDEX_MATCHES_MAX = { count: 20_000, bytes: 32 << 20 };
+
+/** Scans a table page by page until `take` returns false. */
+export async function scanTable(
+  request: Request,
+  scan: ScanRequest,
+  take: (bodies: readonly Buffer[]) => boolean | Promise<boolean>,
+): Promise<void> {
+  for (let next = scan; ; ) {
+    const { rows, charge, continuation } = await request.node.context.engine.items.scan(next);
+    request.charge += charge;
+    if (!(await take(rows)) || continuation === undefined) return;
+    next = { ...scan, continuation, itemCountMax: Math.min(BATCH_MAX, 4 * (next.itemCountMax ?? BATCH_MAX)) };
+  }
+}
+
+export function idRangeOf({ from, to }: Slice, isDescending = false) {
+  return { from: { value: from, isInclusive: true }, to: { value: to, isInclusive: false }, isDescending };
+}
+
+/** One pass over a table. */
+export class RowReader {
+  readonly #table: Table;
+  readonly #request: Request;
+  readonly #access: Access;
+  readonly #options: ReadOptions;
+  readonly #context: RequestContext;
+  #partition: OpenPartition | undefined;
+  #verdict: Verdict = 'next row';
+
+  constructor(table: Table, request: Request, access: Access, options: ReadOptions) {
+    this.#table = table;
+    this.#request = request;
+    this.#access = access;
+    this.#options = options;
+    this.#context = table.keyspace.isSystem ? {} : readContextOf(request);
+  }
+
+  get #isStopped(): boolean {
+    return this.#verdict === 'stop';
+  }
+
+  async read(): Promise<void> {
+    const { partitions, filter } = this.#access;
+    const { after } = this.#options;
+    if (this.#table.keyspace.isSystem) this.#offerUnordered(systemItems(this.#table, this.#request), []);
+    else if (partitions !== undefined) {
+      const start = after === undefined ? 0 : partitions.indexOf(after._pk);
+      if (start < 0) refuse('The paging state belongs to another query');
+      for (const key of partitions.slice(start)) if (!this.#isStopped) await this.#readPartition(key);
+    } else if (filter === undefined || !(await this.#readByIndex(filter))) await this.#readAll();
+    this.#closePartition();
+  }
+
+  #openPartition(key: string, staticItem: ItemKey | undefined): void {
+    this.#closePartition();
+    const statics = liveItem(staticItem, this.#request.nowSeconds);
+    this.#partition = { key, staticItem, statics, hasRows: key === this.#options.after?._pk };
+    if (!this.#isStopped) this.#verdict = 'next row';
+  }
+
+  #closePartition(): void {
+    const statics = this.#partition?.statics;
+    if (statics && !this.#partition?.hasRows && this.#access.withStaticRows && !this.#isStopped)
+      this.#verdict = this.#options.visit({ item: statics, statics });
+  }
+
+  /** Returns whether more rows of the open partition are wanted. */
+  #offer(stored: ItemKey): boolean {
+    if (this.#verdict !== 'next row') return false;
+    if (stored.id === STATIC_ID) return true;
+    const partition = this.#partition as OpenPartition;
+    const item = liveItem(stored, this.#request.nowSeconds, rangeDeletionOf(partition.staticItem, stored.id));
+    if (item === undefined) return true;
+    partition.hasRows = true;
+    this.#verdict = this.#options.visit({ item, statics: partition.statics });
+    return this.#verdict === 'next row';
+  }
+
+  async #lookUp(keys: { partitionKey: string[]; id: string }[]): Promise<ItemKey[]> {
+    const { items } = this.#request.node.context.engine;
+    const { rows, charge } = await items.readMany({ path: this.#table.path, keys, ...this.#context });
+    this.#request.charge += charge;
+    return rows.map(parseItem);
+  }
+
+  #scan(scope: Partial<ScanRequest>, take: (item: ItemKey, bytes: number) => boolean): Promise<void> {
+    const itemCountMax = Math.min(BATCH_MAX, this.#options.expected);
+    return scanTable(
+      this.#request,
+      { path: this.#table.path, itemCountMax, ...scope, ...this.#context },
+      (bodies) => {
+        if (this.#request.session.isClosed) refuse('The connection has closed');
+        return bodies.every((body) => take(parseItem(body), body.length));
+      },
+    );
+  }
+
+  /** The slices of a partition that earlier pages have not covered, in reading order. */
+  #slicesOf(key: string): readonly Slice[] {
+    const { after, isReversed } = this.#options;
+    const slices = isReversed ? this.#access.slices.toReversed() : this.#access.slices;
+    if (after?._pk !== key) return slices;
+    const start = afterPrefix(after.id);
+    const clip = (slice: Slice): Slice => {
+      if (isReversed) return slice.to > after.id ? { from: slice.from, to: after.id } : slice;
+      return slice.from < start ? { from: start, to: slice.to } : slice;
+    };
+    return slices.map(clip).filter(({ from, to }) => from < to);
+  }
+
+  async #readPartition(key: string): Promise<void> {
+    const partitionKey = [key];
+    const slices = this.#slicesOf(key);
+    const arePoints = slices.every(({ isPoint }) => isPoint);
+    const keys = arePoints ? slices.map(({ from }) => ({ partitionKey, id: from })) : [];
+    if (this.#table.clustering.length > 0) keys.unshift({ partitionKey, id: STATIC_ID });
+    const items = await this.#lookUp(keys);
+    this.#openPartition(key, items[0]?.id === STATIC_ID ? items[0] : undefined);
+    for (const item of items) this.#offer(item);
+    for (const slice of arePoints ? [] : slices) {
+      if (this.#verdict !== 'next row') return;
+      await this.#scan({ partitionKey, order: idRangeOf(slice, this.#options.isReversed) }, (item) =>
+        this.#offer(item),
+      );
+    }
+  }
+
+  async #readAll(): Promise<void> {
+    const { after } = this.#options;
+    const { max } = this.#access.hashes;
+    if (after !== undefined) await this.#readPartition(after._pk);
+    const min = after === undefined ? this.#access.hashes.min : pointRange(hashOf(after._pk)).max;
+    if (this.#isStopped || min >= max) return;
+    await this.#scan({ epkRange: { min, max }, order: {} }, (item) => {
+      if (item._pk !== this.#partition?.key)
+        this.#openPartition(item._pk, item.id === STATIC_ID ? item : undefined);
+      this.#offer(item);
+      return !this.#isStopped;
+    });
+  }
+
+  /** Returns false, having visited nothing, if there are too many matches. */
+  async #readByIndex(filter: Filter): Promise<boolean> {
+    const items: ItemKey[] = [];
+    let total = 0;
+    const fits = () => items.length <= INDEX_MATCHES_MAX.count && total <= INDEX_MATCHES_MAX.bytes;
+    await this.#scan({ filter, itemCountMax: BATCH_MAX }, (item, bytes) => {
+      items.push(item);
+      total += bytes;
+      return fits();
+    });
+    if (!fits()) return false;
+    const partitions = this.#table.clustering.length === 0 ? [] : [...new Set(items.map(({ _pk }) => _pk))];
+    const keys = partitions.map((key) => ({ partitionKey: [key], id: STATIC_ID }));
+    this.#offerUnordered(items, keys.length === 0 ? [] : await this.#lookUp(keys));
+    return true;
+  }
+
+  #offerUnordered(items: ItemKey[], staticItems: ItemKey[]): void {
+    const { after, isReversed } = this.#options;
+    const statics = new Map(staticItems.map((item) => [item._pk, item]));
+    const positionOf = ({ _pk, id }: Pick<ItemKey, 'id' | '_pk'>) => hashOf(_pk) + id;
+    const compare = (a: string, b: string) => (isReversed ? compareText(b, a) : compareText(a, b));
+    const start = after && positionOf(after);
+    const sorted = items
+      .map((item) => ({ item, position: positionOf(item) }))
+      .sort((a, b) => compare(a.position, b.position));
+    for (const { item, position } of sorted) {
+      if (start !== undefined && compare(position, start) <= 0) continue;
+      if (item._pk !== this.#partition?.key) this.#openPartition(item._pk, statics.get(item._pk));
+      this.#offer(item);
+    }
+  }
+}

@@ -1,0 +1,55 @@
+/** Stored items as CQL sees them: without expired cells and those that a range tombstone covers. */
+import type { Json } from '../../../base/index.ts';
+import {
+  type CellTime,
+  cellTimeOf,
+  decodeRow,
+  deleteCells,
+  encodeRow,
+  metadataOf,
+  NEVER_DELETED,
+  purgeCells,
+} from '../../../resource/index.ts';
+import type { Column } from '../schema/table.ts';
+import type { ItemKey } from './keys.ts';
+
+export interface Row {
+  /** In a partition that has only static values, this is the static item. */
+  readonly item: ItemKey;
+  readonly statics?: ItemKey | undefined;
+  /** The values of the aggregates over the group that this row leads. */
+  readonly aggregates?: readonly Json[];
+}
+
+export const parseItem = (body: Buffer): ItemKey => JSON.parse(body.toString());
+
+export function itemOf(row: Row | undefined, column: Column): ItemKey | undefined {
+  return column.kind === 'static' ? row?.statics : row?.item;
+}
+
+export function columnValue(row: Row | undefined, column: Column): Json {
+  return itemOf(row, column)?.[column.property] ?? null;
+}
+
+/** The latest range tombstone over a row. */
+export function rangeDeletionOf(staticItem: ItemKey | undefined, id: string): CellTime {
+  let latest: CellTime = NEVER_DELETED;
+  for (const [from, to, time] of (staticItem && metadataOf(staticItem).ranges) ?? [])
+    if (from <= id && id < to && cellTimeOf(time) > latest) latest = cellTimeOf(time);
+  return latest;
+}
+
+/** The item with only its live cells; undefined if it has none. */
+export function liveItem(
+  item: ItemKey | undefined,
+  nowSeconds: number,
+  deletedAt: CellTime = NEVER_DELETED,
+): ItemKey | undefined {
+  if (item === undefined || metadataOf(item).empty) return undefined;
+  const { firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED } = metadataOf(item);
+  if (firstExpiry > nowSeconds && deletedAt <= cellTimeOf(deleted)) return item;
+  const row = decodeRow(item);
+  deleteCells(row, deletedAt);
+  purgeCells(row, nowSeconds);
+  return liveItem(encodeRow(row) as ItemKey, nowSeconds);
+}

@@ -1,0 +1,142 @@
+/** The contents of the system tables. */
+import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import type { Request } from '../request.ts';
+import { uuidOfText } from '../schema/catalog.ts';
+import { indexTarget } from '../schema/describe.ts';
+import { tableOptions } from '../schema/options.ts';
+import { type Column, type Keyspace, type Table, typeText } from '../schema/table.ts';
+import { SCALARS } from '../types/native.ts';
+import { collectionOf } from '../types/values.ts';
+import { type ItemKey, itemKeyOf, tokenOf } from './keys.ts';
+
+export const CQL_VERSION = '3.4.4';
+
+/** Items in no particular order. */
+export function systemItems(table: Table, request: Request): ItemKey[] {
+  return recordsOf(table.name, request).map((record) => {
+    const valueIn = ({ name, type }: Column): Json => {
+      const found = record[name] ?? null;
+      return isJsonObject(found)
+        ? collectionOf(
+            type,
+            Object.entries(found).map(([key, value]) => ({ key, value })),
+          )
+        : found;
+    };
+    const item = itemKeyOf(table, table.partitionKey.map(valueIn), table.clustering.map(valueIn));
+    for (const column of table.columns) item[column.property] = valueIn(column);
+    return Object.assign(item, { _cql: { keys: 2 + table.primaryKey.length } });
+  });
+}
+
+function recordsOf(name: string, request: Request): JsonObject[] {
+  const { catalog } = request.node;
+  if (name === 'local') return [localRecord(request)];
+  if (name === 'peers') return peerRecords(request);
+  if (name === 'roles') return [{ role: catalog.account.id, can_login: true, is_superuser: true }];
+  return [...catalog.keyspaces.values()].flatMap((keyspace) =>
+    keyspaceRecords(name, keyspace).map((record) => ({ keyspace_name: keyspace.name, ...record })),
+  );
+}
+
+const addressOf = (host: string) => SCALARS.inet.parse(host.replace(/[[\]]/g, ''));
+
+function nodeRecord({ node: { catalog } }: Request, region: string, address: string): JsonObject {
+  return {
+    data_center: region,
+    host_id: uuidOfText(`${catalog.account.id}/${region}`),
+    rack: 'rack1',
+    release_version: '3.11.2',
+    rpc_address: address,
+    schema_version: catalog.version,
+    tokens: [String(tokenOf(region))],
+  };
+}
+
+function localRecord(request: Request): JsonObject {
+  const { engine } = request.node.context;
+  const address = addressOf(request.session.host) ?? '127.0.0.1';
+  // A driver ignores a node that leaves its data center, so the global port keeps one name through failovers.
+  const region = (request.session.isGlobal && engine.account.foundingRegions[0]) || engine.region;
+  return {
+    ...nodeRecord(request, region, address),
+    key: 'local',
+    bootstrapped: 'COMPLETED',
+    broadcast_address: address,
+    listen_address: address,
+    cluster_name: engine.account.id,
+    cql_version: CQL_VERSION,
+    native_protocol_version: '4',
+    partitioner: 'org.apache.cassandra.dht.Murmur3Partitioner',
+  };
+}
+
+/** Drivers dial peers at the contact point's port, so only regions with that port can be listed. */
+function peerRecords(request: Request): JsonObject[] {
+  const {
+    session,
+    node: { context },
+  } = request;
+  if (session.isGlobal) return [];
+  return context.addresses(session).flatMap(({ name, host, port }) => {
+    const peer = addressOf(host);
+    const isPeer = name !== context.engine.region && port === session.port && host !== session.host;
+    return isPeer && peer !== undefined ? [{ peer, ...nodeRecord(request, name, peer) }] : [];
+  });
+}
+
+function keyspaceRecords(name: string, { stored, tables }: Keyspace): JsonObject[] {
+  if (name === 'keyspaces')
+    return [{ durable_writes: stored.durableWrites, replication: stored.replication }];
+  if (name === 'types')
+    return stored.types.map((type) => ({
+      type_name: type.name,
+      field_names: type.fields.map((field) => field.name),
+      field_types: type.fields.map((field) => typeText(field.type)),
+    }));
+  return [...tables.values()].flatMap((table) =>
+    tableRecords(name, table).map((record) => ({ table_name: table.name, ...record })),
+  );
+}
+
+function tableRecords(name: string, table: Table): JsonObject[] {
+  const { stored, keyspace } = table;
+  switch (name) {
+    case 'tables': {
+      const flags = table.hasCounters ? ['compound', 'counter'] : ['compound'];
+      return [
+        {
+          ...tableOptions(stored.options),
+          extensions: {},
+          flags,
+          id: uuidOfText(`${keyspace.name}.${table.name}`),
+        },
+      ];
+    }
+    case 'columns':
+      return table.columns.map((column) => columnRecord(table, column));
+    case 'indexes':
+      return stored.indexes.map((index) => ({
+        index_name: index.name,
+        kind: 'COMPOSITES',
+        options: { target: indexTarget(index) },
+      }));
+    case 'IndexInfo':
+      return stored.indexes.map((index) => ({ table_name: keyspace.name, index_name: index.name }));
+    default:
+      return [];
+  }
+}
+
+function columnRecord({ partitionKey, clustering }: Table, column: Column): JsonObject {
+  const { name, kind } = column;
+  const direction = column.isDescending ? 'desc' : 'asc';
+  return {
+    column_name: name,
+    column_name_bytes: `0x${Buffer.from(name).toString('hex')}`,
+    clustering_order: kind === 'clustering' ? direction : 'none',
+    kind,
+    position: (kind === 'clustering' ? clustering : partitionKey).indexOf(column),
+    type: column.typeText,
+  };
+}

@@ -1,0 +1,89 @@
+import { createHash } from 'node:crypto';
+import type { AccountState } from '../../../account/index.ts';
+import type { QualifiedName } from '../cql/syntax.ts';
+import { CqlError, refuse } from '../errors.ts';
+import { uuidOf } from '../types/native.ts';
+import type { StoredKeyspace, StoredTable } from './stored.ts';
+import { SYSTEM_KEYSPACES } from './system-keyspaces.ts';
+import { type Keyspace, Table } from './table.ts';
+
+/** The strings of a schema change result or event: change, target, keyspace and, for some targets, name. */
+export type SchemaChange = readonly string[];
+
+/** A UUID that is the same in every region. */
+export function uuidOfText(text: string): string {
+  return uuidOf(createHash('md5').update(text).digest('hex'));
+}
+
+/** All keyspaces and tables as of one state of the account. */
+export class Catalog {
+  readonly account: AccountState;
+  readonly keyspaces = new Map(SYSTEM_KEYSPACES);
+  readonly version: string;
+  /** The text of each definition, by the JSON of its target, keyspace and name. */
+  readonly #definitions = new Map<string, string>();
+
+  constructor(account: AccountState) {
+    this.account = account;
+    const byRid = new Map<string, Keyspace>();
+    for (const { id: name, rid, model } of Object.values(account.databases)) {
+      if (model?.api !== 'cassandra') continue;
+      const stored = model.schema as unknown as StoredKeyspace;
+      const keyspace = { name, stored, tables: new Map() };
+      byRid.set(rid, keyspace);
+      this.keyspaces.set(name, keyspace);
+      this.#define(['KEYSPACE', name], [rid, stored.replication, stored.durableWrites]);
+      for (const type of stored.types) this.#define(['TYPE', name, type.name], type);
+    }
+    for (const {
+      databaseRid,
+      rid,
+      definition: { id, model },
+    } of Object.values(account.containers)) {
+      const keyspace = byRid.get(databaseRid);
+      if (keyspace === undefined || model?.api !== 'cassandra') continue;
+      try {
+        keyspace.tables.set(id, new Table(keyspace, id, model.schema as unknown as StoredTable));
+        this.#define(['TABLE', keyspace.name, id], [rid, model.schema]);
+      } catch (error) {
+        // DROP TYPE raced with CREATE TABLE. The table is hidden until its type is created again.
+        if (!(error instanceof CqlError)) throw error;
+      }
+    }
+    this.version = uuidOfText([...this.#definitions].sort().join());
+  }
+
+  #define(target: string[], definition: unknown): void {
+    this.#definitions.set(JSON.stringify(target), JSON.stringify(definition));
+  }
+
+  keyspace(name: string | undefined): Keyspace {
+    if (name === undefined)
+      refuse('No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename');
+    return this.keyspaces.get(name) ?? refuse(`Keyspace '${name}' does not exist`);
+  }
+
+  table({ keyspace, name }: QualifiedName, current: string | undefined): Table {
+    return this.keyspace(keyspace ?? current).tables.get(name) ?? refuse(`unconfigured table ${name}`);
+  }
+
+  changesSince(earlier: Catalog): SchemaChange[] {
+    const dropped = [...earlier.#definitions.keys()].filter((target) => !this.#definitions.has(target));
+    const changes = dropped.reverse().map((target) => ['DROPPED', ...JSON.parse(target)]);
+    for (const [target, text] of this.#definitions) {
+      const before = earlier.#definitions.get(target);
+      if (before !== text)
+        changes.push([before === undefined ? 'CREATED' : 'UPDATED', ...JSON.parse(target)]);
+    }
+    return changes;
+  }
+}
+
+export function checkModifiable(keyspace: string): void {
+  if (SYSTEM_KEYSPACES.has(keyspace))
+    throw new CqlError('unauthorized', `${keyspace} keyspace is not user-modifiable.`);
+}
+
+export function tableOfIndex({ tables }: Keyspace, name: string): Table | undefined {
+  return [...tables.values()].find(({ stored }) => stored.indexes.some((index) => index.name === name));
+}

@@ -1,0 +1,99 @@
+/** The options of WITH clauses. Tuning options are stored and shown, but have no effect. */
+import type { JsonObject } from '../../../base/index.ts';
+import { checkThroughput, type Throughput } from '../../../resource/index.ts';
+import type { Options } from '../cql/syntax.ts';
+import { CqlError } from '../errors.ts';
+import type { StoredKeyspace, StoredOptions } from './stored.ts';
+
+export const TTL_MAX = 630_720_000;
+
+const TABLE_DEFAULTS = new Map<string, number | string | boolean | Record<string, string>>([
+  ['bloom_filter_fp_chance', 0.01],
+  ['caching', { keys: 'ALL', rows_per_partition: 'NONE' }],
+  ['cdc', false],
+  ['comment', ''],
+  ['compaction', { class: 'org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy' }],
+  ['compression', { enabled: 'false' }],
+  ['crc_check_chance', 1],
+  ['dclocal_read_repair_chance', 0],
+  ['default_time_to_live', 0],
+  ['gc_grace_seconds', 864_000],
+  ['max_index_interval', 2048],
+  ['memtable_flush_period_in_ms', 0],
+  ['min_index_interval', 128],
+  ['read_repair_chance', 0],
+  ['speculative_retry', '99PERCENTILE'],
+]);
+const MANUAL = 'cosmosdb_provisioned_throughput';
+const AUTOSCALE = 'cosmosdb_autoscale_max_throughput';
+/** Accepted and not stored; some come from schemas that later Cassandra versions describe. */
+const IGNORED = /^(cosmosdb_cell_level_\w+|id|extensions|additional_write_policy|read_repair|memtable)$/;
+
+function misconfigured(message: string): never {
+  throw new CqlError('configuration', message);
+}
+
+function checkKnown(options: Options, isKnown: (name: string) => boolean): void {
+  for (const name of options.keys())
+    if (name !== MANUAL && name !== AUTOSCALE && !isKnown(name))
+      throw new CqlError('syntax', `Unknown property '${name}'`);
+}
+
+export function throughputOf(options: Options): Throughput | undefined {
+  const rateOf = (name: string) =>
+    typeof options.get(name) === 'string' ? Number(options.get(name)) : Number.NaN;
+  if (options.has(AUTOSCALE)) return checkThroughput({ kind: 'autoscale', maxThroughput: rateOf(AUTOSCALE) });
+  return options.has(MANUAL) ? checkThroughput({ kind: 'manual', throughput: rateOf(MANUAL) }) : undefined;
+}
+
+function isValidNumber(name: string, value: number): boolean {
+  if (name.endsWith('_chance')) return value >= 0 && value <= 1;
+  return (
+    Number.isInteger(value) &&
+    value >= 0 &&
+    value <= (name === 'default_time_to_live' ? TTL_MAX : 2 ** 31 - 1)
+  );
+}
+
+/** Validates the given options and stores them. */
+export function setTableOptions(stored: StoredOptions, options: Options): void {
+  checkKnown(options, (name) => TABLE_DEFAULTS.has(name) || IGNORED.test(name));
+  for (const [name, value] of options) {
+    const type = typeof TABLE_DEFAULTS.get(name);
+    if (type === 'undefined') continue;
+    if (
+      (type === 'object') !== (typeof value === 'object') ||
+      (type === 'number' && !isValidNumber(name, Number(value)))
+    )
+      misconfigured(`Invalid value ${JSON.stringify(value)} for '${name}'`);
+    stored[name] = value;
+  }
+}
+
+/** All options of a table, with their defaults. */
+export function tableOptions(stored: StoredOptions): JsonObject {
+  const entries = [...TABLE_DEFAULTS].map(([name, fallback]) => {
+    const value = stored[name] ?? fallback;
+    if (typeof fallback === 'boolean') return [name, value === 'true'];
+    return [name, typeof fallback === 'number' ? Number(value) : value];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Validates the given options and stores them. Every region holds every keyspace, whatever they say. */
+export function setKeyspaceOptions(stored: StoredKeyspace, options: Options): void {
+  checkKnown(options, (name) => name === 'replication' || name === 'durable_writes');
+  if (options.has('durable_writes')) stored.durableWrites = options.get('durable_writes') === 'true';
+  const replication = options.get('replication') ?? stored.replication;
+  if (typeof replication === 'string')
+    misconfigured("Invalid value for property 'replication'. It should be a map.");
+  const { class: name = misconfigured('Missing mandatory replication strategy class'), ...factors } =
+    replication;
+  const strategy = name.split('.').at(-1);
+  if (strategy !== 'SimpleStrategy' && strategy !== 'NetworkTopologyStrategy')
+    misconfigured(`Unable to find replication strategy class '${name}'`);
+  for (const factor of Object.values(factors))
+    if (!/^\d{1,4}$/.test(factor)) misconfigured(`Replication factor must be numeric; found ${factor}`);
+  const defaults = strategy === 'SimpleStrategy' ? { replication_factor: '1' } : undefined;
+  stored.replication = { class: `org.apache.cassandra.locator.${strategy}`, ...defaults, ...factors };
+}

@@ -1,0 +1,142 @@
+/** What CREATE TABLE, ALTER TABLE and CREATE INDEX do to a stored table. */
+import type { ColumnSyntax, Definition } from '../cql/syntax.ts';
+import { refuse } from '../errors.ts';
+import { hasDuration, isCollection } from '../types/cql-type.ts';
+import { setTableOptions } from './options.ts';
+import type { StoredColumn, StoredIndex, StoredTable } from './stored.ts';
+import type { Column, Table } from './table.ts';
+
+const COLUMNS_MAX = 2000;
+
+export function checkName(object: string, name: string): void {
+  if (!/^\w{1,222}$/.test(name))
+    refuse(`"${name}" is not a valid ${object} name: it must have 1 to 222 letters, digits or underscores`);
+}
+
+function addColumn(
+  stored: StoredTable,
+  { name, type, isStatic }: ColumnSyntax,
+  keyKind?: StoredColumn['kind'],
+): void {
+  if (stored.columns.length >= COLUMNS_MAX) refuse(`A table has at most ${COLUMNS_MAX} columns`);
+  if (name.length > 255) refuse('A column name has at most 255 characters');
+  if (stored.columns.some((column) => column.name === name))
+    refuse(`Multiple definition of identifier ${name}`);
+  if (isStatic && keyKind) refuse(`Static column ${name} cannot be part of the PRIMARY KEY`);
+  const taken = new Set([
+    'id',
+    ...stored.droppedProperties,
+    ...stored.columns.map((column) => column.property),
+  ]);
+  const base = name.replace(/\W/g, '_').replace(/^[\d_]/, 'c$&');
+  let property = base;
+  for (let suffix = 1; taken.has(property) || property in Object.prototype; suffix++)
+    property = `${base}_${suffix}`;
+  stored.columns.push({ name, property, type, kind: keyKind ?? (isStatic ? 'static' : 'regular') });
+}
+
+export function newTable({ added, primaryKeys, order, options }: Definition): StoredTable {
+  const [key, second] = primaryKeys;
+  if (key === undefined || second)
+    refuse(`${second ? 'Multiple PRIMARY KEYs' : 'No PRIMARY KEY'} specified (exactly one required)`);
+  const stored: StoredTable = { columns: [], droppedProperties: [], indexes: [], options: {} };
+  const others = new Set(added);
+  for (const name of [...key.partition, ...key.clustering]) {
+    const column =
+      added.find((each) => each.name === name) ??
+      refuse(`Unknown definition ${name} referenced in PRIMARY KEY`);
+    addColumn(stored, column, key.partition.includes(name) ? 'partition_key' : 'clustering');
+    others.delete(column);
+  }
+  for (const column of others) addColumn(stored, column);
+  for (const [index, { name, isDescending }] of order.entries()) {
+    if (key.clustering[index] !== name)
+      refuse('The order of columns in the CLUSTERING ORDER directive must be the one of the clustering key');
+    storedColumn(stored, name).isDescending = isDescending;
+  }
+  setTableOptions(stored.options, options);
+  return stored;
+}
+
+function storedColumn({ columns }: StoredTable, name: string): StoredColumn {
+  return (
+    columns.find((column) => column.name === name) ?? refuse(`Column ${name} was not found in the table`)
+  );
+}
+
+/** Changes `stored`, a copy of the table's schema. */
+export function alterTable(
+  table: Table,
+  stored: StoredTable,
+  { added, dropped, renamed, options }: Definition,
+): void {
+  const unindexed = (name: string) => {
+    const index = stored.indexes.find(({ column }) => column === name);
+    if (index)
+      refuse(`Cannot alter column ${name} because it has dependent secondary indexes (${index.name})`);
+    return storedColumn(stored, name);
+  };
+  const checkFree = (name: string) => {
+    if (stored.columns.some((column) => column.name === name))
+      refuse(`Invalid column name ${name} because it conflicts with an existing column`);
+  };
+  for (const column of added) {
+    checkFree(column.name);
+    addColumn(stored, column);
+  }
+  for (const name of dropped) {
+    stored.droppedProperties.push(unindexed(name).property);
+    if (table.column(name).isKey) refuse(`Cannot drop PRIMARY KEY part ${name}`);
+    stored.columns = stored.columns.filter((column) => column.name !== name);
+  }
+  for (const [from, to] of renamed) {
+    if (!table.column(from).isKey) refuse(`Cannot rename non PRIMARY KEY part ${from}`);
+    checkFree(to);
+    unindexed(from).name = to;
+  }
+  setTableOptions(stored.options, options);
+}
+
+/** The rules that hold between the columns of every table. */
+export function checkTable({ columns, primaryKey, clustering, hasCounters, defaultTtl }: Table): void {
+  for (const { name, type, typeText } of primaryKey) {
+    if (type.isMultiCell)
+      refuse(
+        `Invalid non-frozen ${type.udt ? 'user-defined' : 'collection'} type for PRIMARY KEY component ${name}`,
+      );
+    if (type.kind === 'counter' || hasDuration(type))
+      refuse(`${typeText} type is not supported for PRIMARY KEY part ${name}`);
+  }
+  if (clustering.length === 0 && columns.some(({ kind }) => kind === 'static'))
+    refuse(
+      'Static columns are only useful (and thus allowed) if the table has at least one clustering column',
+    );
+  if (hasCounters && columns.some(({ isKey, type }) => !isKey && type.kind !== 'counter'))
+    refuse('Cannot mix counter and non counter columns in the same table');
+  if (hasCounters && defaultTtl > 0) refuse('Cannot set default_time_to_live on a table with counters');
+}
+
+function indexableParts({ type }: Column): string[] {
+  if (!isCollection(type)) return type.isMultiCell ? [] : [''];
+  if (!type.isMultiCell) return ['full'];
+  return type.kind === 'map' ? ['values', 'keys', 'entries'] : ['values'];
+}
+
+export function newIndex(
+  table: Table,
+  syntax: NonNullable<Definition['index']>,
+  isTaken: (name: string) => boolean,
+): StoredIndex {
+  const column = table.column(syntax.column);
+  const part = syntax.part ?? (isCollection(column.type) ? 'values' : '');
+  if (table.hasCounters) refuse('Secondary indexes are not supported on counter tables');
+  if (column.kind === 'partition_key' && table.partitionKey.length === 1)
+    refuse(`Cannot create secondary index on partition key column ${column.name}`);
+  if (hasDuration(column.type) || !indexableParts(column).includes(part))
+    refuse(`Cannot create ${part ? `${part}()` : 'an'} index on ${column.name} of type ${column.typeText}`);
+  if (syntax.name !== undefined) checkName('index', syntax.name);
+  const base = `${table.name}_${column.name}_idx`.replace(/\W/g, '');
+  let name = base;
+  for (let suffix = 1; isTaken(name); suffix++) name = `${base}_${suffix}`;
+  return { name: syntax.name ?? name, column: column.name, part };
+}

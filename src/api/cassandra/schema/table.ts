@@ -1,0 +1,130 @@
+/** Keyspaces and tables with their types resolved. */
+import type { ContainerPath } from '../../../engine/index.ts';
+import type { TypeSyntax } from '../cql/syntax.ts';
+import { quoteName } from '../cql/tokens.ts';
+import { refuse } from '../errors.ts';
+import { type CqlType, hasDuration, nativeType, partOf } from '../types/cql-type.ts';
+import { compareText } from '../types/values.ts';
+import type { StoredColumn, StoredKeyspace, StoredTable } from './stored.ts';
+
+export interface Keyspace {
+  readonly name: string;
+  readonly stored: StoredKeyspace;
+  readonly tables: Map<string, Table>;
+  readonly isSystem?: boolean;
+}
+
+export interface Column extends Readonly<Omit<StoredColumn, 'type'>> {
+  readonly type: CqlType;
+  readonly typeText: string;
+  readonly isKey: boolean;
+}
+
+/** Types that refer to each other could otherwise expand exponentially, or for ever. */
+const TYPE_NODES_MAX = 1000;
+
+export function typeText({ name, parts }: TypeSyntax): string {
+  return parts.length > 0
+    ? `${name}<${parts.map(typeText).join(', ')}>`
+    : (nativeType(name)?.kind ?? quoteName(name));
+}
+
+/** Validates a type and looks up the user-defined types in it. */
+export function resolveType(root: TypeSyntax, keyspace: Pick<Keyspace, 'name' | 'stored'>): CqlType {
+  let nodes = 0;
+  const resolve = (syntax: TypeSyntax, isFrozen: boolean): CqlType => {
+    const { name, parts } = syntax;
+    if (++nodes > TYPE_NODES_MAX)
+      refuse(`Type ${typeText(root)} is circular or has over ${TYPE_NODES_MAX} parts`);
+    if (name === 'frozen' && parts[0] !== undefined) {
+      const inner = resolve(parts[0], true);
+      return inner.scalar
+        ? refuse('frozen<> is only allowed on collections, tuples, and user-defined types')
+        : inner;
+    }
+    if (parts.length > 0) {
+      const isMultiCell = !isFrozen && name !== 'tuple';
+      return checkParts(
+        {
+          kind: name as CqlType['kind'],
+          isMultiCell,
+          parts: parts.map((part) => resolve(part, !isMultiCell)),
+        },
+        syntax,
+      );
+    }
+    return nativeType(name) ?? resolveUserType(syntax, isFrozen);
+  };
+  const resolveUserType = (syntax: TypeSyntax, isFrozen: boolean): CqlType => {
+    const { name, keyspace: owner = keyspace.name } = syntax;
+    if (owner !== keyspace.name)
+      refuse(`Statement on keyspace ${keyspace.name} cannot refer to a user type in keyspace ${owner}`);
+    const { fields } =
+      keyspace.stored.types.find((type) => type.name === name) ?? refuse(`Unknown type ${owner}.${name}`);
+    const udt = { keyspace: owner, name, fields: fields.map((field) => field.name) };
+    return checkParts(
+      { kind: 'udt', isMultiCell: !isFrozen, udt, parts: fields.map(({ type }) => resolve(type, isFrozen)) },
+      syntax,
+    );
+  };
+  return resolve(root, false);
+}
+
+function checkParts(type: CqlType, syntax: TypeSyntax): CqlType {
+  for (const part of type.parts) {
+    if (part.kind === 'counter') refuse(`Counters are not allowed inside ${typeText(syntax)}`);
+    if (part.isMultiCell)
+      refuse(
+        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed inside ${type.udt ? 'non-frozen UDTs' : 'collections'}: ${typeText(syntax)}`,
+      );
+  }
+  if ((type.kind === 'set' || type.kind === 'map') && hasDuration(partOf(type, 0)))
+    refuse(`Durations are not allowed inside sets or as map keys: ${typeText(syntax)}`);
+  return type;
+}
+
+export class Table {
+  readonly keyspace: Keyspace;
+  readonly name: string;
+  readonly stored: StoredTable;
+  readonly path: ContainerPath;
+  /** In the order of `SELECT *`. */
+  readonly columns: readonly Column[];
+  readonly partitionKey: readonly Column[];
+  readonly clustering: readonly Column[];
+  readonly primaryKey: readonly Column[];
+  readonly hasCounters: boolean;
+  readonly defaultTtl: number;
+
+  constructor(keyspace: Keyspace, name: string, stored: StoredTable) {
+    this.keyspace = keyspace;
+    this.name = name;
+    this.stored = stored;
+    this.path = { database: keyspace.name, container: name };
+    const ofKind = (kind: Column['kind'], isKey: boolean): Column[] =>
+      stored.columns
+        .filter((column) => column.kind === kind)
+        .map((column) => ({
+          ...column,
+          isKey,
+          type: resolveType(column.type, keyspace),
+          typeText: typeText(column.type),
+        }))
+        .sort((a, b) => (isKey ? 0 : compareText(a.name, b.name)));
+    this.partitionKey = ofKind('partition_key', true);
+    this.clustering = ofKind('clustering', true);
+    this.primaryKey = [...this.partitionKey, ...this.clustering];
+    this.columns = [...this.primaryKey, ...ofKind('static', false), ...ofKind('regular', false)];
+    this.hasCounters = this.columns.some(({ type }) => type.kind === 'counter');
+    const { default_time_to_live: ttl = 0 } = stored.options;
+    this.defaultTtl = Number(ttl);
+  }
+
+  column(name: string): Column {
+    return this.columns.find((column) => column.name === name) ?? refuse(`Undefined column name ${name}`);
+  }
+}
+
+export function namesOf(columns: readonly { readonly name: string }[]): string {
+  return columns.map(({ name }) => quoteName(name)).join(', ');
+}

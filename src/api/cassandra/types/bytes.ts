@@ -1,0 +1,132 @@
+/** The big-endian notations of the native protocol. */
+import { CqlError } from '../errors.ts';
+
+/** Reads a frame body or a value. Truncated input is an error of the given kind. */
+export class Reader {
+  readonly #data: Buffer;
+  readonly #errorKind: CqlError['kind'];
+  #at = 0;
+
+  constructor(data: Buffer, errorKind: CqlError['kind'] = 'protocol') {
+    this.#data = data;
+    this.#errorKind = errorKind;
+  }
+
+  get remaining(): number {
+    return this.#data.length - this.#at;
+  }
+
+  #skip(length: number): number {
+    if (length < 0 || length > this.remaining)
+      throw new CqlError(this.#errorKind, `Not enough bytes to read a field of length ${length}`);
+    this.#at += length;
+    return this.#at - length;
+  }
+
+  byte(): number {
+    return this.#data.readUInt8(this.#skip(1));
+  }
+
+  short(): number {
+    return this.#data.readUInt16BE(this.#skip(2));
+  }
+
+  int(): number {
+    return this.#data.readInt32BE(this.#skip(4));
+  }
+
+  raw(length: number): Buffer {
+    return this.#data.subarray(this.#skip(length), this.#at);
+  }
+
+  string(length = this.short()): string {
+    return this.#data.toString('utf8', this.#skip(length), this.#at);
+  }
+
+  /** Undefined for an unset value. */
+  value(): Buffer | null | undefined {
+    const length = this.int();
+    if (length === -2) return undefined;
+    return length < 0 ? null : this.raw(length);
+  }
+
+  list<T>(read: () => T, count = this.short()): T[] {
+    if (count < 0) throw new CqlError(this.#errorKind, `Invalid element count ${count}`);
+    const items: T[] = [];
+    while (items.length < count) items.push(read());
+    return items;
+  }
+}
+
+/** A growing output buffer. */
+export class Writer {
+  #data = Buffer.allocUnsafe(256);
+  #length = 0;
+
+  /** May replace the buffer, so it must be called before `#data` is read. */
+  #reserve(length: number): number {
+    const at = this.#length;
+    this.#length += length;
+    if (this.#length > this.#data.length) {
+      const larger = Buffer.allocUnsafe(this.#length * 2);
+      this.#data.copy(larger, 0, 0, at);
+      this.#data = larger;
+    }
+    return at;
+  }
+
+  /** The low `size` bytes of a 32-bit integer. */
+  int(value: number, size = 4): this {
+    let at = this.#reserve(size);
+    for (let shift = 8 * size - 8; shift >= 0; shift -= 8) this.#data[at++] = value >> shift;
+    return this;
+  }
+
+  byte(value: number): this {
+    return this.int(value, 1);
+  }
+
+  short(value: number): this {
+    return this.int(value, 2);
+  }
+
+  float(value: number, size: 4 | 8): this {
+    const at = this.#reserve(size);
+    if (size === 4) this.#data.writeFloatBE(value, at);
+    else this.#data.writeDoubleBE(value, at);
+    return this;
+  }
+
+  raw(bytes: Uint8Array): this {
+    const at = this.#reserve(bytes.length);
+    this.#data.set(bytes, at);
+    return this;
+  }
+
+  /** Without a length prefix. */
+  text(text: string, encoding: 'utf8' | 'hex' = 'utf8'): this {
+    const at = this.#reserve(Buffer.byteLength(text, encoding));
+    this.#length = at + this.#data.write(text, at, encoding);
+    return this;
+  }
+
+  /** Truncates text that might not fit the 16-bit length, such as an error that quotes a long literal. */
+  string(text: string): this {
+    const fitting = text.slice(0, 20_000);
+    return this.short(Buffer.byteLength(fitting)).text(fitting);
+  }
+
+  /** Starts a section with a 32-bit length prefix. Pass the result to `end`. */
+  begin(): number {
+    return this.#reserve(4);
+  }
+
+  end(start: number): this {
+    this.#data.writeInt32BE(this.#length - start - 4, start);
+    return this;
+  }
+
+  finish(): Buffer {
+    return this.#data.subarray(0, this.#length);
+  }
+}

@@ -1,0 +1,94 @@
+/** The JSON forms of `SELECT JSON`, `INSERT JSON`, `toJson` and `fromJson`. */
+import { LosslessNumber, parse } from 'lossless-json';
+import type { Json } from '../../../base/index.ts';
+import { refuse } from '../errors.ts';
+import { type CqlType, isCollection, isNumeric, partOf } from './cql-type.ts';
+import { collectionOf, type Entry, formatValue, parseValue } from './values.ts';
+
+export function toJson(type: CqlType, value: Json = null): string {
+  if (value === null) return 'null';
+  if (type.scalar !== undefined) {
+    const text = formatValue(type, value);
+    if (text === '' || !(isNumeric(type) || type.kind === 'boolean')) return JSON.stringify(text);
+    return /NaN|Infinity/.test(text) ? 'null' : text;
+  }
+  const parts = value as Json[];
+  if (type.udt)
+    return toJsonObject(
+      type.udt.fields.map((name, index) => ({ name, type: partOf(type, index) })),
+      parts,
+    );
+  if (type.kind !== 'map')
+    return `[${parts.map((part, index) => toJson(partOf(type, isCollection(type) ? 0 : index), part)).join(', ')}]`;
+  const members = (parts as Entry[]).map((entry) => {
+    const key = toJson(partOf(type, 0), entry.key);
+    return `${key.startsWith('"') ? key : JSON.stringify(key)}: ${toJson(partOf(type, 1), entry.value)}`;
+  });
+  return `{${members.join(', ')}}`;
+}
+
+/** A row or a user-defined value. Case-sensitive names are quoted inside the member name. */
+export function toJsonObject(
+  columns: readonly { name: string; type: CqlType }[],
+  values: readonly Json[],
+): string {
+  const members = columns.map(({ name, type }, index) => {
+    const member = name === name.toLowerCase() ? name : `"${name}"`;
+    return `${JSON.stringify(member)}: ${toJson(type, values[index])}`;
+  });
+  return `{${members.join(', ')}}`;
+}
+
+/** Keeps all digits of numbers. */
+export function parseJson(text: string): unknown {
+  try {
+    const value = parse(text);
+    // The library would take this member for the object's prototype and lose it.
+    if (/[{,]\s*"__proto__"\s*:/.test(text)) refuse('the member name __proto__ is not supported');
+    return value;
+  } catch (error) {
+    return refuse(`Could not decode JSON string: ${(error as Error).message}`);
+  }
+}
+
+function membersOf(json: unknown): [string, unknown][] {
+  if (typeof json !== 'object' || json === null || Object.getPrototypeOf(json) !== Object.prototype)
+    refuse('Error decoding JSON value: expected a map');
+  return Object.entries(json);
+}
+
+/** The members of a JSON object for the given column or field names; undefined where it has none. */
+export function namedMembers(json: unknown, names: readonly string[]): unknown[] {
+  const fold = (name: string) => (/^".*"$/s.test(name) ? name.slice(1, -1) : name.toLowerCase());
+  const members = new Map(membersOf(json).map(([name, value]) => [fold(name), value]));
+  for (const name of members.keys())
+    if (!names.includes(name)) refuse(`JSON values map contains unrecognized column: ${name}`);
+  return names.map((name) => members.get(name));
+}
+
+/** Converts a result of `parseJson`. Every type also accepts its value as a string. */
+export function fromJson(type: CqlType, json: unknown = null): Json {
+  if (json === null) return null;
+  if (type.scalar !== undefined) {
+    const isNumber = json instanceof LosslessNumber && type.scalar.forms.includes('integer');
+    const fits =
+      isNumber || typeof json === 'string' || (typeof json === 'boolean' && type.kind === 'boolean');
+    return fits ? parseValue(type, String(json)) : refuse(`Error decoding JSON value: expected ${type.kind}`);
+  }
+  const parsed = typeof json === 'string' ? parseJson(json) : json;
+  const part = (index: number, value: unknown) => fromJson(partOf(type, index), value);
+  if (type.kind === 'map')
+    return collectionOf(
+      type,
+      membersOf(parsed).map(([key, value]) => ({ key: part(0, key), value: part(1, value) })),
+    );
+  const parts = type.udt ? namedMembers(parsed, type.udt.fields) : parsed;
+  if (!Array.isArray(parts)) refuse('Error decoding JSON value: expected a list');
+  if (isCollection(type))
+    return collectionOf(
+      type,
+      parts.map((value) => part(0, value)),
+    );
+  if (parts.length !== type.parts.length) refuse(`Expected a tuple of ${type.parts.length} items`);
+  return parts.map((value, index) => part(index, value));
+}

@@ -1,0 +1,111 @@
+/**
+ * Serialization and order of values of any type. Collections, tuples and user-defined values are arrays;
+ * a map is an array of entries. A zero-length value of a native type other than blob is the empty string.
+ */
+import type { Json } from '../../../base/index.ts';
+import { refuse } from '../errors.ts';
+import { Reader, Writer } from './bytes.ts';
+import { type CqlType, isCollection, partOf } from './cql-type.ts';
+
+export type Entry = { key: Json; value: Json };
+
+/** Validates and decodes a serialized value. */
+export function readValue(type: CqlType, bytes: Buffer): Json {
+  const { scalar, kind } = type;
+  if (scalar !== undefined) {
+    if (bytes.length === 0 && kind !== 'blob') return '';
+    if (scalar.size !== undefined && bytes.length !== scalar.size)
+      refuse(`Expected ${scalar.size} or 0 byte ${kind === 'bigint' ? 'long' : kind} (${bytes.length})`);
+    return scalar.read(bytes) ?? refuse(`The bytes are not a valid ${kind} value`);
+  }
+  const reader = new Reader(bytes, 'invalid');
+  const next = (index: number): Json => {
+    const part = reader.value();
+    return part ? readValue(partOf(type, index), part) : null;
+  };
+  const element = () => (kind === 'map' ? { key: next(0), value: next(1) } : next(0));
+  const value = isCollection(type)
+    ? collectionOf(type, reader.list(element, reader.int()))
+    : type.parts.map((_, index) => (reader.remaining > 0 ? next(index) : null));
+  if (reader.remaining > 0) refuse(`Unexpected extraneous bytes after ${kind} value`);
+  return value;
+}
+
+/** Refuses nulls; sorts a set or map and removes its duplicates. */
+export function collectionOf(type: CqlType, elements: Json[]): Json[] {
+  const parts =
+    type.kind === 'map' ? (elements as Entry[]).flatMap(({ key, value }) => [key, value]) : elements;
+  if (parts.includes(null)) refuse('null is not supported inside collections');
+  if (type.kind === 'list') return elements;
+  const byKey = new Map(elements.map((element) => [elementKey(type, element), element]));
+  return [...byKey.keys()].sort().map((key) => byKey.get(key) as Json);
+}
+
+/** The sort key of a collection's element or a map entry's key. */
+export function elementKey(type: CqlType, element: Json): string {
+  return sortKey(partOf(type, 0), type.kind === 'map' ? (element as Entry).key : element);
+}
+
+/** Writes a value with its length prefix. */
+export function writeValue(out: Writer, type: CqlType, value: Json = null): void {
+  if (value === null) {
+    out.int(-1);
+    return;
+  }
+  const start = out.begin();
+  if (type.scalar === undefined) writeParts(out, type, value as Json[]);
+  else if (value !== '') type.scalar.write(out, value);
+  out.end(start);
+}
+
+function writeParts(out: Writer, type: CqlType, parts: Json[]): void {
+  if (!isCollection(type)) {
+    for (const [index, part] of type.parts.entries()) writeValue(out, part, parts[index]);
+    return;
+  }
+  out.int(parts.length);
+  for (const part of parts) {
+    if (type.kind === 'map') writeValue(out, partOf(type, 0), (part as Entry).key);
+    writeValue(out, partOf(type, -1), type.kind === 'map' ? (part as Entry).value : part);
+  }
+}
+
+export function serialize(type: CqlType, value: Json): Buffer {
+  const out = new Writer();
+  writeValue(out, type, value);
+  return out.finish().subarray(4);
+}
+
+/** Hex digits that sort as the values do. A leading digit marks null (1), empty (2) or any other value. */
+export function sortKey(type: CqlType, value: Json): string {
+  if (value === null) return '1';
+  if (type.scalar !== undefined) return value === '' ? '2' : `3${type.scalar.sortKey(value)}`;
+  const parts = value as Json[];
+  // Trailing nulls are left out, so that a key stays the same when its type gains a field.
+  const keys = parts.slice(0, parts.findLastIndex((part) => part !== null) + 1).map((part, index) => {
+    if (!isCollection(type)) return sortKey(partOf(type, index), part);
+    return (
+      elementKey(type, part) + (type.kind === 'map' ? sortKey(partOf(type, 1), (part as Entry).value) : '')
+    );
+  });
+  return `3${keys.join('')}0`;
+}
+
+export function compareText(a: string, b: string): number {
+  return Number(a > b) - Number(a < b);
+}
+
+export function compareValues(type: CqlType, a: Json, b: Json): number {
+  if (typeof a === 'number' && typeof b === 'number') return a - b;
+  return a === b ? 0 : compareText(sortKey(type, a), sortKey(type, b));
+}
+
+/** The text of a value of a native type. */
+export function formatValue({ scalar }: CqlType, value: Json): string {
+  return value === '' ? '' : (scalar?.format?.(value) ?? String(value));
+}
+
+/** The value of a native type that the text spells. */
+export function parseValue({ scalar, kind }: CqlType, text: string): Json {
+  return scalar?.parse(text) ?? refuse(`Unable to make ${kind} from '${text.slice(0, 100)}'`);
+}

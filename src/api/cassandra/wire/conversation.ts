@@ -1,0 +1,177 @@
+/** The messages of one connection: handshake, authentication, statements and events. */
+import { createHash, timingSafeEqual } from 'node:crypto';
+import type { Cancel } from '../../../runtime/index.ts';
+import type { CqlNode } from '../cql-node.ts';
+import { CqlError, refuse } from '../errors.ts';
+import { type Plan, runBatch } from '../plan/plan.ts';
+import type { Session } from '../request.ts';
+import { CQL_VERSION } from '../rows/system-rows.ts';
+import type { Reader, Writer } from '../types/bytes.ts';
+import { bindValues, readParameters, readStatement, violation } from './requests.ts';
+import { type Attempt, writePrepared, writeResult } from './responses.ts';
+
+export const OPCODES = {
+  error: 0x00,
+  startup: 0x01,
+  ready: 0x02,
+  authenticate: 0x03,
+  options: 0x05,
+  supported: 0x06,
+  query: 0x07,
+  result: 0x08,
+  prepare: 0x09,
+  execute: 0x0a,
+  register: 0x0b,
+  event: 0x0c,
+  batch: 0x0d,
+  authResponse: 0x0f,
+  authSuccess: 0x10,
+};
+
+export interface Response {
+  readonly opcode: number;
+  readonly charge?: number;
+  write?(out: Writer, version: number): void;
+}
+
+const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
+const EVENT_TYPES = ['TOPOLOGY_CHANGE', 'STATUS_CHANGE', 'SCHEMA_CHANGE'];
+const SUPPORTED: Response = {
+  opcode: OPCODES.supported,
+  write: (out) =>
+    out.short(2).string('CQL_VERSION').short(1).string(CQL_VERSION).string('COMPRESSION').short(0),
+};
+
+const digestOf = (text: string) => createHash('sha256').update(text).digest();
+
+export class Conversation {
+  readonly #node: CqlNode;
+  readonly #session: Session;
+  readonly #sendEvent: (event: Response) => void;
+  #isStarted = false;
+  #key: string | undefined;
+  #unsubscribe: Cancel | undefined;
+
+  constructor(node: CqlNode, session: Session, sendEvent: (event: Response) => void) {
+    this.#node = node;
+    this.#session = session;
+    this.#sendEvent = sendEvent;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#key !== undefined;
+  }
+
+  close(): void {
+    this.#session.isClosed = true;
+    this.#unsubscribe?.();
+  }
+
+  /** Fills in `attempt` as the request is decoded. */
+  respond(opcode: number, body: Reader, attempt: Attempt): Response | Promise<Response> {
+    if (opcode === OPCODES.options) return SUPPORTED;
+    if (!this.#isStarted)
+      return opcode === OPCODES.startup
+        ? this.#start(body)
+        : violation('Unexpected message, expecting STARTUP or OPTIONS');
+    if (!this.isAuthenticated)
+      return opcode === OPCODES.authResponse
+        ? this.#authenticate(body)
+        : violation('Unexpected message, expecting AUTH_RESPONSE');
+    if (!this.#node.context.keys().some(({ key }) => key === this.#key))
+      throw new CqlError('unauthorized', 'The key of this connection is no longer valid');
+    switch (opcode) {
+      case OPCODES.query:
+      case OPCODES.execute:
+        return this.#execute(this.#readPlan(body, opcode === OPCODES.execute), body, attempt);
+      case OPCODES.prepare: {
+        const { id, plan } = this.#node.prepare(readStatement(body), this.#session.keyspace);
+        return { opcode: OPCODES.result, write: (out, version) => writePrepared(out, id, plan, version) };
+      }
+      case OPCODES.batch:
+        return this.#batch(body, attempt);
+      case OPCODES.register:
+        return this.#register(body);
+      default:
+        return violation(`Unexpected opcode ${opcode}`);
+    }
+  }
+
+  #start(body: Reader): Response {
+    const options = new Map(body.list(() => [body.string(), body.string()] as const));
+    if (!options.has('CQL_VERSION')) violation('Missing value CQL_VERSION in STARTUP message');
+    if (options.get('COMPRESSION')) violation(`Unknown compression algorithm: ${options.get('COMPRESSION')}`);
+    this.#isStarted = true;
+    return {
+      opcode: OPCODES.authenticate,
+      write: (out) => out.string('org.apache.cassandra.auth.PasswordAuthenticator'),
+    };
+  }
+
+  #authenticate(body: Reader): Response {
+    const [, user = '', password = ''] = body.value()?.toString().split('\0') ?? [];
+    const { engine, keys } = this.#node.context;
+    const match = keys().find(({ key }) => timingSafeEqual(digestOf(key), digestOf(password)));
+    if (match === undefined || user !== engine.account.id)
+      throw new CqlError('credentials', `Provided username ${user} and/or password are incorrect`);
+    this.#key = match.key;
+    this.#session.isReadOnly = match.isReadOnly;
+    return { opcode: OPCODES.authSuccess, write: (out) => out.int(-1) };
+  }
+
+  #register(body: Reader): Response {
+    const types = body.list(() => body.string());
+    for (const type of types) if (!EVENT_TYPES.includes(type)) violation(`Invalid event type '${type}'`);
+    if (types.includes('SCHEMA_CHANGE'))
+      this.#unsubscribe ??= this.#node.subscribe((change) => {
+        const write = (out: Writer) => {
+          for (const part of ['SCHEMA_CHANGE', ...change]) out.string(part);
+        };
+        this.#sendEvent({ opcode: OPCODES.event, write });
+      });
+    return { opcode: OPCODES.ready };
+  }
+
+  #readPlan(body: Reader, isPrepared: boolean): Plan {
+    return isPrepared
+      ? this.#node.planOf(body.raw(body.short()))
+      : this.#node.compile(readStatement(body), this.#session.keyspace);
+  }
+
+  async #execute(plan: Plan, body: Reader, attempt: Attempt): Promise<Response> {
+    const parameters = readParameters(body);
+    attempt.consistency = parameters.consistency;
+    attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
+    const request = this.#node.request(
+      plan,
+      this.#session,
+      parameters,
+      bindValues(plan.variables, parameters),
+    );
+    const result = await plan.run(request);
+    return { opcode: OPCODES.result, charge: request.charge, write: (out) => writeResult(out, result) };
+  }
+
+  async #batch(body: Reader, attempt: Attempt): Promise<Response> {
+    const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
+    const statements = body.list(() => {
+      const { variables, mutations } = this.#readPlan(body, body.byte() === 1);
+      if (mutations === undefined)
+        refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
+      return { mutations, values: bindValues(variables, { values: body.list(() => body.value()) }) };
+    });
+    const request = this.#node.request({}, this.#session, readParameters(body), []);
+    attempt.consistency = request.options.consistency;
+    attempt.writeType = 'UNLOGGED_BATCH';
+    const result = await runBatch(
+      request,
+      type,
+      statements.map(
+        ({ mutations, values }) =>
+          () =>
+            mutations({ ...request, values }),
+      ),
+    );
+    return { opcode: OPCODES.result, charge: request.charge, write: (out) => writeResult(out, result) };
+  }
+}

@@ -1,0 +1,154 @@
+/** Framing and backpressure of the native protocol, versions 3 and 4. */
+import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import type { CqlNode } from '../cql-node.ts';
+import { CqlError } from '../errors.ts';
+import { Reader, Writer } from '../types/bytes.ts';
+import { Conversation, OPCODES, type Response } from './conversation.ts';
+import { violation } from './requests.ts';
+import { type Attempt, toCqlError, writeError } from './responses.ts';
+
+const HEADER_BYTES = 9;
+const RESPONSE = 0x80;
+const FLAGS = { compressed: 0x01, payload: 0x04 };
+const EVENT_STREAM = -1;
+const BODY_BYTES_MAX = { anonymous: 64 << 10, authenticated: 16 << 20 };
+const IN_FLIGHT_MAX = { count: 256, bytes: 32 << 20 };
+/** A custom payload up to its only value, a double. */
+const CHARGE_PREFIX = new Writer().short(1).string('RequestCharge').int(8).finish();
+
+export class CqlConnection implements ConnectionHandler {
+  readonly #node: CqlNode;
+  readonly #connection: Connection;
+  readonly #conversation: Conversation;
+  readonly #inFlight = { count: 0, bytes: 0 };
+  #chunks: Buffer[] = [];
+  #buffered = 0;
+  /** How many bytes the next frame is known to need. */
+  #needed = 1;
+  #version = 4;
+  #isPaused = false;
+  #isClosed = false;
+
+  constructor(node: CqlNode, connection: Connection) {
+    this.#node = node;
+    this.#connection = connection;
+    const { host, port } = connection;
+    const own = node.context.addresses(connection).find(({ name }) => name === node.context.engine.region);
+    const session = {
+      host,
+      port,
+      isGlobal: own !== undefined && own.port !== port,
+      keyspace: undefined,
+      isReadOnly: false,
+      isClosed: false,
+    };
+    this.#conversation = new Conversation(node, session, (event) => this.#send(EVENT_STREAM, event));
+  }
+
+  onData(data: Buffer): void {
+    this.#chunks.push(data);
+    this.#buffered += data.length;
+    this.#serveBuffered();
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.#conversation.close();
+  }
+
+  get #isFull(): boolean {
+    return this.#inFlight.count >= IN_FLIGHT_MAX.count || this.#inFlight.bytes >= IN_FLIGHT_MAX.bytes;
+  }
+
+  #serveBuffered(): void {
+    while (!this.#isClosed && !this.#isFull && this.#buffered >= this.#needed) {
+      const frame = this.#takeFrame();
+      if (frame !== undefined) void this.#serve(frame);
+    }
+    if (this.#isPaused === this.#isFull) return;
+    this.#isPaused = this.#isFull;
+    if (this.#isPaused) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  #takeFrame(): Buffer | undefined {
+    const data = this.#chunks.length === 1 ? (this.#chunks[0] as Buffer) : Buffer.concat(this.#chunks);
+    this.#chunks = [data];
+    const version = data.readUInt8(0);
+    // Versions 1 and 2 have a shorter header, with a stream id of one byte.
+    this.#needed = version < 3 ? HEADER_BYTES - 1 : HEADER_BYTES;
+    if (data.length < this.#needed) return undefined;
+    const stream = version < 3 ? data.readInt8(2) : data.readInt16BE(2);
+    if (version !== 3 && version !== 4)
+      return this.#abort(
+        stream,
+        `Invalid or unsupported protocol version (${version}); ` +
+          'the lowest supported version is 3 and the greatest is 4',
+      );
+    this.#version = version;
+    const length = data.readUInt32BE(5);
+    const limit = this.#conversation.isAuthenticated
+      ? BODY_BYTES_MAX.authenticated
+      : BODY_BYTES_MAX.anonymous;
+    if (length > limit)
+      return this.#abort(
+        stream,
+        `Request is too big: length ${length} exceeds maximum allowed length ${limit}`,
+      );
+    this.#needed += length;
+    if (data.length < this.#needed) return undefined;
+    const frame = data.subarray(0, this.#needed);
+    this.#buffered -= frame.length;
+    this.#chunks = this.#buffered === 0 ? [] : [data.subarray(frame.length)];
+    this.#needed = 1;
+    return frame;
+  }
+
+  /** After a bad header the next frame cannot be found, so the connection ends. */
+  #abort(stream: number, message: string): undefined {
+    this.#sendError(stream, new CqlError('protocol', message), {
+      consistency: undefined,
+      writeType: undefined,
+    });
+    this.#isClosed = true;
+    this.#connection.close();
+  }
+
+  async #serve(frame: Buffer): Promise<void> {
+    const [flags, stream, opcode] = [frame.readUInt8(1), frame.readInt16BE(2), frame.readUInt8(4)];
+    const attempt: Attempt = { consistency: undefined, writeType: undefined };
+    this.#inFlight.count++;
+    this.#inFlight.bytes += frame.length;
+    let hasRoom: boolean;
+    try {
+      const body = new Reader(frame.subarray(HEADER_BYTES));
+      if (flags & FLAGS.compressed) violation('The frame is compressed, but no compression was negotiated');
+      if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
+      hasRoom = this.#send(stream, await this.#conversation.respond(opcode, body, attempt));
+    } catch (error) {
+      hasRoom = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
+    }
+    // Always yields, so that a run of bad frames does not recurse.
+    await (hasRoom || this.#connection.drained());
+    this.#inFlight.count--;
+    this.#inFlight.bytes -= frame.length;
+    if (this.#isPaused) this.#serveBuffered();
+  }
+
+  #sendError(stream: number, error: CqlError, attempt: Attempt): boolean {
+    return this.#send(stream, { opcode: OPCODES.error, write: (out) => writeError(out, error, attempt) });
+  }
+
+  #send(stream: number, { opcode, charge, write }: Response): boolean {
+    const hasCharge = charge !== undefined && this.#version >= 4;
+    const out = new Writer()
+      .byte(RESPONSE | this.#version)
+      .byte(hasCharge ? FLAGS.payload : 0)
+      .short(stream)
+      .byte(opcode);
+    const start = out.begin();
+    if (hasCharge) out.raw(CHARGE_PREFIX).float(Math.round(charge * 100) / 100, 8);
+    write?.(out, this.#version);
+    return this.#connection.write(out.end(start).finish());
+  }
+}

@@ -1,0 +1,64 @@
+/** Decodes the bodies of QUERY, EXECUTE and BATCH. */
+import { isUtf8 } from 'node:buffer';
+import { cellTimeOf, jsonInteger } from '../../../resource/index.ts';
+import { CqlError, refuse } from '../errors.ts';
+import { CONSISTENCY_LEVELS, type ColumnSpec, type QueryOptions, type Request } from '../request.ts';
+import type { Reader } from '../types/bytes.ts';
+import { readValue } from '../types/values.ts';
+
+type RawValue = Buffer | null | undefined;
+
+export interface Parameters extends QueryOptions {
+  readonly values: readonly RawValue[];
+  /** The names of the values, if they are not positional. */
+  readonly names?: readonly string[] | undefined;
+}
+
+const FLAGS = { values: 0x01, pageSize: 0x04, pagingState: 0x08, serial: 0x10, timestamp: 0x20, names: 0x40 };
+
+export function violation(message: string): never {
+  throw new CqlError('protocol', message);
+}
+
+export function readStatement(reader: Reader): string {
+  const bytes = reader.raw(reader.int());
+  return isUtf8(bytes) ? bytes.toString() : violation('Cannot decode the statement as UTF-8');
+}
+
+function readLevel(reader: Reader) {
+  const code = reader.short();
+  return CONSISTENCY_LEVELS[code] ?? violation(`Unknown code ${code} for a consistency level`);
+}
+
+export function readParameters(reader: Reader): Parameters {
+  const consistency = readLevel(reader);
+  const flags = reader.byte();
+  const names: string[] | undefined = flags & FLAGS.names ? [] : undefined;
+  const readOne = () => {
+    names?.push(reader.string());
+    return reader.value();
+  };
+  const values = flags & FLAGS.values ? reader.list(readOne) : [];
+  const pageSize = flags & FLAGS.pageSize ? reader.int() : 0;
+  const pagingState = flags & FLAGS.pagingState ? (reader.value() ?? undefined) : undefined;
+  if (flags & FLAGS.serial && !readLevel(reader).endsWith('SERIAL'))
+    refuse('Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL');
+  const timestamp =
+    flags & FLAGS.timestamp ? cellTimeOf(jsonInteger(reader.raw(8).readBigInt64BE())) : undefined;
+  const isPaged = pageSize > 0 && pageSize < 2 ** 31 - 1;
+  return { consistency, values, names, pageSize: isPaged ? pageSize : undefined, pagingState, timestamp };
+}
+
+/** Decodes the values by the types of their bind markers. */
+export function bindValues(
+  variables: readonly ColumnSpec[],
+  { values, names }: Parameters,
+): Request['values'] {
+  if (names === undefined && values.length !== variables.length)
+    refuse(`There were ${variables.length} markers(?) in CQL but ${values.length} bound variables`);
+  const positions = names && new Map(names.map((name, index) => [name, index]));
+  return variables.map(({ name, type }, index) => {
+    const bytes = values[positions ? (positions.get(name) ?? refuse(`No value is bound to ${name}`)) : index];
+    return bytes && readValue(type, bytes);
+  });
+}
