@@ -10,7 +10,11 @@ if (spawnSync('python3', ['-c', 'import cassandra.cluster']).status !== 0) {
 const server = await startOrreryWithApis();
 const { status } = spawnSync('python3', [fileURLToPath(new URL('test_driver.py', import.meta.url))], {
   stdio: 'inherit',
-  env: { ...process.env, CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra), CQLENG_ALLOW_SCHEMA_MANAGEMENT: '1' },
+  env: {
+    ...process.env,
+    CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra),
+    CQLENG_ALLOW_SCHEMA_MANAGEMENT: '1',
+  },
 });
 await server.dispose();
 process.exit(status ?? 1);

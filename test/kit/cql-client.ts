@@ -16,7 +16,12 @@ export function frame(opcode: number, ...parts: Uint8Array[]): Buffer {
 
 /** A QUERY at LOCAL_QUORUM. */
 export function queryFrame(text: string, values: Uint8Array[] = []): Buffer {
-  return frame(7, sized(4, text), Buffer.of(0, 6, 1, 0, values.length), ...values.map((value) => sized(4, value)));
+  return frame(
+    7,
+    sized(4, text),
+    Buffer.of(0, 6, 1, 0, values.length),
+    ...values.map((value) => sized(4, value)),
+  );
 }
 
 /** Undefined unless the response is an ERROR. */

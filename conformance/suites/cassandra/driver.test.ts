@@ -22,19 +22,45 @@ async function rowsOf(text, values = [], fetchSize = 5000) {
 
 test('every type makes the round trip, in binary and through JSON', async () => {
   const samples = {
-    ascii: 'a', text: 'ü😀', blob: Buffer.of(0, 255), boolean: false, tinyint: -128, smallint: -300, int: -70_000, bigint: types.Long.MIN_VALUE,
-    varint: types.Integer.fromString('-123456789012345678901234567890'), decimal: types.BigDecimal.fromString('-0.0150'), float: 1.5, double: 1e-300,
-    timestamp: new Date(-1), date: new types.LocalDate(2024, 2, 29), time: types.LocalTime.fromString('23:59:59.999999999'),
-    duration: types.Duration.fromString('-1y2d3h4ns'), uuid: types.Uuid.random(), timeuuid: types.TimeUuid.now(), inet: types.InetAddress.fromString('fe80::1'),
-    'list<int>': [2, 1, 2], 'set<text>': ['a', 'b'], 'map<text, frozen<list<int>>>': { a: [1] }, 'tuple<int, text>': new types.Tuple(1, null), 'frozen<point>': { x: 1, y: null },
+    ascii: 'a',
+    text: 'ü😀',
+    blob: Buffer.of(0, 255),
+    boolean: false,
+    tinyint: -128,
+    smallint: -300,
+    int: -70_000,
+    bigint: types.Long.MIN_VALUE,
+    varint: types.Integer.fromString('-123456789012345678901234567890'),
+    decimal: types.BigDecimal.fromString('-0.0150'),
+    float: 1.5,
+    double: 1e-300,
+    timestamp: new Date(-1),
+    date: new types.LocalDate(2024, 2, 29),
+    time: types.LocalTime.fromString('23:59:59.999999999'),
+    duration: types.Duration.fromString('-1y2d3h4ns'),
+    uuid: types.Uuid.random(),
+    timeuuid: types.TimeUuid.now(),
+    inet: types.InetAddress.fromString('fe80::1'),
+    'list<int>': [2, 1, 2],
+    'set<text>': ['a', 'b'],
+    'map<text, frozen<list<int>>>': { a: [1] },
+    'tuple<int, text>': new types.Tuple(1, null),
+    'frozen<point>': { x: 1, y: null },
   };
   const names = Object.keys(samples).map((_, index) => `c${index}`);
   await client.execute('CREATE TYPE point (x int, y int)');
-  await client.execute(`CREATE TABLE every (k int PRIMARY KEY, ${Object.keys(samples).map((type, index) => `c${index} ${type}`)})`);
-  await client.execute(`INSERT INTO every (k, ${names}) VALUES (1, ${names.map(() => '?')})`, Object.values(samples));
+  await client.execute(
+    `CREATE TABLE every (k int PRIMARY KEY, ${Object.keys(samples).map((type, index) => `c${index} ${type}`)})`,
+  );
+  await client.execute(
+    `INSERT INTO every (k, ${names}) VALUES (1, ${names.map(() => '?')})`,
+    Object.values(samples),
+  );
   const [[json]] = await rowsOf('SELECT JSON * FROM every');
   await client.execute('INSERT INTO every JSON ?', [json.replace('"k": 1', '"k": 2')]);
-  expect(JSON.stringify(await rowsOf(`SELECT ${names} FROM every`))).toBe(JSON.stringify([Object.values(samples), Object.values(samples)]));
+  expect(JSON.stringify(await rowsOf(`SELECT ${names} FROM every`))).toBe(
+    JSON.stringify([Object.values(samples), Object.values(samples)]),
+  );
 });
 
 test('batches, named and unset values, conditions and charges', async () => {
@@ -42,13 +68,19 @@ test('batches, named and unset values, conditions and charges', async () => {
   await client.batch([1, 2].map((id) => ({ query, params: { id, name: 'first', age: 30 } })));
   const { info } = await client.execute(query, [1, types.unset, null]);
   expect(info.customPayload.RequestCharge.readDoubleBE()).toBeGreaterThan(0);
-  expect(await rowsOf('SELECT name, age FROM users WHERE id IN ?', [[1, 2]])).toEqual([['first', null], ['first', 30]]);
-  const claims = await Promise.all([1, 2, 3, 4].map((age) => client.execute(`${query} IF NOT EXISTS`, [3, '', age])));
+  expect(await rowsOf('SELECT name, age FROM users WHERE id IN ?', [[1, 2]])).toEqual([
+    ['first', null],
+    ['first', 30],
+  ]);
+  const claims = await Promise.all(
+    [1, 2, 3, 4].map((age) => client.execute(`${query} IF NOT EXISTS`, [3, '', age])),
+  );
   expect(claims.filter((claim) => claim.wasApplied())).toHaveLength(1);
 });
 
 test('errors have the codes of the protocol', async () => {
-  const codeOf = (text, values = []) => client.execute(text, values, { prepare: false }).catch(({ code }) => code);
+  const codeOf = (text, values = []) =>
+    client.execute(text, values, { prepare: false }).catch(({ code }) => code);
   expect(await codeOf('SELEC')).toBe(0x2000);
   expect(await codeOf('SELECT * FROM users WHERE id = ?', [1])).toBe(0x2200);
   expect(await codeOf('INSERT INTO users (id, name) VALUES (9, ?)', ['x'.repeat(3 << 20)])).toBe(0x2200);
@@ -57,7 +89,11 @@ test('errors have the codes of the protocol', async () => {
 });
 
 test('a version 3 client over TLS follows schema changes', async () => {
-  const other = connect(server.apis.cassandra, { protocolOptions: { maxVersion: 3 }, sslOptions: { rejectUnauthorized: false }, refreshSchemaDelay: 10 });
+  const other = connect(server.apis.cassandra, {
+    protocolOptions: { maxVersion: 3 },
+    sslOptions: { rejectUnauthorized: false },
+    refreshSchemaDelay: 10,
+  });
   const selected = async () => (await other.execute('SELECT * FROM ks.users WHERE id = ?', [1])).columns;
   const known = async () => (await other.metadata.getTable('ks', 'users')).columns;
   expect(await selected()).toHaveLength(3);
@@ -75,7 +111,9 @@ test('the SQL API reads live rows and cannot write', async () => {
   const { resources } = await items.query('SELECT c.id_1, c.n, c.tags FROM c WHERE c.n > 0').fetchAll();
   expect(resources).toEqual([{ id_1: 'a', n: 1, tags: ['t'] }]);
   await expect(items.upsert({ id: 'x', _pk: 'a' })).rejects.toThrow('Cassandra table');
-  await expect(items.batch([{ operationType: 'Delete', id: 'partition' }], 'a')).rejects.toThrow('Cassandra table');
+  await expect(items.batch([{ operationType: 'Delete', id: 'partition' }], 'a')).rejects.toThrow(
+    'Cassandra table',
+  );
 });
 
 describe('a table of several physical partitions', () => {
@@ -83,13 +121,22 @@ describe('a table of several physical partitions', () => {
     await client.execute(`CREATE TABLE wide (k int, a int, b int, s int STATIC, v int, PRIMARY KEY (k, a, b))
       WITH CLUSTERING ORDER BY (a DESC, b ASC) AND cosmosdb_provisioned_throughput = 20000`);
     await client.execute('CREATE INDEX ON wide (v)');
-    for (const b of [-1, 0, 1]) await client.execute('UPDATE wide SET v = ? WHERE k IN (1, 2, 3, 4) AND a IN (-1, 0, 1) AND b = ?', [b, b]);
+    for (const b of [-1, 0, 1])
+      await client.execute('UPDATE wide SET v = ? WHERE k IN (1, 2, 3, 4) AND a IN (-1, 0, 1) AND b = ?', [
+        b,
+        b,
+      ]);
     await client.execute('UPDATE wide SET s = 1 WHERE k IN (1, 5, 6)');
   });
 
   test.each([
-    ['* FROM wide', 38], ['* FROM wide PER PARTITION LIMIT 3', 14], ['DISTINCT k, s FROM wide', 6], ['k, count(*) FROM wide GROUP BY k, a LIMIT 11', 11],
-    ['* FROM wide WHERE k = 1 AND a < 1 ORDER BY a', 6], ['* FROM wide WHERE k IN (1, 2) AND (a, b) IN ((0, 0), (1, 1))', 4], ['* FROM wide WHERE v = 1', 12],
+    ['* FROM wide', 38],
+    ['* FROM wide PER PARTITION LIMIT 3', 14],
+    ['DISTINCT k, s FROM wide', 6],
+    ['k, count(*) FROM wide GROUP BY k, a LIMIT 11', 11],
+    ['* FROM wide WHERE k = 1 AND a < 1 ORDER BY a', 6],
+    ['* FROM wide WHERE k IN (1, 2) AND (a, b) IN ((0, 0), (1, 1))', 4],
+    ['* FROM wide WHERE v = 1', 12],
     ["* FROM system_schema.columns WHERE keyspace_name = 'ks' AND table_name = 'wide'", 5],
   ])('paging does not change SELECT %s', async (text, count) => {
     const whole = await rowsOf(`SELECT ${text}`);
@@ -102,11 +149,15 @@ describe('a table of several physical partitions', () => {
     const all = await rowsOf(select);
     expect(await rowsOf(`${select} WHERE v = 0`)).toEqual(all.filter(([, , , b]) => b === 0));
     const [middle] = all[19];
-    expect(await rowsOf(`${select} WHERE token(k) > ?`, [middle], 2)).toEqual(all.filter(([token]) => token.greaterThan(middle)));
+    expect(await rowsOf(`${select} WHERE token(k) > ?`, [middle], 2)).toEqual(
+      all.filter(([token]) => token.greaterThan(middle)),
+    );
     for (const low of ['> (-1, 0)', '>= (0, 0)', '> (0, 1)'])
       for (const high of ['< (0, 1)', '<= (1, 0)', '<= (-1, 0)']) {
         const sliced = `${select} WHERE (a, b) ${low} AND (a, b) ${high}`;
-        expect(await rowsOf(`${sliced} AND k = 1`)).toEqual((await rowsOf(`${sliced} ALLOW FILTERING`)).filter(([, k]) => k === 1));
+        expect(await rowsOf(`${sliced} AND k = 1`)).toEqual(
+          (await rowsOf(`${sliced} ALLOW FILTERING`)).filter(([, k]) => k === 1),
+        );
       }
   });
 });

@@ -18,30 +18,34 @@ describe('several write regions', () => {
     const increment = (client) => client.execute('UPDATE ks.hits SET n = n + 1 WHERE k = 1');
     await Promise.all(Array.from({ length: 50 }, (_, n) => increment(clients[n % 2])));
     await server.faults.quiesce();
-    for (const client of clients) expect(String((await client.execute('SELECT n FROM ks.hits')).first().n)).toBe('50');
+    for (const client of clients)
+      expect(String((await client.execute('SELECT n FROM ks.hits')).first().n)).toBe('50');
     expect(clients.map(({ hosts }) => hosts.values()[0].datacenter)).toEqual(server.regionNames);
   });
 });
 
-describe.each([{ flags: [] }, { flags: ['--isolation', 'process'] }])('one write region $flags', ({ flags }) => {
-  const server = TestedServer.during({ flags: [...REGIONS, '--write', 'single', ...flags] });
-  const connect = cassandraClients();
+describe.each([{ flags: [] }, { flags: ['--isolation', 'process'] }])(
+  'one write region $flags',
+  ({ flags }) => {
+    const server = TestedServer.during({ flags: [...REGIONS, '--write', 'single', ...flags] });
+    const connect = cassandraClients();
 
-  test('a driver at the global port writes through a failover', async () => {
-    const client = connect(server.apis.cassandra);
-    await client.execute(CREATE_KEYSPACE);
-    await client.execute('CREATE TABLE ks.log (n int PRIMARY KEY)');
-    const insert = 'INSERT INTO ks.log (n) VALUES (?)';
-    let isOver = false;
-    const failover = runCommand(['failover', 'East US', '--management', server.management]).finally(() => {
-      isOver = true;
+    test('a driver at the global port writes through a failover', async () => {
+      const client = connect(server.apis.cassandra);
+      await client.execute(CREATE_KEYSPACE);
+      await client.execute('CREATE TABLE ks.log (n int PRIMARY KEY)');
+      const insert = 'INSERT INTO ks.log (n) VALUES (?)';
+      let isOver = false;
+      const failover = runCommand(['failover', 'East US', '--management', server.management]).finally(() => {
+        isOver = true;
+      });
+      let n = 0;
+      for (let afterwards = 0; afterwards < 5; afterwards += Number(isOver), n++)
+        await expect.poll(() => client.execute(insert, [n]), { timeout: 30_000 }).toBeDefined();
+      expect((await failover).code).toBe(0);
+      const { rows } = await connect(server.apis.cassandra).execute('SELECT count(*) FROM ks.log');
+      expect(rows[0].count.toNumber()).toBe(n);
+      await expect(connect(server.region(0).apis.cassandra).execute(insert, [0])).rejects.toThrow(/replicas/);
     });
-    let n = 0;
-    for (let afterwards = 0; afterwards < 5; afterwards += Number(isOver), n++)
-      await expect.poll(() => client.execute(insert, [n]), { timeout: 30_000 }).toBeDefined();
-    expect((await failover).code).toBe(0);
-    const { rows } = await connect(server.apis.cassandra).execute('SELECT count(*) FROM ks.log');
-    expect(rows[0].count.toNumber()).toBe(n);
-    await expect(connect(server.region(0).apis.cassandra).execute(insert, [0])).rejects.toThrow(/replicas/);
-  });
-});
+  },
+);

@@ -57,7 +57,8 @@ export function transact(
       owner,
       partitionFor(owner, epk),
       epk,
-      scope, true,
+      scope,
+      true,
     );
     const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);

@@ -118,7 +118,11 @@ class RegionProcess {
         return bytes === undefined ? { kind: 'done' } : { kind: 'bytes', base64: bytes.toString('base64') };
       }
       case 'close':
-        await Promise.all([this.#listener?.close(), this.#apiListeners?.close(), this.#globalListeners?.close()]);
+        await Promise.all([
+          this.#listener?.close(),
+          this.#apiListeners?.close(),
+          this.#globalListeners?.close(),
+        ]);
         await this.#region?.close();
         return { kind: 'done' };
     }

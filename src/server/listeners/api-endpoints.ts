@@ -84,9 +84,7 @@ export class ApiEndpoints {
   }
 
   /** Opens the global ports in front of the regions of this process. */
-  async openGlobal(
-    first: () => { readonly apis: RegionApis | undefined },
-  ): Promise<void> {
+  async openGlobal(first: () => { readonly apis: RegionApis | undefined }): Promise<void> {
     this.#follow(await listenApis(this.#global, () => first().apis));
   }
 

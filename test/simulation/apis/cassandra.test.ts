@@ -30,7 +30,8 @@ test.each([1, 2, 3])('regions converge and keep every acknowledged cell, seed %i
     connect: async (endpoint) => ({ endpoint, connection: await signIn(endpoint) }),
     async setUp({ connection }) {
       await write(connection, CREATE_KEYSPACE);
-      for (const [name, columns] of Object.entries(TABLES)) await write(connection, `CREATE TABLE ks.${name} ${columns}`);
+      for (const [name, columns] of Object.entries(TABLES))
+        await write(connection, `CREATE TABLE ks.${name} ${columns}`);
     },
     async step({ endpoint, connection }, random) {
       const n = steps++;
@@ -41,10 +42,14 @@ test.each([1, 2, 3])('regions converge and keep every acknowledged cell, seed %i
       await write(connection, 'UPDATE ks.counters SET n = n + 1 WHERE k = 1');
       increments.acknowledged++;
       const claim = [Math.floor(n / 8), n];
-      const outcome = await cqlRows(endpoint, `INSERT INTO claims (k, owner) VALUES (${claim}) IF NOT EXISTS`).catch(() => []);
+      const outcome = await cqlRows(
+        endpoint,
+        `INSERT INTO claims (k, owner) VALUES (${claim}) IF NOT EXISTS`,
+      ).catch(() => []);
       if (outcome[0]?.[0]) claimed.push(claim);
     },
-    read: ({ endpoint }) => Promise.all(Object.keys(TABLES).map((name) => cqlRows(endpoint, `SELECT * FROM ${name}`))),
+    read: ({ endpoint }) =>
+      Promise.all(Object.keys(TABLES).map((name) => cqlRows(endpoint, `SELECT * FROM ${name}`))),
   });
   expect(sets[0][1]).toEqual(expect.arrayContaining(added));
   expect(counters[0][1]).toBeGreaterThanOrEqual(increments.acknowledged);

@@ -136,7 +136,8 @@ function columnOperation(column: Column, operator: Assignment['operator']): Oper
   if (type.kind === 'counter') {
     if (operator === 'set')
       refuse(
-        `Cannot set the value of counter column ${name} (counters can only be incremented/decremented, not set)`,
+        `Cannot set the value of counter column ${name} ` +
+          `(counters can only be incremented/decremented, not set)`,
       );
     return on(incrementOf(column, operator === 'add' ? 1n : -1n));
   }

@@ -7,7 +7,7 @@ import type { Verdict } from '../rows/row-reader.ts';
 import type { Accumulator } from './aggregates.ts';
 import type { Selection } from './selection.ts';
 
-/** The last row read, and how many results were returned in all and from its partition. Valid in any region. */
+/** The last row read, and how many results were returned in all and from its partition. */
 interface Position {
   _pk: string;
   id: string;

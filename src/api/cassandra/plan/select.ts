@@ -95,7 +95,8 @@ function checkDistinct(table: Table, select: Select, { columns }: Selection, whe
   const perRow = columns.find(isPerRow);
   if (perRow)
     refuse(
-      `SELECT DISTINCT queries must only request partition key columns and/or static columns (not ${perRow.name})`,
+      `SELECT DISTINCT queries must only request partition key columns ` +
+        `and/or static columns (not ${perRow.name})`,
     );
   if (where.all.some((restriction) => restriction.columns.some(isPerRow)))
     refuse(

@@ -67,7 +67,8 @@ function checkRestriction(table: Table, restriction: Restriction): void {
     (operator === 'in' || columns.some((column, index) => column !== table.partitionKey[index]))
   )
     refuse(
-      `The token function takes no IN, and its arguments must be in the partition key order: ${namesOf(table.partitionKey)}`,
+      `The token function takes no IN, and its arguments ` +
+        `must be in the partition key order: ${namesOf(table.partitionKey)}`,
     );
   if (form === 'element' && !(type.kind === 'map' && type.isMultiCell && operator === '='))
     refuse(`Only entries of non-frozen maps can be restricted, and only by "=" (not ${name})`);
@@ -94,11 +95,13 @@ function checkPair(a: Restriction, b: Restriction): void {
   const equality = [a, b].find(isEquality);
   if (equality)
     refuse(
-      `${shared.name} cannot be restricted by more than one relation if it includes ${equality.operator === '=' ? 'an Equal' : 'a IN'}`,
+      `${shared.name} cannot be restricted by more than one relation ` +
+        `if it includes ${equality.operator === '=' ? 'an Equal' : 'a IN'}`,
     );
   if (isBound(a) && isBound(b) && isLowerBound(a) === isLowerBound(b))
     refuse(
-      `More than one restriction was found for the ${isLowerBound(a) ? 'start' : 'end'} bound on ${shared.name}`,
+      `More than one restriction was found for the ` +
+        `${isLowerBound(a) ? 'start' : 'end'} bound on ${shared.name}`,
     );
 }
 

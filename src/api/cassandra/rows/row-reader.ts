@@ -10,7 +10,7 @@ import { afterPrefix, hashOf, type ItemKey, type Slice, STATIC_ID } from './keys
 import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
 import { systemItems } from './system-rows.ts';
 
-/** The rows to read. Only the rows of listed partitions of user tables are certain to be within the slices. */
+/** The rows to read. The slices apply only to listed partitions of user tables. */
 export interface Access {
   /** Undefined for all partitions with a hash in `hashes`. */
   readonly partitions: readonly string[] | undefined;

@@ -61,7 +61,8 @@ function literalOf(value: Json): string {
 
 function describeKeyspace(keyspace: Keyspace): Description[] {
   const { name, stored, tables } = keyspace;
-  const options = `replication = ${literalOf(stored.replication)} AND durable_writes = ${stored.durableWrites}`;
+  const { replication, durableWrites } = stored;
+  const options = `replication = ${literalOf(replication)} AND durable_writes = ${durableWrites}`;
   const types = stored.types.toSorted((a, b) => dependencyCount(keyspace, a) - dependencyCount(keyspace, b));
   return [
     [name, 'keyspace', name, `CREATE KEYSPACE ${quoteName(name)} WITH ${options};`],

@@ -102,7 +102,8 @@ export function checkTable({ columns, primaryKey, clustering, hasCounters, defau
   for (const { name, type, typeText } of primaryKey) {
     if (type.isMultiCell)
       refuse(
-        `Invalid non-frozen ${type.udt ? 'user-defined' : 'collection'} type for PRIMARY KEY component ${name}`,
+        `Invalid non-frozen ${type.udt ? 'user-defined' : 'collection'} type ` +
+          `for PRIMARY KEY component ${name}`,
       );
     if (type.kind === 'counter' || hasDuration(type))
       refuse(`${typeText} type is not supported for PRIMARY KEY part ${name}`);

@@ -75,7 +75,8 @@ function checkParts(type: CqlType, syntax: TypeSyntax): CqlType {
     if (part.kind === 'counter') refuse(`Counters are not allowed inside ${typeText(syntax)}`);
     if (part.isMultiCell)
       refuse(
-        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed inside ${type.udt ? 'non-frozen UDTs' : 'collections'}: ${typeText(syntax)}`,
+        `Non-frozen ${part.udt ? 'UDTs' : 'collections'} are not allowed ` +
+          `inside ${type.udt ? 'non-frozen UDTs' : 'collections'}: ${typeText(syntax)}`,
       );
   }
   if ((type.kind === 'set' || type.kind === 'map') && hasDuration(partOf(type, 0)))

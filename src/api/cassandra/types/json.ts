@@ -18,8 +18,10 @@ export function toJson(type: CqlType, value: Json = null): string {
       type.udt.fields.map((name, index) => ({ name, type: partOf(type, index) })),
       parts,
     );
-  if (type.kind !== 'map')
-    return `[${parts.map((part, index) => toJson(partOf(type, isCollection(type) ? 0 : index), part)).join(', ')}]`;
+  if (type.kind !== 'map') {
+    const texts = parts.map((part, index) => toJson(partOf(type, isCollection(type) ? 0 : index), part));
+    return `[${texts.join(', ')}]`;
+  }
   const members = (parts as Entry[]).map((entry) => {
     const key = toJson(partOf(type, 0), entry.key);
     return `${key.startsWith('"') ? key : JSON.stringify(key)}: ${toJson(partOf(type, 1), entry.value)}`;

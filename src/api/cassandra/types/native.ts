@@ -42,7 +42,9 @@ const boolean: Scalar<boolean> = {
 
 /** Formats the first 32 hex digits as a UUID. */
 export function uuidOf(hex: string): string {
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20, 32)}`;
+  return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20, 32)].join(
+    '-',
+  );
 }
 
 /** The timestamp of a version 1 UUID, in hex. */

@@ -7,11 +7,13 @@ import { hexOf, type Scalar } from './scalar.ts';
 export const DAY_MS = 86_400_000;
 const EPOCH_DAY = 2 ** 31;
 const long = fixedInteger(0x02, 8);
-const TIMESTAMP =
-  /^([-+]?\d{4,6}-\d\d?-\d\d?)(?:[ T](\d\d?:\d\d?)(:\d\d?(?:\.\d+)?)?)? ?(?:Z|UTC|GMT|([-+])(\d\d):?(\d\d)?)?$/;
+const LOCAL_TIME = /([-+]?\d{4,6}-\d\d?-\d\d?)(?:[ T](\d\d?:\d\d?)(:\d\d?(?:\.\d+)?)?)?/;
+const ZONE = /Z|UTC|GMT|([-+])(\d\d):?(\d\d)?/;
+const TIMESTAMP = new RegExp(`^${LOCAL_TIME.source} ?(?:${ZONE.source})?$`);
 
 function parseDay(text: string): number | undefined {
-  const [, year = Number.NaN, month = 0, day] = /^([-+]?\d{1,6})-(\d\d?)-(\d\d?)$/.exec(text)?.map(Number) ?? [];
+  const [, year = Number.NaN, month = 0, day] =
+    /^([-+]?\d{1,6})-(\d\d?)-(\d\d?)$/.exec(text)?.map(Number) ?? [];
   const midnight = new Date(0);
   midnight.setUTCFullYear(year, month - 1, day);
   return midnight.getUTCMonth() === month - 1 ? midnight.getTime() / DAY_MS : undefined;

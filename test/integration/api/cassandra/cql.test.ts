@@ -2,7 +2,15 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { KEYS, openApiDeployment } from '../../../kit/api-deployment.ts';
-import { CREATE_KEYSPACE, cqlRows, errorCodeOf, frame, queryFrame, signIn, sized } from '../../../kit/cql-client.ts';
+import {
+  CREATE_KEYSPACE,
+  cqlRows,
+  errorCodeOf,
+  frame,
+  queryFrame,
+  signIn,
+  sized,
+} from '../../../kit/cql-client.ts';
 
 const { regions, endpoint } = await openApiDeployment('cassandra');
 const run = (text, region = 'A') => regions.until(cqlRows(endpoint(region), text));
@@ -14,10 +22,13 @@ afterAll(async () => {
   expect(regions.failures).toEqual([]);
 });
 
-const scripts = readFileSync(new URL('statements.txt', import.meta.url), 'utf8').split('\n# ').slice(1).map((section) => {
-  const [title, ...steps] = section.trim().split(/\n(?![>!])/);
-  return { title, steps: steps.map((step) => step.split('\n')) };
-});
+const scripts = readFileSync(new URL('statements.txt', import.meta.url), 'utf8')
+  .split('\n# ')
+  .slice(1)
+  .map((section) => {
+    const [title, ...steps] = section.trim().split(/\n(?![>!])/);
+    return { title, steps: steps.map((step) => step.split('\n')) };
+  });
 
 test.each(scripts)('$title', async ({ steps }) => {
   for (const [text, expected = '> '] of steps) {
@@ -39,7 +50,8 @@ test('both sides of a cut merge by cell', async () => {
   await run('CREATE TABLE cut (k int, c int, a int, b int, s set<int>, PRIMARY KEY (k, c))');
   await regions.run(1000);
   regions.isolate('A');
-  const update = (region, time, c, set) => run(`UPDATE cut USING TIMESTAMP ${time} SET ${set} WHERE k = 1 AND c = ${c}`, region);
+  const update = (region, time, c, set) =>
+    run(`UPDATE cut USING TIMESTAMP ${time} SET ${set} WHERE k = 1 AND c = ${c}`, region);
   await update('A', 9, 1, 'a = 1, s += {1}');
   await update('B', 8, 1, 'a = 2, b = 2, s += {2}');
   for (const c of [2, 3, 4, 5]) await update('B', c % 2 === 0 ? 4 : 6, c, 'a = 0');
@@ -51,7 +63,11 @@ test('both sides of a cut merge by cell', async () => {
   regions.heal();
   await regions.run(15_000);
   for (const region of regions.names)
-    expect(await run('SELECT c, a, b, s FROM cut WHERE k = 1', region)).toEqual([[1, 1, 2, [1, 2]], [3, 0, null, null], [5, 0, null, null]]);
+    expect(await run('SELECT c, a, b, s FROM cut WHERE k = 1', region)).toEqual([
+      [1, 1, 2, [1, 2]],
+      [3, 0, null, null],
+      [5, 0, null, null],
+    ]);
 });
 
 describe('bad input', () => {
@@ -77,8 +93,12 @@ describe('bad input', () => {
   test('damaged frames never cause a server error', async () => {
     const connection = await connect();
     const text = 'INSERT INTO ks.a (id) VALUES (?)';
-    const valid = fc.constantFrom(queryFrame(text, [Buffer.alloc(4)]), frame(9, sized(4, text)), frame(0x0b, Buffer.of(0, 1), sized(2, 'STATUS_CHANGE')),
-      frame(0x0d, Buffer.of(0, 0, 1, 0), sized(4, text), Buffer.of(0, 1), sized(4, 'four'), Buffer.alloc(3)));
+    const valid = fc.constantFrom(
+      queryFrame(text, [Buffer.alloc(4)]),
+      frame(9, sized(4, text)),
+      frame(0x0b, Buffer.of(0, 1), sized(2, 'STATUS_CHANGE')),
+      frame(0x0d, Buffer.of(0, 0, 1, 0), sized(4, text), Buffer.of(0, 1), sized(4, 'four'), Buffer.alloc(3)),
+    );
     for (const [original, at, byte] of fc.sample(fc.tuple(valid, fc.nat(), fc.nat(255)), 1500)) {
       const damaged = Buffer.from(original);
       damaged[1 + (at % (damaged.length - 1))] = byte;
@@ -88,11 +108,20 @@ describe('bad input', () => {
   });
 
   test('damaged statements never cause a server error', async () => {
-    const statements = scripts.flatMap(({ steps }) => steps.map(([text]) => text.match(/'[^']*'|\w+|[<>!+-]=|\S/g)));
-    const edits = fc.tuple(fc.constantFrom(...statements), fc.nat(), fc.nat(2), fc.constantFrom('', ...statements.flat()));
+    const statements = scripts.flatMap(({ steps }) =>
+      steps.map(([text]) => text.match(/'[^']*'|\w+|[<>!+-]=|\S/g)),
+    );
+    const edits = fc.tuple(
+      fc.constantFrom(...statements),
+      fc.nat(),
+      fc.nat(2),
+      fc.constantFrom('', ...statements.flat()),
+    );
     for (const [tokens, at, removed, inserted] of fc.sample(edits, 6000)) {
       const text = tokens.toSpliced(at % tokens.length, removed, inserted).join(' ');
-      await run(text).catch((error) => expect(error.name, `${text}: ${error}`).toMatch(/^(Statement|Database)Error$/));
+      await run(text).catch((error) =>
+        expect(error.name, `${text}: ${error}`).toMatch(/^(Statement|Database)Error$/),
+      );
     }
   }, 60_000);
 });

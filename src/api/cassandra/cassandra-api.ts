@@ -1,0 +1,14 @@
+import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
+import { CqlNode } from './cql-node.ts';
+import { runStatement } from './run-statement.ts';
+import { CqlConnection } from './wire/cql-connection.ts';
+
+/** The Cassandra API of one region. */
+export function createCassandraApi(context: ApiContext): ConnectionApi {
+  const node = new CqlNode(context);
+  return {
+    accept: (connection) => new CqlConnection(node, connection),
+    runStatement: (statement) => runStatement(node, statement),
+    close: () => node.close(),
+  };
+}
