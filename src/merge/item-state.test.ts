@@ -281,7 +281,7 @@ describe('broken invariants stop us', () => {
   });
 
   test('a priority that is not a finite number', () => {
-    for (const priority of [Number.NaN, Number.POSITIVE_INFINITY]) {
+    for (const priority of [Number.NaN, Number.NEGATIVE_INFINITY]) {
       expect(() => applyOperation(EMPTY_ITEM, { ...put(1, []), priority })).toThrow(AssertionError);
     }
   });
