@@ -59,7 +59,9 @@ const BOUND_RETRY_MS = 250;
 
 /** Resolves when its partitions are open and replication has begun, not when it has caught up. */
 export async function openRegion(options: RegionOptions): Promise<Region> {
-  const node = new RegionNode(options);
+  // Before the node reads the account: it must miss no change between then and `open`.
+  const storage = options.storage && (await new RegionStorage(options, options.storage).load());
+  const node = new RegionNode(options, storage);
   await node.open();
   return node;
 }
@@ -91,7 +93,7 @@ class RegionNode implements Region {
   #isAdmitted: boolean;
   #isStopped = false;
 
-  constructor(options: RegionOptions) {
+  constructor(options: RegionOptions, storage: RegionStorage | undefined) {
     const { log, directory, region, onFailed } = options;
     this.#options = options;
     this.#isAdmitted = options.awaitsAdmission !== true;
@@ -101,7 +103,7 @@ class RegionNode implements Region {
     this.#hybridClock = new HybridClock(runtime);
     this.name = region;
     this.origin = originOf(directory.state, region);
-    this.storage = options.storage && new RegionStorage(options, options.storage);
+    this.storage = storage;
     this.#host = this.#createHost();
     const isAdmitted = () => this.#isAdmitted && this.#replication !== undefined;
     this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
@@ -220,7 +222,7 @@ class RegionNode implements Region {
     try {
       const { runtime, origin } = this;
       const replication = () => this.#replication;
-      await this.storage?.open({ runtime, origin, host: this.#host, stableIn: this.#stableIn, replication });
+      this.storage?.open({ runtime, origin, host: this.#host, stableIn: this.#stableIn, replication });
       // First, so that no container is missed that comes or goes while the others are opened.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Until then others report their positions in it.

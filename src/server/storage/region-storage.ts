@@ -45,6 +45,7 @@ export class RegionStorage {
   #cancel: Cancel | undefined;
   #ticksSinceSeeding = 0;
   #lastWarning: string | undefined;
+  #hasLostCheckpoint = false;
   #isStopped = false;
 
   constructor(options: RegionOptions, storage: StorageOptions) {
@@ -52,7 +53,7 @@ export class RegionStorage {
     this.#storage = storage;
     this.#catalog = new CheckpointCatalog(storage.blobs, ({ message }) => {
       this.#warn(`the checkpoint ${message}; it is passed over and replaced`);
-      this.#openJobs?.checkpointer.hurry();
+      this.#hasLostCheckpoint = true;
     });
     this.#hold = new BackupHold(options.runtime, storage.blobs);
     this.hostOptions = {
@@ -67,8 +68,15 @@ export class RegionStorage {
     return this.#openJobs;
   }
 
-  /** Call before any partition opens. */
-  async open(parts: RegionParts): Promise<void> {
+  /** Reads what earlier processes left. */
+  async load(): Promise<this> {
+    await this.#catalog.load();
+    await this.#hold.load();
+    return this;
+  }
+
+  /** Call after `load`, and before any partition opens. */
+  open(parts: RegionParts): void {
     const context: Jobs['context'] = {
       ...this.#options,
       ...this.#storage,
@@ -89,8 +97,6 @@ export class RegionStorage {
       source,
       seeder: new Seeder(context, this.#options.network),
     };
-    await this.#catalog.load();
-    await this.#hold.load();
     this.#schedule(TICK_MS);
   }
 
@@ -115,6 +121,8 @@ export class RegionStorage {
     if (++this.#ticksSinceSeeding === DOWNLOAD_TICKS) await seeder.removeDownloads();
     if (await this.#hold.expire())
       context.warn('a backup has stopped reporting; the log is no longer kept for it');
+    if (this.#hasLostCheckpoint) checkpointer.hurry();
+    this.#hasLostCheckpoint = false;
     await trimmer.tick();
     await checkpointer.tick(async (partition) => {
       const container = trimmer.containerOf(partition);
@@ -148,7 +156,7 @@ export class RegionStorage {
   }
 
   #warn(line: string): void {
-    if (line !== this.#lastWarning) this.#jobs.context.warn(line);
+    if (line !== this.#lastWarning) this.#options.warn?.(`region ${this.#options.region}: ${line}`);
     this.#lastWarning = line;
   }
 
