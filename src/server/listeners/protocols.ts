@@ -7,6 +7,7 @@ export const API_LOADERS: Partial<Record<ApiName, () => Promise<ApiFactory>>> = 
   // CQL native protocol over TCP.
   cassandra: async () => (await import('../../api/cassandra/index.ts')).createCassandraApi,
   // Gremlin over WebSocket.
+  gremlin: async () => (await import('../../api/gremlin/index.ts')).createGremlinApi,
   // OData over HTTP.
   table: async () => (await import('../../api/table/index.ts')).createTableApi,
 };

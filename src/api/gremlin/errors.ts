@@ -1,0 +1,28 @@
+/** Per kind: TinkerPop's status, `x-ms-status-code`, the service's exception type and its message prefix. */
+export const ERROR_KINDS = {
+  malformed: [498, 1004, 'GraphMalformedException', 'Gremlin Malformed Request: '],
+  syntax: [597, 1004, 'GraphSyntaxException', 'Gremlin query syntax error: '],
+  compile: [597, 1004, 'GraphCompileException', 'Gremlin Query Compilation Error: '],
+  runtime: [597, 1000, 'GraphRuntimeException', 'Gremlin Query Execution Error: '],
+  failStep: [595, 1000, 'GraphRuntimeException', 'fail() step triggered: '],
+  memory: [597, 1003, 'GraphRuntimeException', 'Query exceeded memory limit: '],
+  timeout: [598, 1009, 'GraphTimeoutException', 'A timeout occurred: '],
+  unauthorized: [401, 401, 'UnauthorizedException', 'Unauthorized: '],
+} as const;
+
+/** A refused request. `position` is an offset into the script. */
+export class GremlinError extends Error {
+  override readonly name = 'GremlinError';
+  readonly kind: keyof typeof ERROR_KINDS;
+  readonly position: number | undefined;
+
+  constructor(kind: keyof typeof ERROR_KINDS, message: string, position?: number) {
+    super(ERROR_KINDS[kind][3] + message.slice(0, 1_000));
+    this.kind = kind;
+    this.position = position;
+  }
+}
+
+export function fail(kind: GremlinError['kind'], message: string, position?: number): never {
+  throw new GremlinError(kind, message, position);
+}

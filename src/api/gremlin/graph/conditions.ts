@@ -1,0 +1,78 @@
+/** Lowers `has()` conditions to engine filters. A filter may match more; the step still tests each element. */
+import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
+import type { Predicate } from '../language/predicate.ts';
+import { isScalar, type Scalar, unfold, type Value } from '../language/values.ts';
+import type { Layout } from './layout.ts';
+
+/** A condition on a property, `id` or `label`. Without a predicate, the property must exist. */
+export interface Condition {
+  readonly name: string;
+  readonly predicate?: Predicate | undefined;
+}
+
+function isIndexable(value: Value): value is Scalar {
+  return isScalar(value) && (typeof value !== 'number' || Number.isFinite(value));
+}
+
+/** The only values that satisfy a predicate, if it lists them. */
+function listedValues({ name, operand }: Predicate): Scalar[] | undefined {
+  if (name !== 'eq' && name !== 'within') return undefined;
+  const values = name === 'eq' ? [operand] : unfold(operand);
+  return values.every(isIndexable) ? [...new Set(values)] : undefined;
+}
+
+function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
+  const { name, operand } = predicate;
+  if (name === 'and' || name === 'or') {
+    const terms = predicate.terms.flatMap((term) => lower(path, term) ?? []);
+    const [low, high] = terms;
+    if (
+      name === 'and' &&
+      low?.kind === 'range' &&
+      high?.kind === 'range' &&
+      low.from &&
+      typeof low.from.value === typeof high.to?.value
+    )
+      return { ...low, to: high.to };
+    return name === 'and' || terms.length === predicate.terms.length ? { kind: name, terms } : undefined;
+  }
+  const values = listedValues(predicate);
+  if (values !== undefined) return { kind: 'in', path, values };
+  if (!isIndexable(operand)) return undefined;
+  const bound = { value: operand, isInclusive: name === 'gte' || name === 'lte' };
+  if (name === 'gt' || name === 'gte') return { kind: 'range', path, from: bound };
+  if (name === 'lt' || name === 'lte') return { kind: 'range', path, to: bound };
+  return name === 'startingWith' ? { kind: 'prefix', path, prefix: String(operand) } : undefined;
+}
+
+export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Filter[] {
+  return conditions.flatMap(({ name, predicate }): Filter | [] => {
+    // An item without a label has the default label, which is in no index.
+    if (name === 'label' && predicate?.test('vertex') !== false) return [];
+    if (predicate === undefined) return { kind: 'defined', path: [name] };
+    const plain = lower([name], predicate);
+    if (isEdge || name === 'id' || name === 'label') return plain ?? [];
+    const nested = lower([name, ANY_ELEMENT, '_value'], predicate);
+    return plain && nested ? { kind: 'or', terms: [nested, plain] } : [];
+  });
+}
+
+/** The values to which the conditions restrict a field, if they do. */
+export function pinnedValues(conditions: readonly Condition[], field: string): Scalar[] | undefined {
+  for (const { name, predicate } of conditions) {
+    const values = name === field && predicate && listedValues(predicate);
+    if (values) return values;
+  }
+  return undefined;
+}
+
+/** The logical partitions to which the conditions restrict a search, if they do. */
+export function pinnedPartitions(
+  conditions: readonly Condition[],
+  layout: Layout,
+): PartitionKey[] | undefined {
+  if (!layout.isColocated) return undefined;
+  const parts = layout.keyNames.map((name) => pinnedValues(conditions, name));
+  if (parts.length === 1) return parts[0]?.map((value) => [value]);
+  return parts.every((values) => values?.length === 1) ? [parts.flat()] : undefined;
+}

@@ -1,0 +1,233 @@
+/** One request's view of a graph: batched reads of vertices and edges. */
+import type { JsonObject } from '../../../base/index.ts';
+import type { ContainerPath, Engine, Items, ScanRequest, ScanResult } from '../../../engine/index.ts';
+import { type Filter, type PartitionKey, samePartitionKey } from '../../../resource/index.ts';
+import { fail } from '../errors.ts';
+import { Predicate } from '../language/predicate.ts';
+import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
+import type { Budget } from '../traversal/budget.ts';
+import { type Condition, filtersOf, pinnedPartitions, pinnedValues } from './conditions.ts';
+import { type ItemKey, Layout } from './layout.ts';
+
+const PAGE_ITEMS = 1_000;
+/** Even items of the maximum size stay below the engine's limit for one `readMany`. */
+const READ_ITEMS = 120;
+const CACHE_BYTES = 4 * 2 ** 20;
+const IS_EDGE: Filter = { kind: 'equals', path: ['_isEdge'], value: true };
+const IS_VERTEX: Filter = { kind: 'missing', path: ['_isEdge'] };
+
+export type Direction = 'out' | 'in';
+
+/** One engine read, as `executionProfile()` reports it. */
+export interface StoreOperation {
+  readonly count: number;
+  readonly size: number;
+  readonly time: number;
+  readonly isCrossPartition: boolean;
+}
+
+export class Graph {
+  readonly layout: Layout;
+  readonly items: Items;
+  readonly path: ContainerPath;
+  /** The conditions of a `PartitionStrategy`, which every visible element meets. */
+  readonly scope: Condition[] = [];
+  /** Request units so far. */
+  charge = 0;
+  /** Keeps one object per element for the whole request, so that a traversal sees its own updates. */
+  keepsIdentity = false;
+  onRead: ((operation: StoreOperation) => void) | undefined;
+  readonly #budget: Budget;
+  readonly #cache = new Map<string, Element>();
+  #cacheBytes = 0;
+
+  constructor(engine: Engine, path: ContainerPath, budget: Budget) {
+    this.layout = new Layout(engine.resources.containerOf(path).definition.partitionKey);
+    this.items = engine.items;
+    this.path = path;
+    this.#budget = budget;
+  }
+
+  /** Pages of the vertices or edges that meet the conditions. `wanted` sizes the first page. */
+  async *find(isEdge: boolean, own: readonly Condition[], wanted = PAGE_ITEMS): AsyncGenerator<Element[]> {
+    const conditions = [...own, ...this.scope];
+    const partitions = pinnedPartitions(conditions, this.layout);
+    const ids = pinnedValues(conditions, 'id');
+    if (ids && partitions && ids.length * partitions.length <= PAGE_ITEMS) {
+      const keys = ids.flatMap((id) => partitions.map((partitionKey) => ({ id: String(id), partitionKey })));
+      yield (await this.read(isEdge, keys)).filter((element) => this.meets(element, own));
+      return;
+    }
+    const terms = filtersOf(conditions, isEdge);
+    if (ids === undefined) terms.push(isEdge ? IS_EDGE : IS_VERTEX);
+    for await (const { rows } of this.#scan(
+      terms,
+      partitions?.length === 1 ? partitions[0] : undefined,
+      wanted,
+    ))
+      yield (await this.#elements(isEdge, rows)).filter((element) => this.meets(element, own));
+  }
+
+  /** Counts in the index, without loading items. */
+  async countVertices(): Promise<number> {
+    let total = 0;
+    for await (const { count } of this.#scan([IS_VERTEX], undefined, PAGE_ITEMS, true)) total += count;
+    return total;
+  }
+
+  async read(isEdge: boolean, keys: readonly ItemKey[]): Promise<Element[]> {
+    const found: Element[] = [];
+    const holding = this.#budget.holding();
+    for (let at = 0; at < keys.length; at += READ_ITEMS) {
+      const startMs = this.#budget.elapsedMs;
+      const result = await this.items.readMany({ path: this.path, keys: keys.slice(at, at + READ_ITEMS) });
+      holding.grow(await this.#account(result, startMs, false));
+      found.push(...(await this.#elements(isEdge, result.rows)));
+    }
+    holding.release();
+    return found;
+  }
+
+  /** Pages of the edges of `vertices`; may include edges of vertices with the same id in other partitions. */
+  async *edgesOf(
+    vertices: readonly Vertex[],
+    direction: Direction,
+    conditions: readonly Condition[],
+  ): AsyncGenerator<Edge[]> {
+    for await (const { rows } of this.edgeRows(vertices, direction, conditions))
+      yield (await this.#edges(rows)).filter((edge) => this.meets(edge, conditions));
+  }
+
+  /** Like `edgesOf`, as stored: dangling edges are included. */
+  edgeRows(
+    vertices: readonly Vertex[],
+    direction: Direction,
+    conditions: readonly Condition[],
+  ): AsyncGenerator<ScanResult> {
+    const values = [...new Set(vertices.map(({ id }) => id))];
+    const key = vertices[0]?.partitionKey ?? [];
+    const isLocal =
+      direction === 'out' &&
+      this.layout.isColocated &&
+      vertices.every(({ partitionKey }) => samePartitionKey(partitionKey, key));
+    const adjacent: Filter = { kind: 'in', path: [direction === 'out' ? '_vertexId' : '_sink'], values };
+    return this.#scan([adjacent, ...filtersOf(conditions, true)], isLocal ? key : undefined, PAGE_ITEMS);
+  }
+
+  /** Looks an element up by id alone. Refuses an id that several partitions have. */
+  async findOne(isEdge: boolean, id: string): Promise<Element | undefined> {
+    const found: Element[] = [];
+    for await (const page of this.find(isEdge, [{ name: 'id', predicate: new Predicate('eq', id) }])) {
+      if (found.push(...page) > 1)
+        fail(
+          'runtime',
+          `Several partitions have the id '${id}': select the element by id and partition key.`,
+        );
+    }
+    return found[0];
+  }
+
+  meets(element: Element, conditions: readonly Condition[]): boolean {
+    return conditions.every(({ name, predicate }) =>
+      this.layout.values(element, name).some((value) => predicate?.test(value) ?? true),
+    );
+  }
+
+  /** Returns the object that stands for this element in the request. */
+  remember<E extends Element>(element: E, bytes: number): E {
+    const known = this.#cache.get(element.key);
+    if (known?.exists && known.constructor === element.constructor) return known as E;
+    element.bytes = bytes;
+    this.#cacheBytes += bytes;
+    if (this.keepsIdentity) this.#budget.reserve(2 * bytes);
+    else if (this.#cacheBytes > CACHE_BYTES) {
+      this.#cache.clear();
+      this.#cacheBytes = 0;
+    }
+    this.#cache.set(element.key, element);
+    return element;
+  }
+
+  forget(key: string): void {
+    const known = this.#cache.get(key);
+    if (known !== undefined) known.exists = false;
+    this.#cache.delete(key);
+  }
+
+  async *#scan(
+    terms: Filter[],
+    partitionKey: PartitionKey | undefined,
+    wanted: number,
+    countOnly = false,
+  ): AsyncGenerator<ScanResult> {
+    let request: ScanRequest = {
+      path: this.path,
+      filter: { kind: 'and', terms },
+      itemCountMax: Math.min(wanted, PAGE_ITEMS),
+      countOnly,
+      ...(partitionKey && { partitionKey }),
+    };
+    for (;;) {
+      const startMs = this.#budget.elapsedMs;
+      const page = await this.items.scan(request);
+      await this.#account(page, startMs, partitionKey === undefined);
+      yield page;
+      if (page.continuation === undefined) return;
+      request = { ...request, itemCountMax: PAGE_ITEMS, continuation: page.continuation };
+    }
+  }
+
+  async #account(
+    { rows, charge }: Pick<ScanResult, 'rows' | 'charge'>,
+    startMs: number,
+    isCrossPartition: boolean,
+  ): Promise<number> {
+    const size = rows.reduce((sum, row) => sum + row.length, 0);
+    this.charge += charge;
+    this.onRead?.({ count: rows.length, size, time: this.#budget.elapsedMs - startMs, isCrossPartition });
+    await this.#budget.spend(size + 10_000);
+    return size;
+  }
+
+  #elements(isEdge: boolean, rows: readonly Buffer[]): Element[] | Promise<Element[]> {
+    if (isEdge) return this.#edges(rows);
+    const vertices: Vertex[] = [];
+    for (const row of rows) {
+      const item = JSON.parse(row.toString()) as JsonObject;
+      if (item._isEdge !== undefined) continue;
+      const vertex = new Vertex(item, this.layout.partitionKeyOf(item));
+      if (this.meets(vertex, this.scope)) vertices.push(this.remember(vertex, row.length));
+    }
+    return vertices;
+  }
+
+  /** Loads both ends of each edge, and skips an edge that lacks one: another region may have dropped it. */
+  async #edges(rows: readonly Buffer[]): Promise<Edge[]> {
+    const ends = new Map<string, Element | undefined>();
+    const missing: ItemKey[] = [];
+    const request = (end: ItemKey): string => {
+      const key = elementKey(end.partitionKey, end.id);
+      if (ends.has(key)) return key;
+      const cached = this.#cache.get(key);
+      ends.set(key, cached);
+      if (cached === undefined) missing.push(end);
+      return key;
+    };
+    const stored = rows.map((row) => {
+      const item = JSON.parse(row.toString()) as JsonObject;
+      const partitionKey = this.layout.partitionKeyOf(item);
+      const endKeys = item._isEdge === true ? this.layout.endsOf(item, partitionKey).map(request) : [];
+      return { item, partitionKey, endKeys, bytes: row.length };
+    });
+    for (const vertex of await this.read(false, missing)) ends.set(vertex.key, vertex);
+    const edges: Edge[] = [];
+    for (const { item, partitionKey, endKeys, bytes } of stored) {
+      const [source, sink] = endKeys.map((key) => ends.get(key));
+      if (!(source instanceof Vertex && sink instanceof Vertex)) continue;
+      const edge = new Edge(item, partitionKey, source, sink);
+      if (this.meets(edge, this.scope)) edges.push(this.keepsIdentity ? this.remember(edge, bytes) : edge);
+      edge.bytes = bytes;
+    }
+    return edges;
+  }
+}

@@ -1,0 +1,159 @@
+/** How vertices, edges and properties are laid out in items. */
+import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import {
+  extractPartitionKey,
+  type PartitionKey,
+  type PartitionKeyDefinition,
+  SYSTEM_PROPERTIES,
+  splitPath,
+} from '../../../resource/index.ts';
+import { fail } from '../errors.ts';
+import {
+  Element,
+  Property,
+  textOf,
+  type Value,
+  ValueMap,
+  Vertex,
+  VertexProperty,
+} from '../language/values.ts';
+
+/** Item fields that are not properties. */
+export const RESERVED: ReadonlySet<string> = new Set([
+  ...SYSTEM_PROPERTIES,
+  ...['id', 'label', '_isEdge', '_isPkEdgeProperty', '__proto__'],
+  ...['_vertexId', '_vertexLabel', '_vertexPartition', '_sink', '_sinkLabel', '_sinkPartition'],
+]);
+
+export interface ItemKey {
+  readonly partitionKey: PartitionKey;
+  readonly id: string;
+}
+
+export function fromJson(json: Json): Value {
+  if (typeof json !== 'object' || json === null) return json;
+  if (!isJsonObject(json)) return json.map(fromJson);
+  return new ValueMap(Object.entries(json).map(([key, value]) => [key, fromJson(value ?? null)]));
+}
+
+/** The stored values of a vertex property. A plain field, such as the partition key, is one value. */
+export function entriesOf(item: JsonObject, name: string): JsonObject[] {
+  const field = Object.hasOwn(item, name) ? item[name] : undefined;
+  if (field === undefined) return [];
+  const isEntry = (entry: Json): boolean => isJsonObject(entry) && entry._value !== undefined;
+  return Array.isArray(field) && field.every(isEntry)
+    ? (field as JsonObject[])
+    : [{ id: `${item.id}|${name}`, _value: field }];
+}
+
+function storedKey(key: PartitionKey): Json | undefined {
+  return key.length === 1 ? key[0] : key.map((part) => (part === undefined ? {} : part));
+}
+
+export class Layout {
+  /** The top-level fields that make up the partition key. */
+  readonly keyNames: readonly string[];
+  /** Whether edges lie in their source's partition. They cannot if the key is `/id`, `/label` or nested. */
+  readonly isColocated: boolean;
+  /** The system properties that a `ProjectionStrategy` makes visible. */
+  readonly systemProperties = new Set<string>();
+  readonly definition: PartitionKeyDefinition;
+
+  constructor(definition: PartitionKeyDefinition) {
+    const paths = definition.paths.map(splitPath);
+    this.definition = definition;
+    this.keyNames = paths.filter((path) => path.length === 1).flat();
+    this.isColocated =
+      this.keyNames.length === paths.length && !this.keyNames.some((name) => RESERVED.has(name));
+  }
+
+  partitionKeyOf(item: JsonObject): PartitionKey {
+    return extractPartitionKey(this.definition, item);
+  }
+
+  /** The fields that make an item an edge between two vertices. */
+  edgeFields(source: Vertex, sink: Vertex): JsonObject {
+    const placement = this.isColocated
+      ? Object.fromEntries(this.keyNames.map((name, at) => [name, source.partitionKey[at]]))
+      : { _vertexPartition: storedKey(source.partitionKey) };
+    const fields: Record<string, Json | undefined> = {
+      ...placement,
+      _isEdge: true,
+      _vertexId: source.id,
+      _vertexLabel: source.label,
+      _sink: sink.id,
+      _sinkLabel: sink.label,
+      _sinkPartition: storedKey(sink.partitionKey),
+    };
+    return fields as JsonObject;
+  }
+
+  /** The keys of an edge's source and sink. */
+  endsOf(edge: JsonObject, ownKey: PartitionKey): [ItemKey, ItemKey] {
+    return [
+      {
+        id: String(edge._vertexId),
+        partitionKey: this.isColocated ? ownKey : this.#keyIn(edge._vertexPartition),
+      },
+      { id: String(edge._sink), partitionKey: this.#keyIn(edge._sinkPartition) },
+    ];
+  }
+
+  #keyIn(stored: Json | undefined): PartitionKey {
+    return this.definition.paths.map((_, at) => {
+      const part = Array.isArray(stored) ? stored[at] : stored;
+      return typeof part === 'object' && part !== null ? undefined : part;
+    });
+  }
+
+  /** The properties with the given names; all of them if there are no names. */
+  properties(owner: Value, names: readonly string[] = []): Property[] {
+    if (!(owner instanceof Element || owner instanceof VertexProperty))
+      fail(
+        'runtime',
+        `'${textOf(owner)}' has no properties: it is not a vertex, an edge or a vertex property.`,
+      );
+    const isElement = owner instanceof Element;
+    const fields = isElement ? owner.item : (owner.meta ?? {});
+    const properties: Property[] = [];
+    for (const name of names.length > 0 ? names : Object.keys(fields)) {
+      if (isElement && RESERVED.has(name) && !this.systemProperties.has(name)) continue;
+      if (owner instanceof Vertex) {
+        for (const { id, _value = null, _meta } of entriesOf(fields, name))
+          properties.push(
+            new VertexProperty(
+              owner,
+              name,
+              fromJson(_value),
+              String(id),
+              isJsonObject(_meta) ? _meta : undefined,
+            ),
+          );
+      } else if (Object.hasOwn(fields, name)) {
+        const isInherited = isElement && this.isColocated && this.keyNames.includes(name);
+        if (names.length > 0 || !isInherited)
+          properties.push(new Property(owner, name, fromJson(fields[name] ?? null)));
+      }
+    }
+    return properties;
+  }
+
+  /** Like `properties`, grouped by name. */
+  propertiesByName(owner: Value, names?: readonly string[]): [string, Property[]][] {
+    const groups: [string, Property[]][] = [];
+    for (const property of this.properties(owner, names)) {
+      const last = groups.at(-1);
+      if (last?.[0] === property.key) last[1].push(property);
+      else groups.push([property.key, [property]]);
+    }
+    return groups;
+  }
+
+  /** The values under a name in an element or a map. As on the service, `id` and `label` are names too. */
+  values(owner: Value, name: string): Value[] {
+    if (owner instanceof Element && (name === 'id' || name === 'label')) return [owner[name]];
+    if (!(owner instanceof ValueMap)) return this.properties(owner, [name]).map(({ value }) => value);
+    const value = owner.get(name);
+    return value === undefined ? [] : [value];
+  }
+}

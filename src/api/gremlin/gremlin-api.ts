@@ -1,0 +1,66 @@
+import type { Json } from '../../base/index.ts';
+import {
+  type ApiContext,
+  type ConnectionApi,
+  type Statement,
+  StatementError,
+  type StatementResult,
+} from '../protocol/index.ts';
+import { GremlinError } from './errors.ts';
+import { checkValueSize, weigh } from './language/values.ts';
+import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
+import { Execution } from './traversal/execution.ts';
+import { untypedWriter } from './wire/graphson-writer.ts';
+import { Session } from './wire/session.ts';
+
+const PAGE_ROWS = 1_000;
+
+/** A later page runs the script again and skips rows. A script that writes therefore has only one page. */
+async function runStatement(execution: Execution, statement: Statement): Promise<StatementResult> {
+  const { database, container, text, continuation = '0', isReadOnly = false } = statement;
+  if (!/^\d{1,15}$/.test(continuation)) throw new StatementError('The continuation is not valid.');
+  const offset = Number(continuation);
+  const grant = { path: { database, container }, isReadOnly: isReadOnly || offset > 0 };
+  const { flow, layout } = await execution.start({ gremlin: text }, grant);
+  const end = execution.writes ? Infinity : offset + PAGE_ROWS;
+  const write = untypedWriter(layout);
+  const rows: Json[] = [];
+  let seen = 0;
+  let bytes = 0;
+  for await (const batch of flow) {
+    for (const { value, bulk } of batch) {
+      seen += bulk;
+      while (offset + rows.length < Math.min(seen, end)) {
+        bytes += TRAVERSER_BYTES + weigh(value);
+        checkValueSize(bytes);
+        rows.push(write(value));
+      }
+    }
+    if (seen > end) return { rows, charge: execution.charge, continuation: String(end) };
+  }
+  return { rows, charge: execution.charge };
+}
+
+/** The Gremlin API of one region. */
+export function createGremlinApi(context: ApiContext): ConnectionApi {
+  const pool: MemoryPool = { bytes: 0 };
+  const statements = new Set<Execution>();
+  return {
+    accept: (connection) => new Session(context, connection, pool),
+    async runStatement(statement) {
+      const execution = new Execution(context, pool);
+      statements.add(execution);
+      try {
+        return await runStatement(execution, statement);
+      } catch (error) {
+        throw error instanceof GremlinError ? new StatementError(error.message, error.position) : error;
+      } finally {
+        execution.budget.close();
+        statements.delete(execution);
+      }
+    },
+    close() {
+      for (const { budget } of statements) budget.isCancelled = true;
+    },
+  };
+}

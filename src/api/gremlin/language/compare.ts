@@ -1,0 +1,58 @@
+import {
+  Edge,
+  Element,
+  isScalar,
+  Path,
+  Property,
+  Token,
+  textOf,
+  unfold,
+  type Value,
+  ValueMap,
+  ValueSet,
+  Vertex,
+  VertexProperty,
+} from './values.ts';
+
+const SCALAR_ORDER = ['boolean', 'number', 'string'];
+const CLASS_ORDER = [Vertex, Edge, VertexProperty, Property, Path, ValueSet, Array, ValueMap, Token];
+
+function rankOf(value: Value): number {
+  if (value === null || isScalar(value)) return SCALAR_ORDER.indexOf(typeof value);
+  return SCALAR_ORDER.length + CLASS_ORDER.findIndex((type) => value instanceof type);
+}
+
+/** By code point, as the index orders strings. */
+function compareText(a: string, b: string): number {
+  let at = 0;
+  while (at < a.length && a.charCodeAt(at) === b.charCodeAt(at)) at++;
+  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+}
+
+function partsOf(value: Value): Value[] {
+  if (value instanceof Element || value instanceof VertexProperty || value instanceof Token)
+    return [textOf(value)];
+  if (value instanceof Property) return [value.key, value.value];
+  return value instanceof ValueMap ? value.entries().flat() : unfold(value);
+}
+
+/** TinkerPop's total order: by type, then by value. */
+export function compare(a: Value, b: Value): number {
+  if (a === b) return 0;
+  if (typeof a === 'string' && typeof b === 'string') return compareText(a, b);
+  if (typeof a === typeof b && isScalar(a))
+    return Number(a) - Number(b) || Number(Number.isNaN(a)) - Number(Number.isNaN(b));
+  const byType = rankOf(a) - rankOf(b);
+  if (byType !== 0) return byType;
+  const [left, right] = [partsOf(a), partsOf(b)];
+  for (let at = 0; at < left.length && at < right.length; at++) {
+    const order = compare(left[at] ?? null, right[at] ?? null);
+    if (order !== 0) return order;
+  }
+  return left.length - right.length;
+}
+
+/** The order that predicates use: NaN for values of different types, so that every comparison is false. */
+export function compareAlike(a: Value, b: Value): number {
+  return rankOf(a) !== rankOf(b) || Number.isNaN(a) || Number.isNaN(b) ? Number.NaN : compare(a, b);
+}

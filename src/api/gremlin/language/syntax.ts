@@ -1,0 +1,133 @@
+/** The tree that both scripts and bytecode decode into. */
+import { fail } from '../errors.ts';
+import { comparisonOf, Predicate } from './predicate.ts';
+import { Element, Token, type Value, ValueMap } from './values.ts';
+
+export type Argument = Value | Predicate | Traversal | Strategy;
+
+export interface Call {
+  readonly name: string;
+  readonly args: readonly Argument[];
+  /** The offset in the script; bytecode has none. */
+  readonly position?: number | undefined;
+}
+
+export class Traversal {
+  readonly calls: readonly Call[];
+
+  constructor(calls: readonly Call[]) {
+    this.calls = calls;
+  }
+}
+
+export class Strategy {
+  readonly name: string;
+  readonly options: ValueMap<Argument>;
+
+  constructor(className: string, options: ValueMap<Argument>) {
+    this.name = className.slice(className.lastIndexOf('.') + 1);
+    this.options = options;
+  }
+}
+
+const ENUMS = {
+  T: 'id label key value',
+  Order: 'asc desc incr decr shuffle',
+  Scope: 'local global',
+  Pop: 'first last all mixed',
+  Cardinality: 'single list set',
+  Column: 'keys values',
+  Direction: 'OUT IN BOTH',
+  Operator: 'sum sumLong minus mult div min max assign and or addAll',
+  Pick: 'any none',
+  Barrier: 'normSack',
+  Merge: 'onCreate onMatch outV inV',
+};
+
+/** Static names, both bare and qualified. */
+export const CONSTANTS = new Map<string, Value>([
+  ['true', true],
+  ['false', false],
+  ['null', null],
+  ['NaN', Number.NaN],
+  ['Infinity', Infinity],
+  ['WithOptions.tokens', '~tinkerpop.valueMap.tokens'],
+  ['WithOptions.indexer', '~tinkerpop.index.indexer'],
+]);
+for (const [name, bits] of Object.entries({ none: 0, ids: 1, labels: 2, all: 15, list: 0, map: 1 }))
+  CONSTANTS.set(`WithOptions.${name}`, bits);
+for (const [type, names] of Object.entries(ENUMS)) {
+  for (const name of names.split(' ')) {
+    const constant = new Token(type, name);
+    CONSTANTS.set(name, constant).set(`${type}.${name}`, constant);
+  }
+}
+CONSTANTS.set('Direction.from', token('OUT')).set('Direction.to', token('IN'));
+
+export function token(name: string): Token {
+  const found = CONSTANTS.get(name);
+  return found instanceof Token ? found : fail('malformed', `Unknown constant '${name}'.`);
+}
+
+export function isEnumType(name: string): boolean {
+  return Object.hasOwn(ENUMS, name);
+}
+
+/** The name of an argument's type, as step signatures and error messages spell it. */
+export function typeOf(argument: Argument): string {
+  if (typeof argument === 'string') return 'String';
+  if (typeof argument === 'number') return 'Number';
+  if (typeof argument === 'boolean') return 'Boolean';
+  if (argument instanceof Token) return argument.type;
+  if (argument instanceof Traversal) return 'GraphTraversal';
+  if (argument instanceof Predicate) return 'P';
+  if (argument instanceof Strategy) return 'Strategy';
+  if (argument instanceof Element) return 'Element';
+  if (argument instanceof ValueMap) return 'Map';
+  return argument === null ? 'Null' : 'List';
+}
+
+export function cannotBind({ name, args, position }: Call): never {
+  fail(
+    'compile',
+    `Unable to bind to method '${name}', with arguments of type: (${args.map(typeOf)})`,
+    position,
+  );
+}
+
+export function unknownMethod({ name, position }: Call): never {
+  fail('compile', `Unable to find any method '${name}'`, position);
+}
+
+/** Refuses an argument that is no plain value. */
+export function literal(argument: Argument | undefined): Value {
+  if (argument instanceof Traversal || argument instanceof Predicate || argument instanceof Strategy)
+    fail('compile', `Expected a value, but found a ${typeOf(argument)}.`);
+  return argument ?? null;
+}
+
+export function createPredicate(call: Call): Predicate {
+  const { name, args } = call;
+  if (['and', 'or', 'not'].includes(name) && args.length > 0 && args.every((arg) => arg instanceof Predicate))
+    return new Predicate(name, null, args);
+  return comparisonOf(name, args.map(literal)) ?? cannotBind(call);
+}
+
+/** A plain value stands for `eq(value)`. */
+export function asPredicate(argument: Argument | undefined): Predicate {
+  return argument instanceof Predicate ? argument : new Predicate('eq', literal(argument));
+}
+
+/** The calls of the traversals among `args`, at any depth. */
+export function allCalls(args: readonly Argument[], found: Call[] = []): Call[] {
+  for (const arg of args) {
+    for (const call of arg instanceof Traversal ? arg.calls : []) {
+      found.push(call);
+      allCalls(call.args, found);
+    }
+  }
+  return found;
+}
+
+/** The names of the steps that change the graph. */
+export const WRITING = /^(addV|addE|mergeV|mergeE|property|drop)$/;

@@ -1,0 +1,17 @@
+const MIB = 2 ** 20;
+
+/** Byte limits on values and traversals apply to estimates; see `weigh`. */
+export const LIMITS = {
+  requestBytes: 4 * MIB,
+  steps: 1_000,
+  nesting: 100,
+  timeoutMs: 30_000,
+  requestedTimeoutMs: 600_000,
+  valueBytes: 32 * MIB,
+  traversalBytes: 256 * MIB,
+  regionBytes: 384 * MIB,
+  requestsPerConnection: 128,
+} as const;
+
+/** The hosted service's lower limits, which `--strict` applies. */
+export const SERVICE_LIMITS = { scriptBytes: 65_536, steps: 400, loops: 32 } as const;

@@ -1,0 +1,215 @@
+/** Steps that read the graph: `V()`, `E()` and hops. The `has()` steps after them go to the index. */
+import type { PartitionKey } from '../../../resource/index.ts';
+import { fail } from '../errors.ts';
+import type { Condition } from '../graph/conditions.ts';
+import type { Direction } from '../graph/graph.ts';
+import type { ItemKey } from '../graph/layout.ts';
+import { Predicate } from '../language/predicate.ts';
+import { literal } from '../language/syntax.ts';
+import {
+  Edge,
+  type Element,
+  elementKey,
+  isScalar,
+  textOf,
+  unfold,
+  type Value,
+  Vertex,
+} from '../language/values.ts';
+import {
+  type Batch,
+  expand,
+  type Flow,
+  flatMapValues,
+  mapping,
+  mapValues,
+  type Operator,
+  paced,
+  type Run,
+} from '../traversal/flow.ts';
+import { define, type Step, type StepDefinition, type StepTable, stringsOf } from '../traversal/step.ts';
+import { conditionsOf } from './filter.ts';
+import { lazyBarrier } from './order.ts';
+
+/** Removes the filters that directly follow a step, and returns their conditions. */
+function takeConditions(following: Step[]): Condition[] {
+  const taken: Condition[] = [];
+  for (;;) {
+    const at = following.findIndex(({ name }) => name !== 'as');
+    const conditions = following[at] && conditionsOf(following[at]);
+    if (conditions === undefined) return taken;
+    taken.push(...conditions);
+    following.splice(at, 1);
+  }
+}
+
+function append<T>(lists: Map<string, T[]>, key: string, value: T): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [value]);
+  else list.push(value);
+}
+
+/** In a script, as on the service, `[partitionKey, id]` names one element. Any other list is a list of ids. */
+function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
+  const { paths, systemKey } = run.graph.layout.definition;
+  if (!Array.isArray(value)) return value === null ? [] : [textOf(value)];
+  if (
+    run.isScript &&
+    !systemKey &&
+    value.length === paths.length + 1 &&
+    value.every((part) => part === null || isScalar(part))
+  )
+    return [{ partitionKey: value.slice(0, -1) as PartitionKey, id: String(value.at(-1)) }];
+  return unfold(value).flatMap((member) => addressesOf(member, run));
+}
+
+/** The addressed elements, in the order of the addresses. */
+async function* lookUp(
+  { graph, budget }: Run,
+  isEdge: boolean,
+  addresses: (string | ItemKey)[],
+  conditions: Condition[],
+): AsyncGenerator<Element[]> {
+  const ids = addresses.filter((address) => typeof address === 'string');
+  const keyed = await graph.read(
+    isEdge,
+    addresses.filter((address) => typeof address !== 'string'),
+  );
+  const byKey = new Map(
+    keyed.filter((element) => graph.meets(element, conditions)).map((element) => [element.key, [element]]),
+  );
+  const byId = new Map<string, Element[]>();
+  const holding = budget.holding();
+  const hasId = { name: 'id', predicate: new Predicate('within', ids) };
+  for await (const page of ids.length > 0 ? graph.find(isEdge, [hasId, ...conditions]) : []) {
+    for (const element of page) {
+      holding.add(element);
+      append(byId, element.id, element);
+    }
+  }
+  holding.release();
+  yield addresses.flatMap(
+    (address) =>
+      (typeof address === 'string'
+        ? byId.get(address)
+        : byKey.get(elementKey(address.partitionKey, address.id))) ?? [],
+  );
+}
+
+function source(isEdge: boolean): StepDefinition {
+  return define('Value*', ({ args }, { run }, { following, isStart }) => {
+    const { graph } = run;
+    const conditions = takeConditions(following);
+    const addresses = args.flatMap((arg) => addressesOf(literal(arg), run));
+    const [next] = following;
+    const isUnfiltered = args.length + conditions.length + graph.scope.length === 0;
+    if (isStart && !isEdge && isUnfiltered && next?.name === 'count' && next.args.length === 0) {
+      following.shift();
+      return mapping(async () => [await graph.countVertices()]);
+    }
+    const limit = next?.name === 'limit' ? next.args[0] : undefined;
+    const wanted = typeof limit === 'number' && limit >= 1 ? Math.ceil(limit) : undefined;
+    return async function* (input) {
+      for await (const batch of input) {
+        const pages =
+          args.length > 0
+            ? lookUp(run, isEdge, addresses, conditions)
+            : graph.find(isEdge, conditions, wanted);
+        for await (const page of pages)
+          yield* expand(batch, (traverser) => page.map((element) => traverser.moveTo(element)));
+      }
+    };
+  });
+}
+
+function vertexOf(value: Value): Vertex {
+  return value instanceof Vertex ? value : fail('runtime', `'${textOf(value)}' is not a vertex.`);
+}
+
+function edgeOf(value: Value): Edge {
+  return value instanceof Edge ? value : fail('runtime', `'${textOf(value)}' is not an edge.`);
+}
+
+interface Hop {
+  readonly directions: readonly Direction[];
+  readonly conditions: readonly Condition[];
+  readonly stopsAtEdge: boolean;
+}
+
+/** One index scan per direction for a whole batch. Results keep the order of the batch. */
+async function* hopBatch(
+  batch: Batch,
+  { graph, budget }: Run,
+  { directions, conditions, stopsAtEdge }: Hop,
+): Flow {
+  const vertices = batch.map(({ value }) => vertexOf(value));
+  const targets = new Map<string, Element[]>();
+  const holding = budget.holding();
+  const successors = () =>
+    expand(batch, (traverser) => {
+      const vertex = traverser.value as Vertex;
+      return (targets.get(vertex.key) ?? []).map((target) => {
+        const moved = traverser.moveTo(target);
+        moved.cameFrom = stopsAtEdge ? vertex : undefined;
+        return moved;
+      });
+    });
+  try {
+    for (const direction of directions) {
+      for await (const edges of graph.edgesOf(vertices, direction, conditions)) {
+        for (const edge of edges) {
+          const [near, far] = direction === 'out' ? [edge.outV, edge.inV] : [edge.inV, edge.outV];
+          append(targets, near.key, stopsAtEdge ? edge : far);
+          if (batch.length > 1) holding.add(stopsAtEdge ? edge : far);
+        }
+        if (batch.length > 1) continue;
+        // The edges of a single vertex are already in order, so they can stream.
+        yield* successors();
+        targets.clear();
+      }
+    }
+    if (targets.size > 0) yield* successors();
+  } finally {
+    holding.release();
+  }
+}
+
+function hop(directions: Direction[], stopsAtEdge: boolean): StepDefinition {
+  return define('String* | List', (step, { run }, { previous, following }) => {
+    const conditions = stopsAtEdge ? takeConditions(following) : [];
+    if (step.args.length > 0)
+      conditions.push({ name: 'label', predicate: new Predicate('within', stringsOf(step)) });
+    const operator: Operator = async function* (input) {
+      for await (const batch of input) yield* hopBatch(batch, run, { directions, conditions, stopsAtEdge });
+    };
+    // Merging equal traversers between hops keeps their number below the number of vertices.
+    const merges =
+      /^(out|in|both)$/.test(previous.at(-1)?.name ?? '') &&
+      run.keepsBulk &&
+      !run.mergeSacks &&
+      !previous.some(({ name }) => name === 'order');
+    return merges
+      ? (input, frame) => operator(paced(lazyBarrier(5_000)(input, frame), run.budget), frame)
+      : operator;
+  });
+}
+
+export const GRAPH_STEPS: StepTable = {
+  V: source(false),
+  E: source(true),
+  out: hop(['out'], false),
+  in: hop(['in'], false),
+  both: hop(['out', 'in'], false),
+  outE: hop(['out'], true),
+  inE: hop(['in'], true),
+  bothE: hop(['out', 'in'], true),
+  outV: define('', () => mapValues((value) => edgeOf(value).outV)),
+  inV: define('', () => mapValues((value) => edgeOf(value).inV)),
+  bothV: define('', () => flatMapValues((value) => [edgeOf(value).outV, edgeOf(value).inV])),
+  otherV: define('', () =>
+    mapValues((value, { cameFrom }) => {
+      const { outV, inV } = edgeOf(value);
+      return cameFrom?.key === inV.key ? outV : inV;
+    }),
+  ),
+};

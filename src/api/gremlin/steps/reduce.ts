@@ -1,0 +1,135 @@
+/** Steps that reduce traversers to one value, or record them in a side effect. */
+import { fail } from '../errors.ts';
+import { type Argument, literal, Traversal, token } from '../language/syntax.ts';
+import { Token, unfold, type Value, ValueMap } from '../language/values.ts';
+import {
+  afterBarrier,
+  type Batch,
+  createFrame,
+  drain,
+  type Frame,
+  mapping,
+  type Operator,
+  type Projection,
+  perBatch,
+} from '../traversal/flow.ts';
+import type { Accumulator } from '../traversal/side-effects.ts';
+import {
+  type Compiler,
+  define,
+  modulated,
+  modulatorsOf,
+  type Step,
+  type StepTable,
+  stringsOf,
+} from '../traversal/step.ts';
+import type { Traverser } from '../traversal/traverser.ts';
+import { counting, grouping, listing, reducing, statistic, treeOfPaths } from './accumulators.ts';
+import { pathsOf } from './label.ts';
+
+type CreateAccumulator = (frame: Frame, initial?: Value) => Accumulator;
+
+async function feed(add: Accumulator['add'], by: Projection, batch: Batch, frame: Frame): Promise<Batch> {
+  for (const [at, key] of (await by(batch, frame)).entries())
+    if (key !== undefined) add(key, batch[at] as Traverser);
+  return batch;
+}
+
+/** Gives one result per origin. */
+function reduction(by: Projection, create: CreateAccumulator): Operator {
+  return async function* (input, frame) {
+    const accumulators = new Map(frame.origins.map(({ origin }) => [origin, create(frame)]));
+    const add: Accumulator['add'] = (key, traverser) =>
+      accumulators.get(traverser.origin)?.add(key, traverser);
+    for await (const batch of input) await feed(add, by, batch, frame);
+    const results: Traverser[] = [];
+    for (const start of frame.origins) {
+      const value = await accumulators.get(start.origin)?.result();
+      if (value !== undefined) results.push(start.moveTo(value));
+    }
+    yield results;
+  };
+}
+
+/** A step with a name records into that side effect and passes its input on; one without reduces. */
+function accumulating(step: Step, { run }: Compiler, by: Projection, create: CreateAccumulator): Operator {
+  const [name] = stringsOf(step);
+  if (name === undefined) return reduction(by, create);
+  const add = run.sideEffects.declare(name, (initial) => create(createFrame(run, []), initial));
+  return perBatch((batch, frame) => feed(add, by, batch, frame));
+}
+
+const statisticStep = define('Scope?', ({ name, args }, compiler) => {
+  if (args[0] !== token('local')) return reduction(compiler.by(undefined), () => statistic(name));
+  return mapping((batch, { run }) =>
+    Promise.all(
+      batch.map(({ value }) => {
+        const accumulator = statistic(name);
+        for (const member of unfold(value)) accumulator.add(member, run.seed);
+        return accumulator.result();
+      }),
+    ),
+  );
+});
+
+/** The second `by()` of `group()`. Anything but a traversal collects a list. */
+function groupValue(argument: Argument | undefined, compiler: Compiler): Operator {
+  return argument instanceof Traversal
+    ? compiler.child(argument)
+    : reduction(compiler.by(argument), ({ holding }) => listing(holding));
+}
+
+const aggregate = modulated('Scope? String', ['by'], (step, compiler) => {
+  const record = accumulating(step, compiler, compiler.ring(step)(0), ({ holding }, initial) =>
+    listing(holding, initial),
+  );
+  if (step.name === 'store' || step.args[0] === token('local')) return record;
+  return (input, frame) => afterBarrier((flow) => flow)(record(input, frame), frame);
+});
+
+const cap = define(
+  'String+',
+  (step, { run }) =>
+    async function* (input, frame) {
+      await drain(input);
+      const entries: [Value, Value][] = [];
+      for (const name of stringsOf(step))
+        entries.push([
+          name,
+          (await run.sideEffects.read(name)) ?? fail('runtime', `The side effect '${name}' does not exist.`),
+        ]);
+      const value = entries.length > 1 ? new ValueMap(entries) : (entries[0]?.[1] ?? null);
+      yield frame.origins.map((start) => start.moveTo(value));
+    },
+);
+
+export const REDUCE_STEPS: StepTable = {
+  count: statisticStep,
+  sum: statisticStep,
+  mean: statisticStep,
+  min: statisticStep,
+  max: statisticStep,
+  aggregate,
+  store: aggregate,
+  cap,
+  fold: define('(Value Operator)?', ({ args: [seed, operator] }, compiler) =>
+    reduction(compiler.by(undefined), ({ holding, run }) =>
+      operator instanceof Token ? reducing(operator, literal(seed), run.budget) : listing(holding),
+    ),
+  ),
+  group: modulated('String?', ['by'], (step, compiler) => {
+    const [key, value] = modulatorsOf(step, 'by');
+    const reduce = groupValue(value?.[0], compiler);
+    return accumulating(step, compiler, compiler.by(key?.[0]), (frame, initial) =>
+      grouping(reduce, frame, initial),
+    );
+  }),
+  groupCount: modulated('String?', ['by'], (step, compiler) =>
+    accumulating(step, compiler, compiler.ring(step)(0), ({ holding }, initial) =>
+      counting(holding, initial),
+    ),
+  ),
+  tree: modulated('String?', ['by'], (step, compiler) =>
+    accumulating(step, compiler, pathsOf(step, compiler), ({ holding }) => treeOfPaths(holding)),
+  ),
+};

@@ -1,0 +1,277 @@
+/** Steps that change the graph. Each reads all of its input first, so that its writes cannot feed it. */
+import { DatabaseError } from '../../../errors/index.ts';
+import { fail } from '../errors.ts';
+import type { Assignment } from '../graph/graph-writer.ts';
+import { Predicate } from '../language/predicate.ts';
+import { type Argument, allCalls, type Call, literal, token } from '../language/syntax.ts';
+import {
+  Edge,
+  Element,
+  keyOf,
+  Property,
+  stringOf,
+  Token,
+  textOf,
+  type Value,
+  ValueMap,
+  Vertex,
+} from '../language/values.ts';
+import {
+  afterBarrier,
+  type Batch,
+  collect,
+  type Frame,
+  isComplete,
+  type Operator,
+  type PerTraverser,
+  type Projection,
+  paced,
+  perBatch,
+  projectRows,
+  type Run,
+  unbulk,
+} from '../traversal/flow.ts';
+import {
+  type Compiler,
+  define,
+  modulated,
+  modulatorsOf,
+  type Step,
+  type StepTable,
+} from '../traversal/step.ts';
+import type { Traverser } from '../traversal/traverser.ts';
+import { selection } from './label.ts';
+
+function checkWritable(run: Run): void {
+  if (!run.isReadOnly) return;
+  throw new DatabaseError(
+    'Forbidden',
+    'Insufficient permissions provided in the authorization header for the corresponding request. Please retry with another authorization header.',
+  );
+}
+
+/** Finishes all writes before it passes anything on: a later `limit()` does not cut them short. */
+function writing(run: Run, write: (batch: Batch, frame: Frame) => Promise<Batch>): Operator {
+  checkWritable(run);
+  return async function* (input, frame) {
+    const all = unbulk(await collect(input, frame.holding), frame.holding);
+    yield await collect(perBatch(write)(paced([all], run.budget), frame), frame.holding);
+  };
+}
+
+function assignmentOf([key, value]: readonly [Value, Value]): Assignment {
+  return { name: key === token('id') || key === token('label') ? textOf(key) : stringOf(key), value };
+}
+
+/** Reads the evaluated arguments of one `property()`. */
+function assignmentsIn(args: Value[]): Assignment[] {
+  const cardinality =
+    args[0] instanceof Token && args[0].type === 'Cardinality' ? textOf(args.shift() ?? null) : undefined;
+  if (args[0] instanceof ValueMap)
+    return args[0].entries().map((entry) => ({ ...assignmentOf(entry), cardinality }));
+  const pairs: Assignment[] = [];
+  for (let at = 0; at < args.length; at += 2)
+    pairs.push(assignmentOf([args[at] ?? null, args[at + 1] ?? null]));
+  return [{ ...(pairs[0] as Assignment), cardinality, meta: pairs.slice(1) }];
+}
+
+function assignmentsOf(calls: readonly Call[], compiler: Compiler): PerTraverser<Assignment[]> {
+  if (calls.every(isConstant)) {
+    const assignments = calls.flatMap(({ args }) => assignmentsIn(args.map(literal)));
+    return (batch) => batch.map(() => assignments);
+  }
+  const columns = calls.flatMap(({ args }) => args.map((arg) => compiler.value(arg)));
+  return async (batch, frame) =>
+    (await projectRows(columns, batch, frame)).map((row) => {
+      if (!isComplete(row)) fail('runtime', 'An argument of property() maps to nothing.');
+      return calls.flatMap(({ args }) => assignmentsIn(row.splice(0, args.length)));
+    });
+}
+
+function isConstant(call: Call): boolean {
+  return allCalls(call.args).length === 0;
+}
+
+function vertexEnd(value: Value | undefined): Vertex {
+  return value instanceof Vertex && value.exists
+    ? value
+    : fail('runtime', 'Each end of an edge must be an existing vertex.');
+}
+
+function edgeEnd(step: Step, name: string, compiler: Compiler): Projection {
+  const argument = modulatorsOf(step, name).at(-1)?.[0];
+  if (argument === undefined) return compiler.by(undefined);
+  return typeof argument === 'string' ? selection(argument) : compiler.value(argument);
+}
+
+/** `addV()` or `addE()` with its `property()` calls, as one write. */
+function add(step: Step, compiler: Compiler): Operator {
+  const { run } = compiler;
+  const label = step.args.map((arg) => ({ name: 'property', args: ['label', arg] }));
+  const calls = [...label, ...step.modulators.filter(({ name }) => name === 'property')];
+  const assignmentsFor = assignmentsOf(calls, compiler);
+  const endColumns = step.name === 'addE' ? ['from', 'to'].map((name) => edgeEnd(step, name, compiler)) : [];
+  return writing(run, async (batch, frame) => {
+    const assignments = await assignmentsFor(batch, frame);
+    const ends = (await projectRows(endColumns, batch, frame)).map((row) =>
+      row.length > 0 ? ([vertexEnd(row[0]), vertexEnd(row[1])] as const) : undefined,
+    );
+    return run.writer.each(batch, async (traverser, at) =>
+      traverser.moveTo(await run.writer.create(assignments[at] ?? [], ends[at])),
+    );
+  });
+}
+
+/** Splits a batch so that no part has the same value twice. */
+function inRounds(batch: Batch): Traverser[][] {
+  const rounds: Traverser[][] = [];
+  const counts = new Map<string, number>();
+  for (const traverser of batch) {
+    const key = keyOf(traverser.value);
+    const round = counts.get(key) ?? 0;
+    counts.set(key, round + 1);
+    rounds[round] ??= [];
+    rounds[round].push(traverser);
+  }
+  return rounds;
+}
+
+const property = define(
+  'Cardinality? (Map | ((String | T | Child) (Value | Child))+)',
+  (step, compiler, { following }) => {
+    const { run } = compiler;
+    const calls = [step];
+    while (following[0]?.name === 'property' && isConstant(following[0]))
+      calls.push(following.shift() as Step);
+    const assignmentsFor = assignmentsOf(calls, compiler);
+    run.graph.keepsIdentity = true;
+    return writing(run, async (batch, frame) => {
+      // A computed value must see the earlier updates of the same element.
+      for (const round of isConstant(step) ? [batch] : inRounds(batch)) {
+        const assignments = await assignmentsFor(round, frame);
+        await run.writer.each(round, ({ value }, at) =>
+          run.writer.setProperties(value, assignments[at] ?? []),
+        );
+      }
+      return batch;
+    });
+  },
+);
+
+const drop = define('', (_, { run }, { previous }) => {
+  checkWritable(run);
+  const operator = perBatch(async (batch) => {
+    const values = batch.map(({ value }) =>
+      value instanceof Element || value instanceof Property
+        ? value
+        : fail('runtime', `'${textOf(value)}' cannot be dropped.`),
+    );
+    await run.writer.each(
+      values.filter((value) => value instanceof Property),
+      (value) => run.writer.dropProperty(value),
+    );
+    await run.writer.dropElements(values.filter((value) => value instanceof Element));
+    return [];
+  });
+  // Deletes do not disturb a plain scan, so `g.V().drop()` streams.
+  return previous.length === 1 && /^[VE]$/.test(previous[0]?.name ?? '') ? operator : afterBarrier(operator);
+});
+
+function mapOf(value: Value | undefined): ValueMap {
+  if (value === null) return new ValueMap();
+  return value instanceof ValueMap ? value : fail('runtime', 'mergeV() and mergeE() take maps.');
+}
+
+function propertiesIn(map: ValueMap): Assignment[] {
+  return map
+    .entries()
+    .filter(([key]) => key !== token('OUT') && key !== token('IN'))
+    .map(assignmentOf);
+}
+
+/** The elements that have all entries of `search`, and the given ends. */
+async function findMatches(
+  { run, holding }: Frame,
+  isEdge: boolean,
+  search: ValueMap,
+  [source, sink]: (Vertex | undefined)[],
+): Promise<Element[]> {
+  const conditions = propertiesIn(search).map(({ name, value }) => ({
+    name,
+    predicate: new Predicate('eq', name === 'id' ? textOf(value) : value),
+  }));
+  const anchor = source ?? sink;
+  const pages = anchor
+    ? run.graph.edgesOf([anchor], source ? 'out' : 'in', conditions)
+    : run.graph.find(isEdge, conditions);
+  const matches: Element[] = [];
+  for await (const page of pages) {
+    for (const element of page) {
+      if (
+        element instanceof Edge &&
+        ((source && element.outV.key !== source.key) || (sink && element.inV.key !== sink.key))
+      )
+        continue;
+      holding.add(element);
+      matches.push(element);
+    }
+  }
+  return matches;
+}
+
+const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) => {
+  const { run } = compiler;
+  const isEdge = step.name === 'mergeE';
+  const searchFor = step.args.length > 0 ? compiler.value(step.args[0]) : compiler.by(undefined);
+  const options = new Map<Argument | undefined, Projection>(
+    modulatorsOf(step, 'option').map(([key, value]) => [key, compiler.value(value)]),
+  );
+  run.graph.keepsIdentity = true;
+
+  async function mergeOne(traverser: Traverser, frame: Frame): Promise<Element[]> {
+    const option = async (key: Token, at = traverser) => (await options.get(key)?.([at], frame))?.[0] ?? null;
+    const endIn = async (map: ValueMap, direction: string): Promise<Vertex | undefined> => {
+      const given = map.get(token(direction));
+      if (given === undefined) return undefined;
+      if (!isEdge) fail('runtime', 'mergeV() takes no direction.');
+      const end = given instanceof Token ? await option(given) : given;
+      if (end instanceof ValueMap) return vertexEnd((await findMatches(frame, false, end, []))[0]);
+      return vertexEnd(end instanceof Vertex ? end : await run.graph.findOne(false, textOf(end)));
+    };
+    const search = mapOf((await searchFor([traverser], frame))[0]);
+    const [source, sink] = [await endIn(search, 'OUT'), await endIn(search, 'IN')];
+    const matches = await findMatches(frame, isEdge, search, [source, sink]);
+    for (const element of options.has(token('onMatch')) ? matches : [])
+      await run.writer.setProperties(
+        element,
+        propertiesIn(mapOf(await option(token('onMatch'), traverser.at(element)))),
+      );
+    if (matches.length > 0) return matches;
+    const created = mapOf(await option(token('onCreate')));
+    if (created.entries().some(([key, value]) => keyOf(search.get(key) ?? value) !== keyOf(value)))
+      fail('runtime', 'option(onCreate) cannot override values from merge() argument.');
+    const ends = isEdge
+      ? ([
+          vertexEnd(source ?? (await endIn(created, 'OUT'))),
+          vertexEnd(sink ?? (await endIn(created, 'IN'))),
+        ] as const)
+      : undefined;
+    return [await run.writer.create([...propertiesIn(search), ...propertiesIn(created)], ends)];
+  }
+
+  return writing(run, async (batch, frame) => {
+    const results: Traverser[] = [];
+    for (const traverser of batch)
+      for (const element of await mergeOne(traverser, frame)) results.push(traverser.moveTo(element));
+    return results;
+  });
+});
+
+export const WRITE_STEPS: StepTable = {
+  addV: modulated('(String | Child)?', ['property'], add),
+  addE: modulated('String | Child', ['property', 'from', 'to'], add),
+  property,
+  drop,
+  mergeV: merge,
+  mergeE: merge,
+};

@@ -1,0 +1,112 @@
+/** The deadline, the memory limit and the time slices of one request. */
+import type { Runtime } from '../../../runtime/index.ts';
+import { fail } from '../errors.ts';
+import { Edge, Property, type Value, weigh } from '../language/values.ts';
+import { LIMITS } from '../limits.ts';
+
+/** Work is counted in bytes handled. After this much, a traversal lets other requests run. */
+export const WORK_PER_SLICE = 2 ** 20;
+/** The estimated heap cost of a traverser, and the least work that one counts for. */
+export const TRAVERSER_BYTES = 200;
+
+/** The memory that all traversals of a region hold. */
+export interface MemoryPool {
+  bytes: number;
+}
+
+export class Budget {
+  timeoutMs: number = LIMITS.timeoutMs;
+  isCancelled = false;
+  readonly #runtime: Runtime;
+  readonly #pool: MemoryPool;
+  readonly #startMs: number;
+  #work = 0;
+  #bytes = 0;
+  #isClosed = false;
+
+  constructor(runtime: Runtime, pool: MemoryPool) {
+    this.#runtime = runtime;
+    this.#pool = pool;
+    this.#startMs = runtime.monotonicMs();
+  }
+
+  get elapsedMs(): number {
+    return this.#runtime.monotonicMs() - this.#startMs;
+  }
+
+  /** Applies the client's timeout, if it gives one. */
+  requestTimeout(ms: unknown): void {
+    if (typeof ms === 'number' && ms > 0) this.timeoutMs = Math.min(ms, LIMITS.requestedTimeoutMs);
+  }
+
+  addWork(work: number): void {
+    this.#work += work;
+  }
+
+  /** Counts work and checks the deadline. Yields to other requests at the end of a time slice. */
+  async spend(work: number): Promise<void> {
+    this.#work += work;
+    if (this.#work >= WORK_PER_SLICE) {
+      this.#work = 0;
+      await new Promise<void>((resolve) => this.#runtime.soon(resolve));
+    }
+    if (this.isCancelled || this.elapsedMs >= this.timeoutMs)
+      fail('timeout', `The traversal did not end within ${this.timeoutMs} ms.`);
+  }
+
+  /** Small requests go on even while large ones have exhausted the pool. */
+  reserve(bytes: number): void {
+    if (this.#isClosed) return;
+    if (this.#bytes + bytes > LIMITS.traversalBytes)
+      fail('memory', `A traversal may hold ${LIMITS.traversalBytes} bytes.`);
+    if (bytes > 0 && this.#bytes + bytes > WORK_PER_SLICE && this.#pool.bytes + bytes > LIMITS.regionBytes)
+      fail('memory', `The running traversals of a region may hold ${LIMITS.regionBytes} bytes together.`);
+    this.#bytes += bytes;
+    this.#pool.bytes += bytes;
+  }
+
+  holding(): Holding {
+    return new Holding(this);
+  }
+
+  close(): void {
+    this.reserve(-this.#bytes);
+    this.#isClosed = true;
+  }
+}
+
+/** Memory that is released as a whole, at the latest when the request ends. */
+export class Holding {
+  readonly #budget: Budget;
+  #counted: Set<object> | undefined;
+  #bytes = 0;
+
+  constructor(budget: Budget) {
+    this.#budget = budget;
+  }
+
+  grow(bytes: number): void {
+    this.#budget.reserve(bytes);
+    this.#bytes += bytes;
+  }
+
+  /** Accounts for one more reference to a value. A shared object counts once. */
+  add(value: Value): void {
+    this.grow(TRAVERSER_BYTES + this.#newBytes(value));
+  }
+
+  #newBytes(value: Value): number {
+    if (typeof value !== 'object' || value === null) return weigh(value);
+    this.#counted ??= new Set();
+    if (this.#counted.has(value)) return 0;
+    this.#counted.add(value);
+    const own = 2 * weigh(value);
+    if (value instanceof Edge) return own + this.#newBytes(value.outV) + this.#newBytes(value.inV);
+    return value instanceof Property ? own + this.#newBytes(value.owner) : own;
+  }
+
+  release(): void {
+    this.grow(-this.#bytes);
+    this.#counted = undefined;
+  }
+}

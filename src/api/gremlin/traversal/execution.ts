@@ -1,0 +1,137 @@
+/** Runs the traversals of one request. */
+import type { ContainerPath } from '../../../engine/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+import { fail } from '../errors.ts';
+import { Graph } from '../graph/graph.ts';
+import { GraphWriter } from '../graph/graph-writer.ts';
+import type { Layout } from '../graph/layout.ts';
+import { parseScript } from '../language/parser.ts';
+import {
+  type Argument,
+  allCalls,
+  type Call,
+  type Traversal,
+  unknownMethod,
+  WRITING,
+} from '../language/syntax.ts';
+import { Edge, type Element, type ValueMap } from '../language/values.ts';
+import { LIMITS, SERVICE_LIMITS } from '../limits.ts';
+import { Budget, type MemoryPool } from './budget.ts';
+import { TraversalCompiler } from './compiler.ts';
+import { createFrame, drain, type Flow, type Run } from './flow.ts';
+import { Profiler } from './profiler.ts';
+import { SideEffects } from './side-effects.ts';
+import { configureSource } from './source.ts';
+import { checkServiceSupport } from './strict.ts';
+import { Traverser } from './traverser.ts';
+
+const START_STEPS = new Set(['V', 'E', 'addV', 'addE', 'inject', 'mergeV', 'mergeE', 'union']);
+
+/** The graph that a client has signed in to. */
+export interface Grant {
+  readonly path: ContainerPath;
+  readonly isReadOnly: boolean;
+}
+
+export interface Query {
+  readonly gremlin: string | Traversal;
+  readonly bindings?: ValueMap<Argument> | undefined;
+  /** The vertices and edges among the arguments, which so far have only an id. */
+  readonly references?: readonly Element[];
+}
+
+export interface Results {
+  readonly flow: Flow;
+  readonly layout: Layout;
+  /** The results are counts, which statically typed clients expect as 64-bit integers. */
+  readonly isCount: boolean;
+}
+
+export class Execution {
+  readonly budget: Budget;
+  /** Whether the request has a step that changes the graph. */
+  writes = false;
+  readonly #context: ApiContext;
+  readonly #graphs: Graph[] = [];
+
+  constructor(context: ApiContext, pool: MemoryPool) {
+    this.budget = new Budget(context.runtime, pool);
+    this.#context = context;
+  }
+
+  /** Request units so far. */
+  get charge(): number {
+    return this.#graphs.reduce((sum, { charge }) => sum + charge, 0);
+  }
+
+  /** Compiles every statement, runs all but the last, and returns the lazy results of the last. */
+  async start({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
+    const { strict } = this.#context;
+    const script = typeof gremlin === 'string' ? gremlin : undefined;
+    if (strict && Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
+      fail('malformed', `A script may have ${SERVICE_LIMITS.scriptBytes} bytes.`);
+    if (references.length > 0) await this.#attach(references, this.#open(grant));
+    const statements = typeof gremlin === 'string' ? parseScript(gremlin, bindings) : [gremlin];
+    const calls = allCalls(statements);
+    this.writes = calls.some(({ name }) => WRITING.test(name));
+    const stepsMax = (strict ? SERVICE_LIMITS : LIMITS).steps;
+    if (calls.length > stepsMax) fail('compile', `A request may have ${stepsMax} steps.`);
+    if (strict) calls.forEach(checkServiceSupport);
+    const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
+    for (const { flow } of compiled.slice(0, -1)) await drain(flow);
+    return compiled.at(-1) as Results;
+  }
+
+  #open({ path }: Grant): Graph {
+    const graph = new Graph(this.#context.engine, path, this.budget);
+    this.#graphs.push(graph);
+    return graph;
+  }
+
+  async #attach(references: readonly Element[], graph: Graph): Promise<void> {
+    for (const reference of references) {
+      Object.assign(
+        reference,
+        (await graph.findOne(reference instanceof Edge, reference.id)) ?? { exists: false },
+      );
+      this.budget.reserve(reference.bytes);
+    }
+  }
+
+  #compile(calls: readonly Call[], grant: Grant, script: string | undefined): Results {
+    const { budget } = this;
+    const graph = this.#open(grant);
+    const run: Run = {
+      context: this.#context,
+      graph,
+      writer: new GraphWriter(graph, this.#context, budget),
+      budget,
+      sideEffects: new SideEffects(),
+      isScript: script !== undefined,
+      seed: new Traverser(),
+      isReadOnly: grant.isReadOnly,
+      keepsBulk: true,
+    };
+    const steps = configureSource(run, calls);
+    const first = steps[0] ?? fail('compile', 'The traversal has no steps.');
+    if (!START_STEPS.has(first.name)) unknownMethod(first);
+    const profiler = steps.at(-1)?.name === 'executionProfile' ? new Profiler(run) : undefined;
+    const operator = new TraversalCompiler(run).compile(
+      profiler ? steps.slice(0, -1) : steps,
+      true,
+      profiler,
+    );
+    const flow = operator([[run.seed]], createFrame(run, [run.seed]));
+    const last = steps.findLast(({ name }) => !['by', 'next', 'toList'].includes(name))?.name;
+    return {
+      flow: profiler ? profile(flow, profiler, script ?? '') : flow,
+      layout: graph.layout,
+      isCount: last === 'count' || last === 'groupCount',
+    };
+  }
+}
+
+async function* profile(flow: Flow, profiler: Profiler, script: string): Flow {
+  await drain(flow);
+  yield [new Traverser().at(profiler.report(script))];
+}

@@ -1,0 +1,269 @@
+/**
+ * Operators over batches of traversers. A child traversal runs once for a whole batch: each parent becomes an
+ * origin of a new frame, and stateful steps keep their state per origin.
+ */
+import type { ApiContext } from '../../protocol/index.ts';
+import type { Graph } from '../graph/graph.ts';
+import type { GraphWriter } from '../graph/graph-writer.ts';
+import { checkValueSize, type Value, weigh } from '../language/values.ts';
+import { type Budget, type Holding, TRAVERSER_BYTES, WORK_PER_SLICE } from './budget.ts';
+import type { SideEffects } from './side-effects.ts';
+import type { Traverser } from './traverser.ts';
+
+const BATCH_SIZE = 1_000;
+
+export type Batch = readonly Traverser[];
+export type Flow = AsyncIterable<Batch> | Iterable<Batch>;
+export type Operator = (input: Flow, frame: Frame) => Flow;
+/** Computes one result for each traverser of a batch. */
+export type PerTraverser<T> = (batch: Batch, frame: Frame) => T[] | Promise<T[]>;
+/** Gives undefined where a `by()` or a child traversal produces nothing. */
+export type Projection = PerTraverser<Value | undefined>;
+
+/** The state of one traversal. */
+export interface Run {
+  readonly context: ApiContext;
+  readonly graph: Graph;
+  readonly writer: GraphWriter;
+  readonly budget: Budget;
+  readonly sideEffects: SideEffects;
+  readonly isScript: boolean;
+  /** The traverser from which the first step starts. */
+  readonly seed: Traverser;
+  isReadOnly: boolean;
+  keepsBulk: boolean;
+  mergeSacks?: (a: Value, b: Value) => Value;
+}
+
+export interface Frame {
+  readonly run: Run;
+  /** One traverser per origin; a reducing step continues from it. */
+  readonly origins: Batch;
+  /** The counters of the enclosing `repeat()` steps, innermost last. */
+  readonly loops: readonly { readonly name: string | undefined; readonly count: number }[];
+  /** What each `dedup()` has seen; it lasts through the iterations of a `repeat()`. */
+  readonly seen: Map<object, Set<string>>;
+  readonly holding: Holding;
+}
+
+export function createFrame(run: Run, origins: Batch, loops: Frame['loops'] = []): Frame {
+  return { run, origins, loops, seen: new Map(), holding: run.budget.holding() };
+}
+
+/** Stands between any two steps: bounds batches and values, and enforces time slices and the deadline. */
+export async function* paced(input: Flow, budget: Budget): Flow {
+  for await (const batch of input) {
+    if (batch.length === 0) await budget.spend(TRAVERSER_BYTES);
+    for (let start = 0, end = 0; start < batch.length; start = end) {
+      let work = 0;
+      while (end < batch.length && end - start < BATCH_SIZE && work < WORK_PER_SLICE) {
+        const { value, path, sack } = batch[end++] as Traverser;
+        const bytes = weigh(value) + weigh(sack) + (path?.bytes ?? 0);
+        checkValueSize(bytes);
+        work += TRAVERSER_BYTES + bytes;
+      }
+      await budget.spend(work);
+      yield end - start === batch.length ? batch : batch.slice(start, end);
+    }
+  }
+}
+
+export function perBatch(change: (batch: Batch, frame: Frame) => Batch | Promise<Batch>): Operator {
+  return async function* (input, frame) {
+    for await (const batch of input) yield change(batch, frame);
+  };
+}
+
+export function filtering(test: PerTraverser<boolean>): Operator {
+  return perBatch(async (batch, frame) => {
+    const passes = await test(batch, frame);
+    return batch.filter((_, at) => passes[at]);
+  });
+}
+
+export function filterValues(test: (value: Value) => boolean): Operator {
+  return perBatch((batch) => batch.filter(({ value }) => test(value)));
+}
+
+export function mapping(project: Projection): Operator {
+  return perBatch(async (batch, frame) => {
+    const values = await project(batch, frame);
+    const moved: Traverser[] = [];
+    for (const [at, value] of values.entries())
+      if (value !== undefined) moved.push((batch[at] as Traverser).moveTo(value));
+    return moved;
+  });
+}
+
+export function mapValues(change: (value: Value, traverser: Traverser) => Value | undefined): Operator {
+  return mapping((batch) => batch.map((traverser) => change(traverser.value, traverser)));
+}
+
+/** The successors of each traverser, regrouped into batches. */
+export function* expand(
+  batch: Batch,
+  successors: (traverser: Traverser, index: number) => Batch,
+): Iterable<Batch> {
+  let output: Traverser[] = [];
+  for (const [at, traverser] of batch.entries()) {
+    for (const next of successors(traverser, at)) output.push(next);
+    if (output.length < BATCH_SIZE) continue;
+    yield output;
+    output = [];
+  }
+  yield output;
+}
+
+export function flatMapValues(change: (value: Value) => readonly Value[]): Operator {
+  return async function* (input) {
+    for await (const batch of input)
+      yield* expand(batch, (traverser) => change(traverser.value).map((value) => traverser.moveTo(value)));
+  };
+}
+
+export function hold({ value, path, sack }: Traverser, holding: Holding): void {
+  holding.add(value);
+  if (sack !== null) holding.add(sack);
+  // Paths share most of their nodes and elements.
+  if (path !== undefined) holding.grow(TRAVERSER_BYTES + Math.ceil(path.bytes / 16));
+}
+
+export async function collect(input: Flow, holding: Holding): Promise<Traverser[]> {
+  const all: Traverser[] = [];
+  for await (const batch of input) {
+    for (const traverser of batch) {
+      hold(traverser, holding);
+      all.push(traverser);
+    }
+  }
+  return all;
+}
+
+/** Makes an operator wait until the steps before it have ended. */
+export function afterBarrier(operator: Operator): Operator {
+  return async function* (input, frame) {
+    const holding = frame.run.budget.holding();
+    yield* operator(paced([await collect(input, holding)], frame.run.budget), frame);
+    holding.release();
+  };
+}
+
+/** Runs a child traversal for each group, as origins of one frame. Groups must not be empty. */
+export async function* runGroups(child: Operator, groups: readonly Batch[], outer: Frame): Flow {
+  if (groups.length === 0) return;
+  const origins = groups.map((group, origin) => (group[0] as Traverser).copy(1, origin));
+  const members = groups.flatMap((group, origin) => group.map((member) => member.copy(member.bulk, origin)));
+  const frame = createFrame(outer.run, origins, outer.loops);
+  try {
+    yield* child(paced([members], outer.run.budget), frame);
+  } finally {
+    frame.holding.release();
+  }
+}
+
+/** Runs a child traversal for each traverser. The `origin` of a result is its parent's index. */
+export function runEach(child: Operator, batch: Batch, frame: Frame): Flow {
+  return runGroups(
+    child,
+    batch.map((parent) => [parent.copy(1)]),
+    frame,
+  );
+}
+
+/** All results of a child traversal for each traverser, as traversers of the parent's frame. */
+export async function resultsOf(child: Operator, batch: Batch, frame: Frame): Promise<Traverser[][]> {
+  const results = batch.map((): Traverser[] => []);
+  const holding = frame.run.budget.holding();
+  for (const result of await collect(runEach(child, batch, frame), holding)) {
+    const parent = batch[result.origin] as Traverser;
+    results[result.origin]?.push(result.copy(result.bulk * parent.bulk, parent.origin));
+  }
+  holding.release();
+  return results;
+}
+
+/** The first value of each of `count` origins. Stops reading once every origin has one. */
+export async function firstValues(flow: Flow, count: number): Promise<(Value | undefined)[]> {
+  const values = new Array<Value | undefined>(count).fill(undefined);
+  let missing = count;
+  for await (const batch of flow) {
+    for (const { origin, value } of batch) {
+      if (values[origin] !== undefined) continue;
+      values[origin] = value;
+      if (--missing === 0) return values;
+    }
+  }
+  return values;
+}
+
+/** One row per traverser, with one column per projection. */
+export async function projectRows<T>(
+  columns: readonly PerTraverser<T>[],
+  batch: Batch,
+  frame: Frame,
+): Promise<T[][]> {
+  const rows = batch.map((): T[] => []);
+  for (const column of columns) {
+    await frame.run.budget.spend(batch.length * TRAVERSER_BYTES);
+    for (const [at, value] of (await column(batch, frame)).entries()) rows[at]?.push(value);
+  }
+  return rows;
+}
+
+export function isComplete(row: readonly (Value | undefined)[]): row is Value[] {
+  return !row.includes(undefined);
+}
+
+/** A buffer that merges equal traversers by adding their bulks. */
+export class Frontier {
+  readonly #run: Run;
+  readonly #holding: Holding;
+  readonly #traversers = new Map<string | number, Traverser>();
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#holding = run.budget.holding();
+  }
+
+  get size(): number {
+    return this.#traversers.size;
+  }
+
+  add(batch: Batch): void {
+    const { mergeSacks, keepsBulk } = this.#run;
+    for (const traverser of batch) {
+      const key = (traverser.sack === null || mergeSacks ? traverser.mergeKey() : undefined) ?? this.size;
+      const known = this.#traversers.get(key);
+      if (known === undefined) {
+        hold(traverser, this.#holding);
+        this.#traversers.set(key, traverser.copy());
+        continue;
+      }
+      if (keepsBulk) known.bulk += traverser.bulk;
+      if (mergeSacks) known.sack = mergeSacks(known.sack, traverser.sack);
+    }
+  }
+
+  /** Empties the buffer. Its memory counts until the consumer has finished. */
+  *drain(): Iterable<Batch> {
+    try {
+      yield [...this.#traversers.values()];
+    } finally {
+      this.#traversers.clear();
+      this.#holding.release();
+    }
+  }
+}
+
+/** Runs a flow for its effects. */
+export async function drain(flow: Flow): Promise<void> {
+  for await (const _ of flow);
+}
+
+/** Splits merged traversers up again. */
+export function unbulk(batch: Batch, holding: Holding): Batch {
+  return batch.flatMap((traverser) => {
+    holding.grow((traverser.bulk - 1) * TRAVERSER_BYTES);
+    return Array.from({ length: traverser.bulk }, () => traverser.copy(1));
+  });
+}

@@ -1,0 +1,82 @@
+/** How steps are declared. */
+import { type Argument, type Call, cannotBind, typeOf } from '../language/syntax.ts';
+import type { Operator, PerTraverser, Projection, Run } from './flow.ts';
+
+/** A call with the calls that modulate it, such as `by()` and `option()`. */
+export interface Step extends Call {
+  readonly modulators: Call[];
+  /** How many modulators came before the step; only `repeat()` has any. */
+  readonly leading: number;
+}
+
+export interface Compiler {
+  readonly run: Run;
+  /** Compiles a child traversal. */
+  child(traversal: Argument | undefined): Operator;
+  /** The first result of a child traversal, or a constant. */
+  value(argument: Argument | undefined): Projection;
+  /** Whether a child traversal has a result, or a predicate holds. */
+  test(argument: Argument | undefined): PerTraverser<boolean>;
+  /** The argument of a `by()`: a traversal, a property key or a token. The default is the value itself. */
+  by(argument: Argument | undefined): Projection;
+  /** The step's `by()` modulators, which repeat in a ring. */
+  ring(step: Step): (index: number) => Projection;
+}
+
+/** Where a step stands in its traversal. */
+export interface Position {
+  /** The step is the first of the root traversal. */
+  readonly isStart: boolean;
+  readonly previous: readonly Step[];
+  /** A step may remove the following steps that it does itself. */
+  readonly following: Step[];
+}
+
+export interface StepDefinition {
+  readonly signature: RegExp;
+  readonly modulators: readonly string[];
+  build(step: Step, compiler: Compiler, position: Position): Operator;
+}
+
+export type StepTable = Record<string, StepDefinition>;
+
+const TYPE_ALIASES: Record<string, string> = {
+  Any: '\\w+',
+  Child: 'GraphTraversal',
+  Value: '(?!GraphTraversal,|P,|Strategy,)\\w+',
+};
+
+/** Compiles a regular expression over argument types, such as `Scope? Number`. */
+export function signatureOf(pattern: string): RegExp {
+  const source = pattern.replace(/[A-Z]\w*/g, (type) => `(?:${TYPE_ALIASES[type] ?? type},)`);
+  return new RegExp(`^(?:${source.replaceAll(' ', '')})$`);
+}
+
+const ARGUMENTS_MAX = 10_000;
+
+export function checkSignature(call: Call, signature: RegExp): void {
+  if (call.args.length > ARGUMENTS_MAX || !signature.test(call.args.map((arg) => `${typeOf(arg)},`).join('')))
+    cannotBind(call);
+}
+
+export function define(pattern: string, build: StepDefinition['build']): StepDefinition {
+  return modulated(pattern, [], build);
+}
+
+export function modulated(
+  pattern: string,
+  modulators: string[],
+  build: StepDefinition['build'],
+): StepDefinition {
+  return { signature: signatureOf(pattern), modulators, build };
+}
+
+/** The arguments of each modulator of one name. */
+export function modulatorsOf(step: Step, name: string): (readonly Argument[])[] {
+  return step.modulators.filter((call) => call.name === name).map(({ args }) => args);
+}
+
+/** The string arguments, also those inside a list. */
+export function stringsOf({ args }: Call): string[] {
+  return args.flat().filter((arg) => typeof arg === 'string');
+}

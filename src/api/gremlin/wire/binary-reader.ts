@@ -1,0 +1,174 @@
+/** Reads requests in GraphBinary 1.0. */
+import { fail } from '../errors.ts';
+import {
+  type Argument,
+  type Call,
+  createPredicate,
+  isEnumType,
+  literal,
+  Strategy,
+  Traversal,
+  token,
+} from '../language/syntax.ts';
+import { setOf, textOf, type Value, ValueMap } from '../language/values.ts';
+import { TYPE, type TypeName, VERSION } from './binary-types.ts';
+import { checkDepth, plain, type Request } from './format.ts';
+
+const TYPE_NAMES = new Map<number, TypeName>(
+  Object.entries(TYPE).map(([name, code]) => [code, name as TypeName]),
+);
+
+export function decodeBinary(body: Buffer, request: Request): void {
+  const reader = new BinaryReader(body, request);
+  if (reader.byte() !== VERSION) fail('malformed', 'Unknown GraphBinary version.');
+  request.id = reader.uuid();
+  request.op = reader.string();
+  reader.string(); // The processor follows from the op.
+  request.args = reader.map();
+}
+
+const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
+  Int32: (reader) => reader.int(),
+  Int64: (reader) => reader.long(),
+  Date: (reader) => reader.long(),
+  Timestamp: (reader) => reader.long(),
+  Double: (reader) => reader.take(8).readDoubleBE(),
+  Float: (reader) => shortestDecimal(reader.take(4).readFloatBE()),
+  Byte: (reader) => reader.take(1).readInt8(),
+  Short: (reader) => reader.take(2).readInt16BE(),
+  Boolean: (reader) => reader.byte() !== 0,
+  BigInteger: (reader) => Number(reader.bigInteger()),
+  BigDecimal(reader) {
+    const scale = reader.int();
+    return Number(`${reader.bigInteger()}e${-scale}`);
+  },
+  OffsetDateTime: (reader) =>
+    Date.UTC(reader.int(), reader.byte() - 1, reader.byte()) +
+    Math.floor(reader.long() / 1e6) -
+    1_000 * reader.int(),
+  String: (reader) => reader.string(),
+  Class: (reader) => reader.string(),
+  UUID: (reader) => reader.uuid(),
+  List: (reader) => reader.arguments().map(literal),
+  Set: (reader) => setOf(reader.arguments().map(literal)),
+  Map: (reader) => reader.map(),
+  P: (reader) => createPredicate(reader.call()),
+  TextP: (reader) => createPredicate(reader.call()),
+  Strategy: (reader) => new Strategy(reader.string(), reader.map()),
+  Bytecode(reader) {
+    const steps = reader.repeated(() => reader.call());
+    return new Traversal([...reader.repeated(() => reader.call()), ...steps]);
+  },
+  Binding: (reader) => reader.fields('sv')[0] ?? null,
+  Vertex: (reader) => reader.request.reference(false, reader.fields('vsv')[0] ?? null),
+  Edge: (reader) => reader.request.reference(true, reader.fields('vsvsvsvv')[0] ?? null),
+  // Properties arrive inside the elements that a client sends back.
+  VertexProperty: (reader) => reader.fields('vsvvv')[0] ?? null,
+  Property: (reader) => reader.fields('svv')[0] ?? null,
+  Lambda: () => fail('malformed', 'Lambdas are not supported.'),
+};
+
+/** The float 0.4 is stored as 0.4, not as 0.4000000059604645. */
+function shortestDecimal(float: number): number {
+  if (Number.isInteger(float)) return float;
+  return (
+    [6, 7, 8]
+      .map((digits) => Number(float.toPrecision(digits)))
+      .find((short) => Math.fround(short) === float) ?? float
+  );
+}
+
+class BinaryReader {
+  readonly request: Request;
+  readonly #bytes: Buffer;
+  #position = 0;
+  #depth = 0;
+
+  constructor(bytes: Buffer, request: Request) {
+    this.#bytes = bytes;
+    this.request = request;
+  }
+
+  #skip(length: number): number {
+    const start = this.#position;
+    if (length < 0 || start + length > this.#bytes.length) fail('malformed', 'The request is truncated.');
+    this.#position += length;
+    return start;
+  }
+
+  take(length: number): Buffer {
+    return this.#bytes.subarray(this.#skip(length), this.#position);
+  }
+
+  byte(): number {
+    return this.#bytes.readUInt8(this.#skip(1));
+  }
+
+  int(): number {
+    return this.#bytes.readInt32BE(this.#skip(4));
+  }
+
+  long(): number {
+    return Number(this.take(8).readBigInt64BE());
+  }
+
+  bigInteger(): bigint {
+    const bytes = this.take(this.int());
+    if (bytes.length > 128) fail('malformed', 'The number is too large.');
+    return BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`));
+  }
+
+  string(): string {
+    return this.take(this.int()).toString();
+  }
+
+  uuid(): string {
+    return this.take(16)
+      .toString('hex')
+      .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  }
+
+  repeated<T>(read: () => T): T[] {
+    const members: T[] = [];
+    for (let count = this.int(); count > 0; count--) members.push(read());
+    return members;
+  }
+
+  arguments(): Argument[] {
+    return this.repeated(() => plain(this.#value()));
+  }
+
+  call(): Call {
+    return { name: this.string(), args: this.arguments() };
+  }
+
+  map(): ValueMap {
+    return new ValueMap(
+      this.repeated(() => [literal(plain(this.#value())), this.#value() as Value] as const),
+    );
+  }
+
+  /** Reads a record of bare strings (`s`) and typed values (`v`), and returns the typed values. */
+  fields(shape: string): Argument[] {
+    const values: Argument[] = [];
+    for (const kind of shape) {
+      if (kind === 's') this.string();
+      else values.push(plain(this.#value()));
+    }
+    return values;
+  }
+
+  #value(): Argument {
+    const code = this.byte();
+    if (this.byte() & 1) return null;
+    const type = TYPE_NAMES.get(code) ?? 'Null';
+    checkDepth(++this.#depth);
+    const value = isEnumType(type)
+      ? token(`${type}.${textOf(literal(plain(this.#value())))}`)
+      : READERS[type]?.(this);
+    this.#depth--;
+    return value === undefined
+      ? fail('malformed', `Unsupported GraphBinary type 0x${code.toString(16)}.`)
+      : value;
+  }
+}

@@ -1,0 +1,59 @@
+/** What the serialization formats have in common. */
+import { fail } from '../errors.ts';
+import type { Layout } from '../graph/layout.ts';
+import { type Argument, literal } from '../language/syntax.ts';
+import { Edge, type Element, textOf, type Value, ValueMap, Vertex } from '../language/values.ts';
+import { LIMITS } from '../limits.ts';
+
+/** A decoder fills this in as it reads, so that an error can still be answered under the request's id. */
+export class Request {
+  id: string | null = null;
+  op = '';
+  args = new ValueMap<Argument>();
+  readonly references: Element[] = [];
+
+  /** A vertex or edge argument. It is looked up before the traversal runs. */
+  reference(isEdge: boolean, id: Argument): Element {
+    const vertex = new Vertex({ id: textOf(literal(id)) }, []);
+    const element = isEdge ? new Edge(vertex.item, [], vertex, vertex) : vertex;
+    this.references.push(element);
+    return element;
+  }
+}
+
+export interface Page {
+  readonly rows: readonly { readonly value: Value; readonly bulk: number }[];
+  readonly layout: Layout;
+  /** Bytecode is answered with traversers; a script with plain values, each of bulk one. */
+  readonly asTraversers: boolean;
+  readonly isCount: boolean;
+}
+
+export interface Response {
+  readonly id: string | null;
+  readonly code: number;
+  readonly message: string;
+  readonly attributes: Record<string, string | number>;
+  readonly page?: Page | undefined;
+}
+
+export interface Format {
+  decode(body: Buffer, request: Request): void;
+  encode(response: Response): Buffer | string;
+}
+
+export function checkDepth(depth: number): void {
+  if (depth > LIMITS.nesting) fail('malformed', 'The request is nested too deeply.');
+}
+
+/** Refuses traversals and predicates inside a map, which only arguments, bindings and strategies may hold. */
+export function plain(argument: Argument): Argument {
+  if (argument instanceof ValueMap) for (const [, value] of argument.entries()) plain(literal(value));
+  return argument;
+}
+
+/** Stored numbers have no type, so a result gets the narrowest type that holds it. */
+export function numberType(value: number, isCount: boolean): 'Int32' | 'Int64' | 'Double' {
+  if (!Number.isSafeInteger(value)) return 'Double';
+  return (value | 0) === value && !isCount ? 'Int32' : 'Int64';
+}

@@ -1,0 +1,142 @@
+/** Reads requests in GraphSON 1, 2 and 3. */
+import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { fail } from '../errors.ts';
+import {
+  type Argument,
+  type Call,
+  createPredicate,
+  isEnumType,
+  literal,
+  Strategy,
+  Traversal,
+  token,
+} from '../language/syntax.ts';
+import { setOf, type Value, ValueMap } from '../language/values.ts';
+import { checkDepth, plain, type Request } from './format.ts';
+
+const NUMBER_TYPE = /^(Int16|Int32|Int64|Byte|Float|Double|BigDecimal|BigInteger|Date|Timestamp)$/;
+
+type Field = Json | undefined;
+
+const listIn = (json: Field): Json[] =>
+  Array.isArray(json) ? json : fail('malformed', 'Expected an array.');
+const objectIn = (json: Field): JsonObject =>
+  isJsonObject(json) ? json : fail('malformed', 'Expected an object.');
+const textIn = (json: Field): string =>
+  typeof json === 'string' ? json : fail('malformed', 'Expected a string.');
+
+function numberIn(json: Field): number {
+  const number = typeof json === 'number' ? json : Number(textIn(json));
+  return Number.isNaN(number) && json !== 'NaN' ? fail('malformed', 'Expected a number.') : number;
+}
+
+export function decodeGraphson(body: Buffer, request: Request): void {
+  let json: Json;
+  try {
+    json = JSON.parse(body.toString());
+  } catch {
+    fail('malformed', 'The request is not valid JSON.');
+  }
+  const { requestId, op, args = {} } = fieldsOf(json);
+  request.id = textIn(isJsonObject(requestId) ? requestId['@value'] : requestId);
+  request.op = textIn(op);
+  const read = new GraphsonReader(request).read(args);
+  request.args = read instanceof ValueMap ? read : fail('malformed', 'The args must be a map.');
+}
+
+function pairsIn(json: Field): [Json, Json][] {
+  const flat = listIn(json);
+  return Array.from({ length: flat.length / 2 }, (_, at) => [flat[2 * at] ?? null, flat[2 * at + 1] ?? null]);
+}
+
+/** Some GraphSON 3 clients send the envelope itself as a typed map. */
+function fieldsOf(json: Json): JsonObject {
+  const object = objectIn(json);
+  return object['@type'] === 'g:Map'
+    ? Object.fromEntries(pairsIn(object['@value']).map(([key, value]) => [textIn(key), value]))
+    : object;
+}
+
+class GraphsonReader {
+  readonly #request: Request;
+  #depth = 0;
+
+  constructor(request: Request) {
+    this.#request = request;
+  }
+
+  read(json: Field): Argument {
+    if (typeof json !== 'object' || json === null) return json ?? null;
+    checkDepth(++this.#depth);
+    let value: Argument;
+    if (!isJsonObject(json)) value = this.#list(json);
+    else if (typeof json['@type'] === 'string') value = this.#typed(json['@type'], json['@value']);
+    else value = this.#map(Object.entries(json));
+    this.#depth--;
+    return value;
+  }
+
+  #argument(json: Field): Argument {
+    return plain(this.read(json));
+  }
+
+  #list(json: Field): Value[] {
+    return listIn(json).map((member) => literal(this.#argument(member)));
+  }
+
+  #map(entries: [Json, Field][]): ValueMap {
+    return new ValueMap(
+      entries.map(([key, value]) => [literal(this.#argument(key)), this.read(value) as Value]),
+    );
+  }
+
+  #calls(json: Field): Call[] {
+    return listIn(json ?? []).map((instruction) => {
+      const [name, ...args] = listIn(instruction);
+      return { name: textIn(name), args: args.map((arg) => this.#argument(arg)) };
+    });
+  }
+
+  #predicate({ predicate, value }: JsonObject): Argument {
+    const name = textIn(predicate);
+    const members = isJsonObject(value) && value['@type'] === 'g:List' ? value['@value'] : value;
+    const args = name === 'and' || name === 'or' ? listIn(members) : [value];
+    return createPredicate({ name, args: args.map((arg) => this.#argument(arg)) });
+  }
+
+  #typed(qualified: string, json: Field): Argument {
+    const type = qualified.slice(qualified.indexOf(':') + 1);
+    if (NUMBER_TYPE.test(type)) return numberIn(json);
+    if (isEnumType(type)) return token(`${type}.${textIn(json)}`);
+    if (type.endsWith('Strategy'))
+      return new Strategy(type, this.#map(Object.entries(fieldsOf(objectIn(json).conf ?? objectIn(json)))));
+    switch (type) {
+      case 'UUID':
+      case 'Char':
+        return textIn(json);
+      case 'OffsetDateTime':
+      case 'Instant':
+        return numberIn(Date.parse(textIn(json)));
+      case 'List':
+        return this.#list(json);
+      case 'Set':
+        return setOf(this.#list(json));
+      case 'Map':
+        return this.#map(pairsIn(json));
+      case 'Vertex':
+      case 'Edge':
+        return this.#request.reference(type === 'Edge', this.#argument(objectIn(json).id));
+      case 'Binding':
+        return this.read(objectIn(json).value);
+      case 'P':
+      case 'TextP':
+        return this.#predicate(objectIn(json));
+      case 'Bytecode':
+        return new Traversal([...this.#calls(objectIn(json).source), ...this.#calls(objectIn(json).step)]);
+      case 'Lambda':
+        return fail('malformed', 'Lambdas are not supported.');
+      default:
+        return fail('malformed', `Unknown GraphSON type encountered: ${qualified}`);
+    }
+  }
+}

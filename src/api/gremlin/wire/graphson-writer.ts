@@ -1,0 +1,132 @@
+/** Writes responses as the service's untyped JSON, or as typed GraphSON 2 or 3. */
+import type { Json, JsonObject } from '../../../base/index.ts';
+import type { Layout } from '../graph/layout.ts';
+import {
+  Edge,
+  Path,
+  Property,
+  setOf,
+  Token,
+  Tree,
+  textOf,
+  type Value,
+  ValueMap,
+  ValueSet,
+  Vertex,
+  VertexProperty,
+} from '../language/values.ts';
+import { numberType, type Page, type Response } from './format.ts';
+
+/** Adds `properties`, unless the owner has none. A vertex has a list under each key. */
+function withProperties(
+  fields: JsonObject,
+  owner: Value,
+  layout: Layout,
+  write: (property: Property) => Json,
+): JsonObject {
+  if (owner instanceof VertexProperty && owner.meta === undefined) return fields;
+  const properties: JsonObject = {};
+  for (const [name, list] of layout.propertiesByName(owner)) {
+    properties[name] = owner instanceof Vertex ? list.map(write) : write(list[0] as Property);
+    fields.properties = properties;
+  }
+  return fields;
+}
+
+function endsOf({ inV, outV }: Edge): JsonObject {
+  return { inVLabel: inV.label, outVLabel: outV.label, inV: inV.id, outV: outV.id };
+}
+
+/** Returns the function that converts a result to the service's JSON. */
+export function untypedWriter(layout: Layout): (value: Value) => Json {
+  const member = (property: Property): Json =>
+    property instanceof VertexProperty
+      ? withProperties({ id: property.id, value: write(property.value) }, property, layout, member)
+      : write(property.value);
+
+  function write(value: Value): Json {
+    if (typeof value === 'number' && !Number.isFinite(value)) return String(value);
+    if (typeof value !== 'object' || value === null) return value;
+    if (value instanceof Vertex)
+      return withProperties({ id: value.id, label: value.label, type: 'vertex' }, value, layout, member);
+    if (value instanceof Edge)
+      return withProperties(
+        { id: value.id, label: value.label, type: 'edge', ...endsOf(value) },
+        value,
+        layout,
+        member,
+      );
+    if (value instanceof VertexProperty) return { ...(member(value) as JsonObject), label: value.key };
+    if (value instanceof Property) return { key: value.key, value: write(value.value) };
+    if (value instanceof Path)
+      return { labels: value.labels as string[][], objects: value.objects.map(write) };
+    if (Array.isArray(value)) return value.map(write);
+    if (!(value instanceof ValueMap)) return textOf(value);
+    return Object.fromEntries(
+      value
+        .entries()
+        .map(([key, child]) => [
+          textOf(key),
+          value instanceof Tree ? { key: write(key), value: write(child) } : write(child),
+        ]),
+    );
+  }
+  return write;
+}
+
+const typed = (type: string, value: Json): Json => ({ '@type': `g:${type}`, '@value': value });
+
+function typedWriter(layout: Layout, version: number): (value: Value, isCount?: boolean) => Json {
+  const member = (value: Value): Json => write(value);
+
+  function write(value: Value, isCount = false): Json {
+    if (typeof value === 'number')
+      return typed(numberType(value, isCount), Number.isFinite(value) ? value : String(value));
+    if (typeof value !== 'object' || value === null) return value;
+    if (value instanceof Token) return typed(value.type, value.name);
+    if (value instanceof VertexProperty) {
+      const fields = { id: value.id, value: write(value.value), label: value.key };
+      return typed(
+        'VertexProperty',
+        withProperties(fields, value, layout, (meta) => write(meta.value)),
+      );
+    }
+    if (value instanceof Property) return typed('Property', { key: value.key, value: write(value.value) });
+    if (value instanceof Path)
+      return typed('Path', { labels: write(value.labels.map(setOf)), objects: write(value.objects) });
+    if (Array.isArray(value)) {
+      const members = value.map(member);
+      return version < 3 ? members : typed(value instanceof ValueSet ? 'Set' : 'List', members);
+    }
+    if (value instanceof ValueMap) {
+      const entries = value
+        .entries()
+        .map(([key, child]) => [version < 3 ? textOf(key) : write(key), write(child, isCount)]);
+      return version < 3 ? Object.fromEntries(entries) : typed('Map', entries.flat());
+    }
+    const fields = { id: value.id, label: value.label, ...(value instanceof Edge && endsOf(value)) };
+    return typed(value instanceof Edge ? 'Edge' : 'Vertex', withProperties(fields, value, layout, member));
+  }
+  return write;
+}
+
+function dataOf({ rows, layout, asTraversers, isCount }: Page, version: number): Json {
+  const write: (value: Value, isCount: boolean) => Json =
+    version < 3 && !asTraversers ? untypedWriter(layout) : typedWriter(layout, version);
+  const data = rows.map(({ value, bulk }) =>
+    asTraversers
+      ? typed('Traverser', { bulk: write(bulk, true), value: write(value, isCount) })
+      : write(value, isCount),
+  );
+  return version < 3 ? data : typed('List', data);
+}
+
+export function encodeGraphson({ id, code, message, attributes, page }: Response, version: number): string {
+  const map = (fields: Response['attributes']): Json =>
+    version < 3 ? fields : typed('Map', Object.entries(fields).flat());
+  return JSON.stringify({
+    requestId: id,
+    status: { code, attributes: map(attributes), message },
+    result: { data: page ? dataOf(page, version) : null, meta: map({}) },
+  });
+}

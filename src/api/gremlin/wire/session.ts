@@ -1,0 +1,180 @@
+/** One WebSocket connection: framing, SASL authentication and concurrent requests. */
+import { timingSafeEqual } from 'node:crypto';
+import type { ContainerPath } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+import { fail } from '../errors.ts';
+import { Traversal } from '../language/syntax.ts';
+import { ValueMap } from '../language/values.ts';
+import { LIMITS } from '../limits.ts';
+import type { MemoryPool } from '../traversal/budget.ts';
+import { Execution, type Grant, type Query } from '../traversal/execution.ts';
+import { decodeBinary } from './binary-reader.ts';
+import { encodeBinary } from './binary-writer.ts';
+import { type Format, plain, Request } from './format.ts';
+import { decodeGraphson } from './graphson-reader.ts';
+import { encodeGraphson } from './graphson-writer.ts';
+import { Reply } from './reply.ts';
+
+const SERVICE_FORMAT: Format = { decode: decodeGraphson, encode: (response) => encodeGraphson(response, 2) };
+const BINARY_FORMAT: Format = { decode: decodeBinary, encode: encodeBinary };
+const FORMATS = new Map<string, Format>([
+  ['application/json', SERVICE_FORMAT],
+  ['application/vnd.gremlin-v1.0+json', SERVICE_FORMAT],
+  ['application/vnd.gremlin-v2.0+json', SERVICE_FORMAT],
+  [
+    'application/vnd.gremlin-v3.0+json',
+    { decode: decodeGraphson, encode: (response) => encodeGraphson(response, 3) },
+  ],
+  ['application/vnd.graphbinary-v1.0', BINARY_FORMAT],
+]);
+
+interface Credentials {
+  readonly path: ContainerPath;
+  readonly key: Buffer;
+}
+
+function credentialsOf({ args }: Request): Credentials {
+  const sasl = String(args.get('sasl') ?? args.get('SASL'));
+  const [, user = '', key = ''] = Buffer.from(sasl, 'base64').toString().split('\0');
+  const [, database, container] = /^\/?dbs\/([^/]+)\/colls\/([^/]+)\/?$/.exec(user) ?? [];
+  if (!database || !container) fail('unauthorized', 'The user name must be /dbs/DATABASE/colls/GRAPH.');
+  return { path: { database, container }, key: Buffer.from(key) };
+}
+
+function queryOf({ op, args, references }: Request, strict: boolean): Query {
+  const gremlin = args.get('gremlin');
+  if (op !== 'eval' && (op !== 'bytecode' || strict))
+    fail('malformed', `Unsupported request operation: '${op}'.`);
+  if (op === 'bytecode' && gremlin instanceof Traversal) return { gremlin, references };
+  if (typeof gremlin !== 'string')
+    fail('malformed', "The argument 'gremlin' is missing or has the wrong type.");
+  const bindings = args.get('bindings') ?? new ValueMap();
+  if (!(bindings instanceof ValueMap)) fail('malformed', 'The bindings must be a map.');
+  for (const [, value] of bindings.entries()) plain(value);
+  return { gremlin, bindings, references };
+}
+
+export class Session implements ConnectionHandler {
+  readonly #context: ApiContext;
+  readonly #connection: Connection;
+  readonly #pool: MemoryPool;
+  readonly #running = new Set<Execution>();
+  /** Requests that wait for authentication, or for a free slot. */
+  readonly #waiting: Reply[] = [];
+  #unauthenticatedBytes = 0;
+  #credentials: Credentials | undefined;
+  #isPaused = false;
+
+  constructor(context: ApiContext, connection: Connection, pool: MemoryPool) {
+    this.#context = context;
+    this.#connection = connection;
+    this.#pool = pool;
+  }
+
+  onData(data: Buffer, isText: boolean): void {
+    const reply = new Reply(this.#context, this.#connection, new Request(), SERVICE_FORMAT);
+    try {
+      this.#decode(data, isText, reply);
+      if (reply.request.op === 'authentication') this.#authenticate(reply);
+      else if (reply.request.op === 'close') reply.send(204);
+      else this.#enqueue(reply, data.length);
+    } catch (error) {
+      reply.fail(error);
+    }
+    this.#startWaiting();
+  }
+
+  onClose(): void {
+    this.#waiting.length = 0;
+    for (const { budget } of this.#running) budget.isCancelled = true;
+  }
+
+  #decode(data: Buffer, isText: boolean, reply: Reply): void {
+    const start = isText ? 0 : 1 + (data[0] ?? 0);
+    const mimeType = data.toString('latin1', 1, start).split(';')[0] ?? '';
+    const format = isText ? SERVICE_FORMAT : FORMATS.get(mimeType);
+    reply.format = format ?? SERVICE_FORMAT;
+    reply.format.decode(data.subarray(start), reply.request);
+    if (format === undefined) fail('malformed', `Unsupported MIME type '${mimeType}'.`);
+    if (data.length > LIMITS.requestBytes)
+      fail('malformed', `A request may have ${LIMITS.requestBytes} bytes.`);
+    if (this.#context.strict && format !== SERVICE_FORMAT)
+      fail('malformed', `${format === BINARY_FORMAT ? 'GraphBinary' : 'GraphSON v3'} IO is not supported.`);
+  }
+
+  /** Only the first request is challenged. The answer releases or refuses all that wait. */
+  #enqueue(reply: Reply, bytes: number): void {
+    if (this.#credentials === undefined) {
+      this.#unauthenticatedBytes += bytes + 500;
+      if (this.#unauthenticatedBytes > 4 * LIMITS.requestBytes)
+        fail('unauthorized', 'Too many requests wait for authentication.');
+      if (this.#waiting.length === 0) reply.send(407);
+    }
+    this.#waiting.push(reply);
+  }
+
+  #authenticate(reply: Reply): void {
+    if (this.#credentials !== undefined) fail('malformed', 'The connection is already authenticated.');
+    this.#unauthenticatedBytes = 0;
+    if (this.#waiting.length === 0) fail('malformed', 'Authentication must answer a challenge.');
+    try {
+      const credentials = credentialsOf(reply.request);
+      this.#authorize(credentials);
+      this.#credentials = credentials;
+    } catch (error) {
+      for (const refused of this.#waiting.splice(0)) refused.fail(error);
+    }
+  }
+
+  /** Runs for every request, so that a rotated key stops working on open connections too. */
+  #authorize({ path, key }: Credentials): Grant {
+    const valid = this.#context
+      .keys()
+      .find((one) => one.key.length === key.length && timingSafeEqual(Buffer.from(one.key, 'latin1'), key));
+    if (valid === undefined) fail('unauthorized', 'Invalid credentials provided');
+    try {
+      this.#context.engine.resources.containerOf(path);
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || error.kind.status !== 404) throw error;
+      throw new DatabaseError(
+        'OwnerNotFound',
+        `Owner resource does not exist: /dbs/${path.database}/colls/${path.container}`,
+      );
+    }
+    return { path, isReadOnly: valid.isReadOnly };
+  }
+
+  #startWaiting(): void {
+    if (this.#credentials === undefined) return;
+    for (const reply of this.#waiting.splice(0, LIMITS.requestsPerConnection - this.#running.size))
+      void this.#run(reply, this.#credentials).then(() => this.#startWaiting());
+    const isFull = this.#waiting.length > 0;
+    if (isFull && !this.#isPaused) this.#connection.pause();
+    if (!isFull && this.#isPaused) this.#connection.resume();
+    this.#isPaused = isFull;
+  }
+
+  async #run(reply: Reply, credentials: Credentials): Promise<void> {
+    const { request } = reply;
+    const execution = new Execution(this.#context, this.#pool);
+    reply.execution = execution;
+    this.#running.add(execution);
+    try {
+      execution.budget.requestTimeout(
+        request.args.get('evaluationTimeout') ?? request.args.get('scriptEvaluationTimeout'),
+      );
+      const results = await execution.start(
+        queryOf(request, this.#context.strict),
+        this.#authorize(credentials),
+      );
+      await reply.stream(results, execution);
+    } catch (error) {
+      reply.fail(error);
+    } finally {
+      execution.budget.close();
+      this.#running.delete(execution);
+    }
+  }
+}
