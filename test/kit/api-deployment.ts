@@ -14,6 +14,7 @@ export const KEYS = { primary: btoa('the primary key'), primaryReadOnly: btoa('t
 /** One API in one region, until that region crashes. */
 export interface ApiEndpoint {
   readonly region: string;
+  readonly engine: Region['engine'];
   nowMs(): number;
   connect(): MemoryConnection;
   handle(request: HttpRequest): Promise<HttpResponse>;
@@ -46,6 +47,7 @@ export async function openApiDeployment(
     running.set(region, apis);
     return {
       region: name,
+      engine: region.engine,
       nowMs: () => region.runtime.nowMs(),
       connect: () => new MemoryConnection((connection) => apis.accept(api, connection)),
       handle: async (request) => apis.handle(api, request),

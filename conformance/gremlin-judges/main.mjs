@@ -1,0 +1,58 @@
+// Runs public Gremlin test data against a built server: `npm run test:gremlin -- FOLDER [3.4|3.8]`.
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { start } from '../../dist/cli/library.js';
+import { KEY, reasonOf } from './graphs.mjs';
+import { judgeAccepted, judgeRefused } from './recorded.mjs';
+import { judgeScenarios } from './scenarios.mjs';
+
+const PASS_RATE_MIN = 0.95;
+const [folder = '', version = '3.4'] = process.argv.slice(2);
+
+/** The text of each file in an archive, by file name. */
+function unpack(name) {
+  if (!existsSync(join(folder, name))) {
+    console.error(`Pass the folder that holds ${name}; see docs/gremlin.md.`);
+    process.exit(1);
+  }
+  const target = mkdtempSync(join(tmpdir(), 'orrery-gremlin-'));
+  execFileSync('tar', ['xzf', join(folder, name), '-C', target]);
+  const paths = readdirSync(target, { recursive: true }).filter((path) => /\.(txt|json|feature)$/.test(path));
+  const files = paths.sort().map((path) => [basename(path), readFileSync(join(target, path), 'utf8').replaceAll('\r', '').trim()]);
+  rmSync(target, { recursive: true });
+  return files;
+}
+
+const features = unpack(`tinkerpop-${version}-features.tgz`);
+const graphs = new Map(unpack('graphs-graphson-v3.tgz'));
+const recordings = new Map(unpack('cosmos-recorded-answers.tgz'));
+const tallies = new Map();
+
+/** Runs one case, and counts it under `title`. */
+async function check(title, name, run) {
+  const tally = tallies.get(title) ?? { passed: 0, total: 0 };
+  tallies.set(title, tally);
+  tally.total++;
+  try {
+    await run();
+    tally.passed++;
+  } catch (error) {
+    console.log(`FAIL ${name}\n     ${reasonOf(error).slice(0, 300)}`);
+  }
+}
+
+async function withServer(strict, work) {
+  const server = await start({ key: KEY, strict });
+  await work(server).finally(() => server.stop());
+}
+
+await withServer(false, async (server) => {
+  await judgeScenarios(server, features, graphs, check);
+  await judgeAccepted(server, recordings, check);
+});
+await withServer(true, (server) => judgeRefused(server, recordings, check));
+for (const [title, { passed, total }] of tallies) console.log(`${title}: ${passed} of ${total}`);
+const gates = ['TinkerPop scenarios', 'Recorded scripts accepted'].map((title) => tallies.get(title));
+process.exit(gates.every(({ passed, total }) => passed >= PASS_RATE_MIN * total) ? 0 : 1);

@@ -1,0 +1,169 @@
+import fc from 'fast-check';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { DatabaseError } from '../../../../src/errors/index.ts';
+import { KEYS, openApiDeployment } from '../../../kit/api-deployment.ts';
+import { createGraph, gremlinClient } from '../../../kit/gremlin-client.ts';
+
+vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
+
+const { regions, endpoint } = await openApiDeployment('gremlin');
+const runner = (graph, region = 'A', key = KEYS.primary) => (script, bindings?) =>
+  regions.until(gremlinClient(endpoint(region), graph, key).submit(script, bindings));
+const run = runner('graph');
+
+const TOWNS = `g.addV('town').property(id, 'a').property('pk', 'n').property('size', 30).as('a')
+  .property(list, 'name', 'Aln', 'since', 1900).property(list, 'name', 'Alne')
+  .addV('town').property(id, 'b').property('pk', 'n').property('size', 10).as('b')
+  .addV('port').property(id, 'c').property('pk', 's').property('size', 20).as('c')
+  .addE('road').from('a').to('b').property('km', 5).property(id, 'ab')
+  .addE('road').from('b').to('c').property('km', 7).property(id, 'bc')
+  .addE('rail').from('a').to('c').property('km', 9).property(id, 'ac')`;
+
+async function towns(graph, paths?) {
+  await regions.until(createGraph(endpoint('A'), graph, paths));
+  await runner(graph)(TOWNS);
+  return runner(graph);
+}
+
+beforeAll(() => towns('graph'));
+afterAll(async () => {
+  await regions.close();
+  expect(regions.failures).toEqual([]);
+});
+
+const READS = [
+  ["g.V(['s','c'], ['s','a'], 'b').id()", ['c', 'b']],
+  ["g.V().has('town', 'size', gt(5).and(lt(30))).id()", ['b']],
+  ["g.V().has('name', TextP.endingWith('ne')).Values('name'); // both", ['Aln', 'Alne']],
+  ["g.V().hasNot('name').hasId(neq('c')).valueMap(true)", [{ id: 'b', label: 'town', pk: ['n'], size: [10] }]],
+  ["g.V().properties().hasKey('name').hasValue('Aln').properties()", [{ key: 'since', value: 1900 }]],
+  ["g.V('b').bothE().otherV().id()", ['c', 'a']],
+  ["g.V('c').inE().has('km', between(7, 9)).bothV().label()", ['town', 'port']],
+  ["g.V().order().by('size', decr).range(1, -1).id()", ['c', 'b']],
+  ["g.V().values('size').fold().order(local).tail(local, 2)", [[20, 30]]],
+  ["g.V().values('size').union(sum(), min(), max(), mean(), count())", [60, 10, 30, 20, 3]],
+  ["g.V().group().by(label).by(values('size').sum())", [{ town: 40, port: 20 }]],
+  ["g.V().out().groupCount('m').by(id).cap('m')", [{ b: 1, c: 2 }]],
+  ["g.V('a','c').project('n','km').by(out().count()).by(coalesce(outE('rail').values('km'), constant(0)))", [{ n: 2, km: 9 }, { n: 0, km: 0 }]],
+  ["g.V('a').repeat(both().simplePath()).until(hasId('c')).path().by(id).select(values)", [['a', 'c'], ['a', 'b', 'c']]],
+  ["g.V('a').emit().repeat(out('road')).times(1).id()", ['a', 'b']],
+  ["g.V('a').repeat(both().dedup()).emit().count()", [3]],
+  ['g.V().repeat(both()).times(30).count()', [3 * 2 ** 30]],
+  ["g.V('b').out().tree().by(id)", [{ b: { key: 'b', value: { c: { key: 'c', value: {} } } } }]],
+  ["g.V().as('x').out().as('y').where('x', lt('y')).by('size').select('x','y').by(id)", [{ x: 'b', y: 'c' }]],
+  ["g.V('a').out().aggregate('x').in().where(without('x')).dedup().id()", ['a']],
+  ["g.V('a','c').choose(label()).option('town', constant(1)).option(none, constant(2))", [1, 2]],
+  ["g.V('b','c').optional(out()).id()", ['c', 'c']],
+  ['g.V().local(outE().limit(1)).sample(5).count()', [2]],
+  ["g.V().where(out().and().in()).not(hasLabel('port')).id()", ['b']],
+  ["g.V().match(as('x').out('road').as('y'), as('y').hasLabel('port')).select('x').id()", ['b']],
+  ["g.withSack(1).E('ab').sack(sum).by('km').sack().math('-_ ^ 2 + 1')", [-35]],
+  ["g.withStrategies(PartitionStrategy.build().partitionKey('pk').readPartitions('n').create()).V().out().id()", ['b']],
+  ["g.inject(0x10, 1_0L, -1.5e1d, '''it's''', '\\u0041\\n', [a: [:]], null)", [16, 10, -15, "it's", 'A\n', { a: {} }, null]],
+];
+
+test.each(READS)('%s', async (script, expected) => {
+  expect(await run(script)).toEqual(expected);
+});
+
+test.each([
+  ['g.V()\n.jump()', 1004, "Unable to find any method 'jump' @ line 2, column 2."],
+  ["g.V().limit('x')", 1004, 'with arguments of type: (String)'],
+  ['g.V().map{ it }', 1004, "'closure'"],
+  ['Math.abs(1)', 1004, "Unable to resolve symbol 'Math'"],
+  ['g.V().drop(); g.V().by()', 1004, 'no step to modulate'],
+  ["g.V('a').property('pk', 'x')", 1000, 'read-only'],
+  ["g.V('a').addE('x').to(g.V('missing'))", 1000, 'existing vertex'],
+  ["g.addV().property(id, 'a').property('pk', 'n')", 409, 'Conflict'],
+  ["g.inject(1).repeat(project('a', 'b')).times(60)", 1003, 'One value'],
+  ['g.inject(1).repeat(fold())', 1003, 'nest'],
+  ['g.V().repeat(both()).times(40).addV()', 1003, 'A traversal may hold'],
+])('refuses %j and changes nothing', async (script, status, text) => {
+  await expect(run(script)).rejects.toMatchObject({ message: expect.stringContaining(text), attributes: { 'x-ms-status-code': status } });
+  expect(await run('g.V().count()')).toEqual([3]);
+});
+
+test('the longest allowed traversal runs', async () => {
+  expect(await run(`g.inject(1)${'.is(1)'.repeat(999)}`)).toEqual([1]);
+  await expect(run(`g.inject(1)${'.is(1)'.repeat(1_000)}`)).rejects.toThrow('1000 steps');
+});
+
+test.each(['/pk', '/id', '/label', '/a/b', '/pk,/other'])('writes with the partition key %s', async (paths) => {
+  const run = await towns(paths.replaceAll('/', '-'), paths.split(','));
+  expect(await run("g.V('a').as('a').out('road').in().property('size', 1).select('a').values('size')")).toEqual([1]);
+  await run("g.V('a').properties('name').hasValue('Alne').drop(); g.V('a').properties('name').property('to', 2)");
+  expect(await run("g.V('a').properties('name').valueMap()")).toEqual([{ since: 1900, to: 2 }]);
+  await run("g.inject(1, 2).coalesce(V('d'), addV().property(id, 'd'))");
+  await run("g.inject(1, 2).mergeE([(label): 'x', (OUT): 'a', (IN): 'd']).option(onMatch, [km: 1])");
+  await run("g.V('b').drop()");
+  expect(await run("g.E().values('km').order()")).toEqual([1, 9]);
+});
+
+test('vertices with one id in two partitions keep their own edges', async () => {
+  const run = await towns('twins');
+  expect(await run("g.addV().property(id, 'b').property('pk', 's').both()")).toEqual([]);
+  expect(await run("g.V(['s', 'b']).drop(); g.E().count()")).toEqual([3]);
+});
+
+test('after a cut, both keys survive and an edge of a dropped vertex is hidden', async () => {
+  const [a, b] = [await towns('cut'), runner('cut', 'B')];
+  await regions.run(2_000);
+  regions.isolate('A');
+  await a("g.V('a').property('x', 1).V('b').drop()");
+  await b("g.V('a').property('y', 2).addE('new').to(V('b')).V('b').addE('new').to(V('a'))");
+  regions.heal();
+  await regions.run(10_000);
+  for (const run of [a, b]) {
+    expect(await run("g.V('a').union(values('x', 'y'), bothE().id(), both().count(), E().count())")).toEqual([1, 2, 'ac', 1, 1]);
+  }
+});
+
+test('has() through the index equals has() on every element', async () => {
+  const run = await towns('index');
+  const value = fc.constantFrom(-1, 0, 2.5, 7, '', 'n', 'no', '\uffff', '😀', true, false, [0]);
+  for (const [x, y] of fc.sample(fc.tuple(value, value), { seed: 1, numRuns: 25 }))
+    await run("g.addV('n').property(list, 'v', x).property(list, 'v', y).addE('no').property('v', x)", { x, y });
+  const predicate = fc.constantFrom('x', 'neq(x)', 'lt(x)', 'gte(x)', 'between(x,y)', 'outside(x,y)', 'within(x,y)', 'within()', 'startingWith(x)', 'gt(x).or(neq(y))');
+  const cases = fc.tuple(fc.constantFrom('V()', 'E()', 'V().inE()'), fc.constantFrom('v', 'v', 'pk', 'label', 'id'), predicate, value, value);
+  for (const [start, key, test, x, y] of fc.sample(cases, { seed: 2, numRuns: 200 })) {
+    const ids = (gap) => run(`g.${start}${gap}.has(key, ${test}).id().order()`, { key, x, y });
+    expect(await ids(''), JSON.stringify([start, key, test, x, y])).toEqual(await ids('.identity()'));
+  }
+});
+
+test('a filter and a hop take one index scan each, which the profile shows', async () => {
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  const [{ metrics }] = await run("g.V().has('size', lt(25)).in('road').executionProfile()");
+  expect(scan.mock.settledResults.map(({ value }) => value.examinedCount)).toEqual([2, 2]);
+  scan.mockRestore();
+  expect(metrics).toMatchObject([
+    { name: 'GetVertices', counts: { resultCount: 2 }, storeOps: [{ count: 2 }] },
+    { name: 'GetNeighborVertices', counts: { resultCount: 2 } },
+  ]);
+});
+
+test('rate limiting and read-only keys', async () => {
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  scan.mockRejectedValueOnce(new DatabaseError('TooManyRequests', 'Slow down.', { retryAfterMs: 3_950 }));
+  await expect(run('g.V()')).rejects.toMatchObject({ code: 500, attributes: { 'x-ms-status-code': 429, 'x-ms-retry-after-ms': '00:00:03.9500000' } });
+  scan.mockRestore();
+  await expect(runner('graph', 'A', KEYS.primaryReadOnly)('g.V().where(drop())')).rejects.toThrow('Insufficient permissions');
+});
+
+test('runStatement pages, and locates errors', async () => {
+  const statement = (text, continuation?) => regions.until(endpoint('A').runStatement({ database: 'db', container: 'graph', text, continuation }));
+  const text = 'g.V().repeat(both()).times(9).id()';
+  const { rows, continuation } = await statement(text);
+  expect([rows.length, (await statement(text, continuation)).rows.length]).toEqual([1_000, 536]);
+  await expect(statement('g.V().jump()')).rejects.toMatchObject({ position: 6 });
+});
+
+test('fuzz: spliced scripts get a result or a Gremlin error', async () => {
+  const scripts = READS.map(([script]) => script).filter((script) => !script.includes('repeat'));
+  const script = fc.constantFrom(...scripts);
+  for (const [a, b, end, start, separator] of fc.sample(fc.tuple(script, script, fc.nat(), fc.nat(), fc.constantFrom('', '.', '(')), { seed: 3, numRuns: 1_500 })) {
+    const [left, right] = [a.split(separator), b.split(separator)];
+    const text = [...left.slice(0, 1 + (end % left.length)), ...right.slice(start % right.length)].join(separator);
+    await run(text).catch(({ code }) => expect(code, text).toBe(597));
+  }
+});
