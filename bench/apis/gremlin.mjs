@@ -23,9 +23,26 @@ try {
   const traverse = (script, more) => (pk) => submit(client, script, { pk, hub: `${pk}-0`, ...more });
   const operations = {
     'SQL filter, 100 items': async (pk) => {
-      const headers = { 'content-type': 'application/query+json', 'x-ms-documentdb-isquery': 'true', 'x-ms-documentdb-partitionkey': `["${pk}"]`, 'x-ms-max-item-count': 1_000 };
-      const body = { query: 'SELECT * FROM c WHERE c["group"][0]._value = @pk', parameters: [{ name: '@pk', value: pk }] };
-      return (await call(server.port, { method: 'POST', target: `/${LINK}/docs`, type: 'docs', link: LINK, headers, body })).Documents;
+      const headers = {
+        'content-type': 'application/query+json',
+        'x-ms-documentdb-isquery': 'true',
+        'x-ms-documentdb-partitionkey': `["${pk}"]`,
+        'x-ms-max-item-count': 1_000,
+      };
+      const body = {
+        query: 'SELECT * FROM c WHERE c["group"][0]._value = @pk',
+        parameters: [{ name: '@pk', value: pk }],
+      };
+      return (
+        await call(server.port, {
+          method: 'POST',
+          target: `/${LINK}/docs`,
+          type: 'docs',
+          link: LINK,
+          headers,
+          body,
+        })
+      ).Documents;
     },
     'has(), 100 vertices': traverse("g.V().has('group', pk)"),
     'one hop, 100 vertices': traverse('g.V([pk, hub]).out()'),
@@ -41,9 +58,16 @@ try {
     const rows = [];
     for (const [name, operation] of Object.entries(operations)) {
       const checked = async (n) => assert.equal((await operation(`g${(n * 37) % groups}`)).length, 100);
-      rows.push([name, number((await measureOperation(server.pid, checked, { seconds, callers: 8 })).cpuUs, 0)]);
+      rows.push([
+        name,
+        number((await measureOperation(server.pid, checked, { seconds, callers: 8 })).cpuUs, 0),
+      ]);
     }
-    printTable(`Gremlin, ${edges} edges, peak ${number(memory(server.pid).peakMb, 0)} MB`, ['', 'server CPU us/op'], rows);
+    printTable(
+      `Gremlin, ${edges} edges, peak ${number(memory(server.pid).peakMb, 0)} MB`,
+      ['', 'server CPU us/op'],
+      rows,
+    );
   }
   await client.close();
 } finally {

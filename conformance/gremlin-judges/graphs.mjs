@@ -8,7 +8,11 @@ export const KEY = 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mG
 
 /** Creates a container in the database `graphs`. Without `keyPath` it has no partition key. */
 export async function createGraph(endpoint, id, keyPath) {
-  const client = new CosmosClient({ endpoint, key: KEY, connectionPolicy: { enableEndpointDiscovery: false } });
+  const client = new CosmosClient({
+    endpoint,
+    key: KEY,
+    connectionPolicy: { enableEndpointDiscovery: false },
+  });
   const { database } = await client.databases.createIfNotExists({ id: 'graphs' });
   const partitionKey = keyPath ? { paths: [keyPath] } : { paths: ['/_partitionKey'], systemKey: true };
   return (await database.containers.create({ id, partitionKey })).container;

@@ -20,7 +20,9 @@ function unpack(name) {
   const target = mkdtempSync(join(tmpdir(), 'orrery-gremlin-'));
   execFileSync('tar', ['xzf', join(folder, name), '-C', target]);
   const paths = readdirSync(target, { recursive: true }).filter((path) => /\.(txt|json|feature)$/.test(path));
-  const files = paths.sort().map((path) => [basename(path), readFileSync(join(target, path), 'utf8').replaceAll('\r', '').trim()]);
+  const files = paths
+    .sort()
+    .map((path) => [basename(path), readFileSync(join(target, path), 'utf8').replaceAll('\r', '').trim()]);
   rmSync(target, { recursive: true });
   return files;
 }

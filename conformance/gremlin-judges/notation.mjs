@@ -47,7 +47,8 @@ export function parseValue(text, elements) {
 export function canonical(value) {
   if (value instanceof Vertex) return `v[${value.id}]`;
   if (value instanceof Edge) return `e[${value.id}]`;
-  if (value instanceof VertexProperty || value instanceof Property) return `${value.key}->${canonical(value.value)}`;
+  if (value instanceof VertexProperty || value instanceof Property)
+    return `${value.key}->${canonical(value.value)}`;
   if (value instanceof Path) return `p${canonical(value.objects)}`;
   if (value instanceof Map || value instanceof Set) return `{${[...value].map(canonical).sort()}}`;
   if (Array.isArray(value)) return `[${value.map(canonical)}]`;

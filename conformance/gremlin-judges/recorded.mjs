@@ -21,7 +21,13 @@ function* casesOf(files) {
     const bindings = {};
     for (const [, key, list, scalar] of text.matchAll(/^ {4}(_\w+): ?(?:\[\n([^\]]*)\]|(.*?)),?$/gm))
       bindings[key] = list ? list.trim().split(/,\s+/).map(scalarOf) : scalarOf(scalar);
-    yield { name: `${name} ${script}`, script, bindings, answer, isRefused: answer.includes('serverException') };
+    yield {
+      name: `${name} ${script}`,
+      script,
+      bindings,
+      answer,
+      isRefused: answer.includes('serverException'),
+    };
   }
 }
 
@@ -55,7 +61,10 @@ export async function judgeAccepted(server, files, check) {
     if (/\b[VE]\(/.test(script) || /DateTimeOffset_/.test(JSON.stringify(bindings))) continue;
     await check('Recorded answers equal', name, async () => {
       const [actual, expected] = [JSON.stringify(await running), answer].map(normalized);
-      assert(isDeepStrictEqual(actual, expected), `got ${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`);
+      assert(
+        isDeepStrictEqual(actual, expected),
+        `got ${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`,
+      );
     });
   }
   await client.close();
@@ -65,7 +74,10 @@ export async function judgeRefused(server, files, check) {
   const client = await open(server);
   await submit(client, RESET);
   for (const { name, script, bindings, isRefused } of casesOf(files)) {
-    if (isRefused) await check('Recorded refusals repeated with --strict', name, () => assert.rejects(submit(client, script, bindings)));
+    if (isRefused)
+      await check('Recorded refusals repeated with --strict', name, () =>
+        assert.rejects(submit(client, script, bindings)),
+      );
   }
   await client.close();
 }

@@ -5,7 +5,8 @@ import { connect, createGraph, submit } from './graphs.mjs';
 import { canonical, parseValue } from './notation.mjs';
 
 /** Lambdas, the graph computer, and scenarios that TinkerPop itself does not run remotely. */
-const EXCLUDED = /"c\[|withComputer|pageRank\(|peerPressure\(|shortestPath\(|connectedComponent\(|an unsupported test|nothing should happen/;
+const EXCLUDED =
+  /"c\[|withComputer|pageRank\(|peerPressure\(|shortestPath\(|connectedComponent\(|an unsupported test|nothing should happen/;
 const GRAPH_FILES = {
   modern: 'tinkerpop-modern-v3.json',
   classic: 'tinkerpop-classic-v3.json',
@@ -22,25 +23,37 @@ async function load(client, text) {
   const addEdges = [];
   for (const { id, label, properties = {}, outE = {} } of vertices) {
     const calls = Object.entries(properties).flatMap(([key, list]) =>
-      list.map((one) => `.property(list,${literals([key, one.value, ...Object.entries(one.properties ?? {}).flat()])})`));
+      list.map(
+        (one) =>
+          `.property(list,${literals([key, one.value, ...Object.entries(one.properties ?? {}).flat()])})`,
+      ),
+    );
     addVertices.push(`g.addV('${label}').property(id,${id})${calls.join('')}`);
     for (const [name, edges] of Object.entries(outE)) {
       for (const edge of edges) {
         const own = Object.entries(edge.properties ?? {}).map((pair) => `.property(${literals(pair)})`);
-        addEdges.push(`g.V(${id}).addE('${name}').to(V(${edge.inV})).property(id,'${vertices.length > 100 ? 'e' : ''}${edge.id}')${own.join('')}`);
+        addEdges.push(
+          `g.V(${id}).addE('${name}').to(V(${edge.inV})).property(id,'${vertices.length > 100 ? 'e' : ''}${edge.id}')${own.join('')}`,
+        );
       }
     }
   }
   // Small graphs load in order, because some scenarios depend on it. In the large one, vertex and edge ids overlap.
   for (const scripts of [addVertices, addEdges]) {
     while (scripts.length > 0)
-      await Promise.all(scripts.splice(0, vertices.length > 100 ? 100 : 1).map((script) => submit(client, `${script}.iterate()`)));
+      await Promise.all(
+        scripts
+          .splice(0, vertices.length > 100 ? 100 : 1)
+          .map((script) => submit(client, `${script}.iterate()`)),
+      );
   }
 }
 
 async function elementsOf(client) {
   const vertices = await submit(client, 'g.V()');
-  const names = new Map(vertices.map(({ id, properties }) => [id, properties.find(({ key }) => key === 'name')?.value]));
+  const names = new Map(
+    vertices.map(({ id, properties }) => [id, properties.find(({ key }) => key === 'name')?.value]),
+  );
   const edges = await submit(client, 'g.E().limit(100)');
   return new Map([
     ...vertices.map((vertex) => [names.get(vertex.id), vertex]),
@@ -67,13 +80,16 @@ async function runScenario(text, { client, elements: loaded }) {
   const elements = loaded ?? (await elementsOf(client));
   const bindings = {};
   let script = block('the traversal');
-  for (const [, kind, name, predicate, value] of text.matchAll(/using the (parameter|side effect) (\w+) (?:defined as |of P\.(\w+)\()"(.*)"/g)) {
+  for (const [, kind, name, predicate, value] of text.matchAll(
+    /using the (parameter|side effect) (\w+) (?:defined as |of P\.(\w+)\()"(.*)"/g,
+  )) {
     const parsed = parseValue(value, elements);
     bindings[name] = predicate ? gremlin.process.P[predicate](parsed) : parsed;
     if (kind === 'side effect') script = script.replace('g.', `g.withSideEffect('${name}',${name}).`);
   }
   const running = submit(client, script, bindings);
-  if (text.includes('will raise an error')) return assert.rejects(running, ({ message }) => !/Unable to (find|resolve)/.test(message));
+  if (text.includes('will raise an error'))
+    return assert.rejects(running, ({ message }) => !/Unable to (find|resolve)/.test(message));
   const results = await running;
   const first = results[0] instanceof Set ? [...results[0]] : results.slice(0, 1).flat();
   checkResults(text, text.includes('iterated next') ? first : results, elements);
@@ -89,10 +105,17 @@ export async function judgeScenarios(server, features, files, check) {
     if (file) await load(client, files.get(file));
     graphs[name] = { client, elements: file && (await elementsOf(client)) };
   }
-  const scenarios = features.flatMap(([, text]) => text.replace(/^\s*#.*$/gm, '').split('Scenario:').slice(1));
+  const scenarios = features.flatMap(([, text]) =>
+    text
+      .replace(/^\s*#.*$/gm, '')
+      .split('Scenario:')
+      .slice(1),
+  );
   const included = scenarios.filter((text) => !EXCLUDED.test(text));
   console.log(`Excluded ${scenarios.length - included.length} of ${scenarios.length} scenarios.`);
   for (const text of included)
-    await check('TinkerPop scenarios', text.split('\n')[0].trim(), () => runScenario(text, graphs[/Given the (\w+) graph/.exec(text)[1]]));
+    await check('TinkerPop scenarios', text.split('\n')[0].trim(), () =>
+      runScenario(text, graphs[/Given the (\w+) graph/.exec(text)[1]]),
+    );
   for (const { client } of Object.values(graphs)) await client.close();
 }

@@ -2,7 +2,8 @@
 import { type ApiEndpoint, KEYS } from './api-deployment.ts';
 
 export async function createGraph({ engine }: ApiEndpoint, id = 'graph', paths = ['/pk']) {
-  if (!engine.resources.listDatabases().some(({ id }) => id === 'db')) await engine.resources.createDatabase({ id: 'db' }, undefined);
+  if (!engine.resources.listDatabases().some(({ id }) => id === 'db'))
+    await engine.resources.createDatabase({ id: 'db' }, undefined);
   const partitionKey = { paths, kind: paths.length > 1 ? 'MultiHash' : 'Hash', version: 2 };
   await engine.resources.createContainer('db', { id, partitionKey }, undefined);
 }

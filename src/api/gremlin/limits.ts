@@ -2,7 +2,7 @@ const MIB = 2 ** 20;
 
 /** Byte limits on values and traversals apply to estimates; see `weigh`. */
 export const LIMITS = {
-  requestBytes: 4 * MIB,
+  unauthenticatedBytes: 8 * MIB,
   steps: 1_000,
   nesting: 100,
   timeoutMs: 30_000,

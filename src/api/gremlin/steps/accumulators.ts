@@ -130,6 +130,7 @@ export function grouping(reduce: Operator, frame: Frame, initial?: Value): Accum
           frame,
         ),
         entries.length,
+        frame.run.budget,
       );
       const result = new ValueMap(entriesIn(initial));
       for (const [at, [key]] of entries.entries()) {

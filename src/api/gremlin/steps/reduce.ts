@@ -1,6 +1,6 @@
 /** Steps that reduce traversers to one value, or record them in a side effect. */
 import { fail } from '../errors.ts';
-import { type Argument, literal, Traversal, token } from '../language/syntax.ts';
+import { type Argument, allCalls, literal, Traversal, token } from '../language/syntax.ts';
 import { Token, unfold, type Value, ValueMap } from '../language/values.ts';
 import {
   afterBarrier,
@@ -79,6 +79,12 @@ function groupValue(argument: Argument | undefined, compiler: Compiler): Operato
     : reduction(compiler.by(argument), ({ holding }) => listing(holding));
 }
 
+function groupCount(step: Step, compiler: Compiler): Operator {
+  return accumulating(step, compiler, compiler.ring(step)(0), ({ holding }, initial) =>
+    counting(holding, initial),
+  );
+}
+
 const aggregate = modulated('Scope? String', ['by'], (step, compiler) => {
   const record = accumulating(step, compiler, compiler.ring(step)(0), ({ holding }, initial) =>
     listing(holding, initial),
@@ -119,16 +125,15 @@ export const REDUCE_STEPS: StepTable = {
   ),
   group: modulated('String?', ['by'], (step, compiler) => {
     const [key, value] = modulatorsOf(step, 'by');
+    const [only, ...more] = allCalls(value ?? []);
+    // Counting need not hold the members.
+    if (only?.name === 'count' && only.args.length + more.length === 0) return groupCount(step, compiler);
     const reduce = groupValue(value?.[0], compiler);
     return accumulating(step, compiler, compiler.by(key?.[0]), (frame, initial) =>
       grouping(reduce, frame, initial),
     );
   }),
-  groupCount: modulated('String?', ['by'], (step, compiler) =>
-    accumulating(step, compiler, compiler.ring(step)(0), ({ holding }, initial) =>
-      counting(holding, initial),
-    ),
-  ),
+  groupCount: modulated('String?', ['by'], groupCount),
   tree: modulated('String?', ['by'], (step, compiler) =>
     accumulating(step, compiler, pathsOf(step, compiler), ({ holding }) => treeOfPaths(holding)),
   ),

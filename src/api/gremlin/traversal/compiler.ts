@@ -118,7 +118,7 @@ export class TraversalCompiler implements Compiler {
   value(argument: Argument | undefined): Projection {
     if (argument instanceof Traversal) {
       const child = this.child(argument);
-      return (batch, frame) => firstValues(runEach(child, batch, frame), batch.length);
+      return (batch, frame) => firstValues(runEach(child, batch, frame), batch.length, this.run.budget);
     }
     const constant = literal(argument);
     return (batch) => batch.map(() => constant);

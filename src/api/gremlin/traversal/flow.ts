@@ -183,16 +183,20 @@ export async function resultsOf(child: Operator, batch: Batch, frame: Frame): Pr
 }
 
 /** The first value of each of `count` origins. Stops reading once every origin has one. */
-export async function firstValues(flow: Flow, count: number): Promise<(Value | undefined)[]> {
+export async function firstValues(flow: Flow, count: number, budget: Budget): Promise<(Value | undefined)[]> {
   const values = new Array<Value | undefined>(count).fill(undefined);
+  const holding = budget.holding();
   let missing = count;
   for await (const batch of flow) {
     for (const { origin, value } of batch) {
       if (values[origin] !== undefined) continue;
       values[origin] = value;
-      if (--missing === 0) return values;
+      holding.add(value);
+      missing--;
     }
+    if (missing === 0) break;
   }
+  holding.release();
   return values;
 }
 
@@ -203,10 +207,13 @@ export async function projectRows<T>(
   frame: Frame,
 ): Promise<T[][]> {
   const rows = batch.map((): T[] => []);
+  const holding = frame.run.budget.holding();
   for (const column of columns) {
+    holding.grow(batch.length * TRAVERSER_BYTES);
     await frame.run.budget.spend(batch.length * TRAVERSER_BYTES);
     for (const [at, value] of (await column(batch, frame)).entries()) rows[at]?.push(value);
   }
+  holding.release();
   return rows;
 }
 

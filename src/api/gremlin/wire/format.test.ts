@@ -28,8 +28,16 @@ const jsonRequest = (text) => `{"requestId":"r","op":"eval","args":{"x":${text}}
 
 test('fuzz: GraphBinary', { timeout: 30_000 }, () => {
   const header = fc.constantFrom(...Object.values(TYPE)).map((code) => [code, 0]);
-  const piece = fc.oneof(header, fc.nat(2).map((length) => [0, 0, 0, length]), fc.nat(255), fc.constant([TYPE.Null, 1]));
-  fuzz(decodeBinary, fc.tuple(header, fc.array(piece, { maxLength: 20 })).map((pieces) => binaryRequest(pieces.flat(2))));
+  const piece = fc.oneof(
+    header,
+    fc.nat(2).map((length) => [0, 0, 0, length]),
+    fc.nat(255),
+    fc.constant([TYPE.Null, 1]),
+  );
+  fuzz(
+    decodeBinary,
+    fc.tuple(header, fc.array(piece, { maxLength: 20 })).map((pieces) => binaryRequest(pieces.flat(2))),
+  );
 });
 
 test('fuzz: GraphSON', { timeout: 30_000 }, () => {
@@ -38,14 +46,21 @@ test('fuzz: GraphSON', { timeout: 30_000 }, () => {
       { maxDepth: 4 },
       fc.constantFrom(null, 1, 'and', 'within', 'id', 'V'),
       fc.array(tie('value'), { maxLength: 3 }),
-      fc.dictionary(fc.constantFrom('id', 'predicate', 'value', 'step', 'conf'), tie('value'), { maxKeys: 3 }),
+      fc.dictionary(fc.constantFrom('id', 'predicate', 'value', 'step', 'conf'), tie('value'), {
+        maxKeys: 3,
+      }),
       fc.record({ '@type': fc.constantFrom(...Object.keys(TYPE)), '@value': tie('value') }),
     ),
   }));
-  fuzz(decodeGraphson, value.map((json) => jsonRequest(JSON.stringify(json))));
+  fuzz(
+    decodeGraphson,
+    value.map((json) => jsonRequest(JSON.stringify(json))),
+  );
 });
 
 test('deep nesting is refused', () => {
   expect(outcomeOf(decodeGraphson, jsonRequest('['.repeat(20_000) + ']'.repeat(20_000)))).toBe('refused');
-  expect(outcomeOf(decodeBinary, binaryRequest(Array(20_000).fill([TYPE.List, 0, 0, 0, 0, 1]).flat()))).toBe('refused');
+  expect(outcomeOf(decodeBinary, binaryRequest(Array(20_000).fill([TYPE.List, 0, 0, 0, 0, 1]).flat()))).toBe(
+    'refused',
+  );
 });

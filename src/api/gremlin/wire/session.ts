@@ -98,8 +98,6 @@ export class Session implements ConnectionHandler {
     reply.format = format ?? SERVICE_FORMAT;
     reply.format.decode(data.subarray(start), reply.request);
     if (format === undefined) fail('malformed', `Unsupported MIME type '${mimeType}'.`);
-    if (data.length > LIMITS.requestBytes)
-      fail('malformed', `A request may have ${LIMITS.requestBytes} bytes.`);
     if (this.#context.strict && format !== SERVICE_FORMAT)
       fail('malformed', `${format === BINARY_FORMAT ? 'GraphBinary' : 'GraphSON v3'} IO is not supported.`);
   }
@@ -108,7 +106,7 @@ export class Session implements ConnectionHandler {
   #enqueue(reply: Reply, bytes: number): void {
     if (this.#credentials === undefined) {
       this.#unauthenticatedBytes += bytes + 500;
-      if (this.#unauthenticatedBytes > 4 * LIMITS.requestBytes)
+      if (this.#unauthenticatedBytes > LIMITS.unauthenticatedBytes)
         fail('unauthorized', 'Too many requests wait for authentication.');
       if (this.#waiting.length === 0) reply.send(407);
     }

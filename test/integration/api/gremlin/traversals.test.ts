@@ -7,8 +7,10 @@ import { createGraph, gremlinClient } from '../../../kit/gremlin-client.ts';
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const { regions, endpoint } = await openApiDeployment('gremlin');
-const runner = (graph, region = 'A', key = KEYS.primary) => (script, bindings?) =>
-  regions.until(gremlinClient(endpoint(region), graph, key).submit(script, bindings));
+const runner =
+  (graph, region = 'A', key = KEYS.primary) =>
+  (script, bindings?) =>
+    regions.until(gremlinClient(endpoint(region), graph, key).submit(script, bindings));
 const run = runner('graph');
 
 const TOWNS = `g.addV('town').property(id, 'a').property('pk', 'n').property('size', 30).as('a')
@@ -25,7 +27,9 @@ async function towns(graph, paths?) {
   return runner(graph);
 }
 
-beforeAll(() => towns('graph'));
+beforeAll(async () => {
+  await towns('graph');
+});
 afterAll(async () => {
   await regions.close();
   expect(regions.failures).toEqual([]);
@@ -35,7 +39,10 @@ const READS = [
   ["g.V(['s','c'], ['s','a'], 'b').id()", ['c', 'b']],
   ["g.V().has('town', 'size', gt(5).and(lt(30))).id()", ['b']],
   ["g.V().has('name', TextP.endingWith('ne')).Values('name'); // both", ['Aln', 'Alne']],
-  ["g.V().hasNot('name').hasId(neq('c')).valueMap(true)", [{ id: 'b', label: 'town', pk: ['n'], size: [10] }]],
+  [
+    "g.V().hasNot('name').hasId(neq('c')).valueMap(true)",
+    [{ id: 'b', label: 'town', pk: ['n'], size: [10] }],
+  ],
   ["g.V().properties().hasKey('name').hasValue('Aln').properties()", [{ key: 'since', value: 1900 }]],
   ["g.V('b').bothE().otherV().id()", ['c', 'a']],
   ["g.V('c').inE().has('km', between(7, 9)).bothV().label()", ['town', 'port']],
@@ -44,8 +51,20 @@ const READS = [
   ["g.V().values('size').union(sum(), min(), max(), mean(), count())", [60, 10, 30, 20, 3]],
   ["g.V().group().by(label).by(values('size').sum())", [{ town: 40, port: 20 }]],
   ["g.V().out().groupCount('m').by(id).cap('m')", [{ b: 1, c: 2 }]],
-  ["g.V('a','c').project('n','km').by(out().count()).by(coalesce(outE('rail').values('km'), constant(0)))", [{ n: 2, km: 9 }, { n: 0, km: 0 }]],
-  ["g.V('a').repeat(both().simplePath()).until(hasId('c')).path().by(id).select(values)", [['a', 'c'], ['a', 'b', 'c']]],
+  [
+    "g.V('a','c').project('n','km').by(out().count()).by(coalesce(outE('rail').values('km'), constant(0)))",
+    [
+      { n: 2, km: 9 },
+      { n: 0, km: 0 },
+    ],
+  ],
+  [
+    "g.V('a').repeat(both().simplePath()).until(hasId('c')).path().by(id).select(values)",
+    [
+      ['a', 'c'],
+      ['a', 'b', 'c'],
+    ],
+  ],
   ["g.V('a').emit().repeat(out('road')).times(1).id()", ['a', 'b']],
   ["g.V('a').repeat(both().dedup()).emit().count()", [3]],
   ['g.V().repeat(both()).times(30).count()', [3 * 2 ** 30]],
@@ -58,8 +77,14 @@ const READS = [
   ["g.V().where(out().and().in()).not(hasLabel('port')).id()", ['b']],
   ["g.V().match(as('x').out('road').as('y'), as('y').hasLabel('port')).select('x').id()", ['b']],
   ["g.withSack(1).E('ab').sack(sum).by('km').sack().math('-_ ^ 2 + 1')", [-35]],
-  ["g.withStrategies(PartitionStrategy.build().partitionKey('pk').readPartitions('n').create()).V().out().id()", ['b']],
-  ["g.inject(0x10, 1_0L, -1.5e1d, '''it's''', '\\u0041\\n', [a: [:]], null)", [16, 10, -15, "it's", 'A\n', { a: {} }, null]],
+  [
+    "g.withStrategies(PartitionStrategy.build().partitionKey('pk').readPartitions('n').create()).V().out().id()",
+    ['b'],
+  ],
+  [
+    "g.inject(0x10, 1_0L, -1.5e1d, '''it's''', '\\u0041\\n', [a: [:]], null)",
+    [16, 10, -15, "it's", 'A\n', { a: {} }, null],
+  ],
 ];
 
 test.each(READS)('%s', async (script, expected) => {
@@ -79,7 +104,10 @@ test.each([
   ['g.inject(1).repeat(fold())', 1003, 'nest'],
   ['g.V().repeat(both()).times(40).addV()', 1003, 'A traversal may hold'],
 ])('refuses %j and changes nothing', async (script, status, text) => {
-  await expect(run(script)).rejects.toMatchObject({ message: expect.stringContaining(text), attributes: { 'x-ms-status-code': status } });
+  await expect(run(script)).rejects.toMatchObject({
+    message: expect.stringContaining(text),
+    attributes: { 'x-ms-status-code': status },
+  });
   expect(await run('g.V().count()')).toEqual([3]);
 });
 
@@ -88,16 +116,23 @@ test('the longest allowed traversal runs', async () => {
   await expect(run(`g.inject(1)${'.is(1)'.repeat(1_000)}`)).rejects.toThrow('1000 steps');
 });
 
-test.each(['/pk', '/id', '/label', '/a/b', '/pk,/other'])('writes with the partition key %s', async (paths) => {
-  const run = await towns(paths.replaceAll('/', '-'), paths.split(','));
-  expect(await run("g.V('a').as('a').out('road').in().property('size', 1).select('a').values('size')")).toEqual([1]);
-  await run("g.V('a').properties('name').hasValue('Alne').drop(); g.V('a').properties('name').property('to', 2)");
-  expect(await run("g.V('a').properties('name').valueMap()")).toEqual([{ since: 1900, to: 2 }]);
-  await run("g.inject(1, 2).coalesce(V('d'), addV().property(id, 'd'))");
-  await run("g.inject(1, 2).mergeE([(label): 'x', (OUT): 'a', (IN): 'd']).option(onMatch, [km: 1])");
-  await run("g.V('b').drop()");
-  expect(await run("g.E().values('km').order()")).toEqual([1, 9]);
-});
+test.each(['/pk', '/id', '/label', '/a/b', '/pk,/other'])(
+  'writes with the partition key %s',
+  async (paths) => {
+    const run = await towns(paths.replaceAll('/', '-'), paths.split(','));
+    expect(
+      await run("g.V('a').as('a').out('road').in().property('size', 1).select('a').values('size')"),
+    ).toEqual([1]);
+    await run(
+      "g.V('a').properties('name').hasValue('Alne').drop(); g.V('a').properties('name').property('to', 2)",
+    );
+    expect(await run("g.V('a').properties('name').valueMap()")).toEqual([{ since: 1900, to: 2 }]);
+    await run("g.inject(1, 2).coalesce(V('d'), addV().property(id, 'd'))");
+    await run("g.inject(1, 2).mergeE([(label): 'x', (OUT): 'a', (IN): 'd']).option(onMatch, [km: 1])");
+    await run("g.V('b').drop()");
+    expect(await run("g.E().values('km').order()")).toEqual([1, 9]);
+  },
+);
 
 test('vertices with one id in two partitions keep their own edges', async () => {
   const run = await towns('twins');
@@ -114,7 +149,13 @@ test('after a cut, both keys survive and an edge of a dropped vertex is hidden',
   regions.heal();
   await regions.run(10_000);
   for (const run of [a, b]) {
-    expect(await run("g.V('a').union(values('x', 'y'), bothE().id(), both().count(), E().count())")).toEqual([1, 2, 'ac', 1, 1]);
+    expect(await run("g.V('a').union(values('x', 'y'), bothE().id(), both().count(), E().count())")).toEqual([
+      1,
+      2,
+      'ac',
+      1,
+      1,
+    ]);
   }
 });
 
@@ -122,9 +163,29 @@ test('has() through the index equals has() on every element', async () => {
   const run = await towns('index');
   const value = fc.constantFrom(-1, 0, 2.5, 7, '', 'n', 'no', '\uffff', '😀', true, false, [0]);
   for (const [x, y] of fc.sample(fc.tuple(value, value), { seed: 1, numRuns: 25 }))
-    await run("g.addV('n').property(list, 'v', x).property(list, 'v', y).addE('no').property('v', x)", { x, y });
-  const predicate = fc.constantFrom('x', 'neq(x)', 'lt(x)', 'gte(x)', 'between(x,y)', 'outside(x,y)', 'within(x,y)', 'within()', 'startingWith(x)', 'gt(x).or(neq(y))');
-  const cases = fc.tuple(fc.constantFrom('V()', 'E()', 'V().inE()'), fc.constantFrom('v', 'v', 'pk', 'label', 'id'), predicate, value, value);
+    await run("g.addV('n').property(list, 'v', x).property(list, 'v', y).addE('no').property('v', x)", {
+      x,
+      y,
+    });
+  const predicate = fc.constantFrom(
+    'x',
+    'neq(x)',
+    'lt(x)',
+    'gte(x)',
+    'between(x,y)',
+    'outside(x,y)',
+    'within(x,y)',
+    'within()',
+    'startingWith(x)',
+    'gt(x).or(neq(y))',
+  );
+  const cases = fc.tuple(
+    fc.constantFrom('V()', 'E()', 'V().inE()'),
+    fc.constantFrom('v', 'v', 'pk', 'label', 'id'),
+    predicate,
+    value,
+    value,
+  );
   for (const [start, key, test, x, y] of fc.sample(cases, { seed: 2, numRuns: 200 })) {
     const ids = (gap) => run(`g.${start}${gap}.has(key, ${test}).id().order()`, { key, x, y });
     expect(await ids(''), JSON.stringify([start, key, test, x, y])).toEqual(await ids('.identity()'));
@@ -145,13 +206,19 @@ test('a filter and a hop take one index scan each, which the profile shows', asy
 test('rate limiting and read-only keys', async () => {
   const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
   scan.mockRejectedValueOnce(new DatabaseError('TooManyRequests', 'Slow down.', { retryAfterMs: 3_950 }));
-  await expect(run('g.V()')).rejects.toMatchObject({ code: 500, attributes: { 'x-ms-status-code': 429, 'x-ms-retry-after-ms': '00:00:03.9500000' } });
+  await expect(run('g.V()')).rejects.toMatchObject({
+    code: 500,
+    attributes: { 'x-ms-status-code': 429, 'x-ms-retry-after-ms': '00:00:03.9500000' },
+  });
   scan.mockRestore();
-  await expect(runner('graph', 'A', KEYS.primaryReadOnly)('g.V().where(drop())')).rejects.toThrow('Insufficient permissions');
+  await expect(runner('graph', 'A', KEYS.primaryReadOnly)('g.V().where(drop())')).rejects.toThrow(
+    'Insufficient permissions',
+  );
 });
 
 test('runStatement pages, and locates errors', async () => {
-  const statement = (text, continuation?) => regions.until(endpoint('A').runStatement({ database: 'db', container: 'graph', text, continuation }));
+  const statement = (text, continuation?) =>
+    regions.until(endpoint('A').runStatement({ database: 'db', container: 'graph', text, continuation }));
   const text = 'g.V().repeat(both()).times(9).id()';
   const { rows, continuation } = await statement(text);
   expect([rows.length, (await statement(text, continuation)).rows.length]).toEqual([1_000, 536]);
@@ -161,9 +228,14 @@ test('runStatement pages, and locates errors', async () => {
 test('fuzz: spliced scripts get a result or a Gremlin error', async () => {
   const scripts = READS.map(([script]) => script).filter((script) => !script.includes('repeat'));
   const script = fc.constantFrom(...scripts);
-  for (const [a, b, end, start, separator] of fc.sample(fc.tuple(script, script, fc.nat(), fc.nat(), fc.constantFrom('', '.', '(')), { seed: 3, numRuns: 1_500 })) {
+  for (const [a, b, end, start, separator] of fc.sample(
+    fc.tuple(script, script, fc.nat(), fc.nat(), fc.constantFrom('', '.', '(')),
+    { seed: 3, numRuns: 1_500 },
+  )) {
     const [left, right] = [a.split(separator), b.split(separator)];
-    const text = [...left.slice(0, 1 + (end % left.length)), ...right.slice(start % right.length)].join(separator);
+    const text = [...left.slice(0, 1 + (end % left.length)), ...right.slice(start % right.length)].join(
+      separator,
+    );
     await run(text).catch(({ code }) => expect(code, text).toBe(597));
   }
 });
