@@ -15,37 +15,33 @@ const GRAPH_FILES = {
   grateful: 'grateful-dead-v3.json',
 };
 
-const literals = (values) => JSON.stringify(values).slice(1, -1);
+/** The items of one vertex and its outgoing edges. */
+function itemsOf({ id, label, properties = {}, outE = {} }, edgePrefix) {
+  const vertex = { id: `${id}`, label };
+  for (const [key, list] of Object.entries(properties))
+    vertex[key] = list.map((one) => ({ id: `${one.id}`, _value: one.value, _meta: one.properties }));
+  const edges = Object.entries(outE).flatMap(([name, list]) =>
+    list.map((edge) => ({
+      id: edgePrefix + edge.id,
+      label: name,
+      _isEdge: true,
+      _vertexId: vertex.id,
+      _sink: `${edge.inV}`,
+      ...edge.properties,
+    })),
+  );
+  return [vertex, ...edges];
+}
 
-async function load(client, text) {
+/** Bulk-loads through the SQL API, in order. In the large graph, vertex and edge ids overlap. */
+async function load(container, text) {
   const vertices = text.split('\n').map((line) => JSON.parse(line, (_, value) => value?.['@value'] ?? value));
-  const addVertices = [];
-  const addEdges = [];
-  for (const { id, label, properties = {}, outE = {} } of vertices) {
-    const calls = Object.entries(properties).flatMap(([key, list]) =>
-      list.map(
-        (one) =>
-          `.property(list,${literals([key, one.value, ...Object.entries(one.properties ?? {}).flat()])})`,
-      ),
-    );
-    addVertices.push(`g.addV('${label}').property(id,${id})${calls.join('')}`);
-    for (const [name, edges] of Object.entries(outE)) {
-      for (const edge of edges) {
-        const own = Object.entries(edge.properties ?? {}).map((pair) => `.property(${literals(pair)})`);
-        addEdges.push(
-          `g.V(${id}).addE('${name}').to(V(${edge.inV})).property(id,'${vertices.length > 100 ? 'e' : ''}${edge.id}')${own.join('')}`,
-        );
-      }
-    }
-  }
-  // Small graphs load in order, because some scenarios depend on it. In the large one, vertex and edge ids overlap.
-  for (const scripts of [addVertices, addEdges]) {
-    while (scripts.length > 0)
-      await Promise.all(
-        scripts
-          .splice(0, vertices.length > 100 ? 100 : 1)
-          .map((script) => submit(client, `${script}.iterate()`)),
-      );
+  const items = vertices.flatMap((vertex) => itemsOf(vertex, vertices.length > 100 ? 'e' : ''));
+  while (items.length > 0) {
+    const operations = items
+      .splice(0, 100)
+      .map((resourceBody) => ({ operationType: 'Create', resourceBody }));
+    assert.equal((await container.items.batch(operations, [{}])).code, 200);
   }
 }
 
@@ -91,7 +87,8 @@ async function runScenario(text, { client, elements: loaded }) {
   if (text.includes('will raise an error'))
     return assert.rejects(running, ({ message }) => !/Unable to (find|resolve)/.test(message));
   const results = await running;
-  const first = results[0] instanceof Set ? [...results[0]] : results.slice(0, 1).flat();
+  const first =
+    results[0] instanceof Set ? [...results[0]] : (results[0]?.objects ?? results.slice(0, 1).flat());
   checkResults(text, text.includes('iterated next') ? first : results, elements);
   for (const [, count, query] of text.matchAll(/should return (\d+) for count of "(.*)"/g))
     assert.equal((await submit(client, query.replaceAll('\\"', '"'), bindings)).length, Number(count), query);
@@ -100,9 +97,9 @@ async function runScenario(text, { client, elements: loaded }) {
 export async function judgeScenarios(server, features, files, check) {
   const graphs = {};
   for (const [name, file] of [...Object.entries(GRAPH_FILES), ['empty']]) {
-    await createGraph(server.endpoint, name);
+    const container = await createGraph(server.endpoint, name);
     const client = connect(server.apis.gremlin, name);
-    if (file) await load(client, files.get(file));
+    if (file) await load(container, files.get(file));
     graphs[name] = { client, elements: file && (await elementsOf(client)) };
   }
   const scenarios = features.flatMap(([, text]) =>

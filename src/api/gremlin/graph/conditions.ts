@@ -1,4 +1,4 @@
-/** Lowers `has()` conditions to engine filters. A filter may match more; the step still tests each element. */
+/** Lowers `has()` conditions to engine filters. A filter may match a superset. */
 import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
 import type { Predicate } from '../language/predicate.ts';
 import { isScalar, type Scalar, unfold, type Value } from '../language/values.ts';

@@ -7,6 +7,7 @@ import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { type Condition, filtersOf, pinnedPartitions, pinnedValues } from './conditions.ts';
+import type { IdLookups } from './id-lookups.ts';
 import { type ItemKey, Layout } from './layout.ts';
 
 const PAGE_ITEMS = 1_000;
@@ -38,10 +39,12 @@ export class Graph {
   keepsIdentity = false;
   onRead: ((operation: StoreOperation) => void) | undefined;
   readonly #budget: Budget;
+  readonly #lookups: IdLookups;
   readonly #cache = new Map<string, Element>();
   #cacheBytes = 0;
 
-  constructor(engine: Engine, path: ContainerPath, budget: Budget) {
+  constructor(engine: Engine, path: ContainerPath, budget: Budget, lookups: IdLookups) {
+    this.#lookups = lookups;
     this.layout = new Layout(engine.resources.containerOf(path).definition.partitionKey);
     this.items = engine.items;
     this.path = path;
@@ -56,6 +59,13 @@ export class Graph {
     if (ids && partitions && ids.length * partitions.length <= PAGE_ITEMS) {
       const keys = ids.flatMap((id) => partitions.map((partitionKey) => ({ id: String(id), partitionKey })));
       yield (await this.read(isEdge, keys)).filter((element) => this.meets(element, own));
+      return;
+    }
+    const startMs = this.#budget.elapsedMs;
+    const found = ids?.length === 1 && (await this.#lookups.find(this.path, String(ids[0])));
+    if (found) {
+      await this.#account(found, startMs, true);
+      yield (await this.#elements(isEdge, found.rows)).filter((element) => this.meets(element, own));
       return;
     }
     const terms = filtersOf(conditions, isEdge);

@@ -39,8 +39,11 @@ import {
 import type { Traverser } from '../traversal/traverser.ts';
 
 /** Steps that must see all of their input in one run. */
-const STATEFUL =
-  /^(count|sum|min|max|mean|fold|group|groupCount|tree|cap|order|limit|range|skip|tail|sample|inject|aggregate|barrier|addV|addE|mergeV|mergeE|property|drop)$/;
+const STATEFUL = [
+  /^(count|sum|min|max|mean|fold|group|groupCount|tree|cap)$/,
+  /^(order|limit|range|skip|tail|sample|inject|aggregate|barrier)$/,
+  WRITING,
+];
 const RECORDING = /^(aggregate|store|group|groupCount|tree)$/;
 
 function uses(args: readonly Argument[], steps: RegExp): boolean {
@@ -54,7 +57,7 @@ function branching(
   route?: PerTraverser<boolean[]>,
 ): Operator {
   const children = branches.map((branch) => compiler.child(branch));
-  const needsAllInput = uses(branches, STATEFUL);
+  const needsAllInput = STATEFUL.some((steps) => uses(branches, steps));
   return async function* (input, frame) {
     const { budget } = frame.run;
     for await (const batch of needsAllInput ? [await collect(input, frame.holding)] : input) {

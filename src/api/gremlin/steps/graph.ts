@@ -49,7 +49,7 @@ function append<T>(lists: Map<string, T[]>, key: string, value: T): void {
   else list.push(value);
 }
 
-/** In a script, as on the service, `[partitionKey, id]` names one element. Any other list is a list of ids. */
+/** In a script, `[partitionKey, id]` names one element. Any other list is a list of ids. */
 function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
   const { paths, systemKey } = run.graph.layout.definition;
   if (!Array.isArray(value)) return value === null ? [] : [textOf(value)];

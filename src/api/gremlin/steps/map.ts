@@ -121,11 +121,9 @@ const project = modulated('String+', ['by'], (step, compiler) => {
   const columns = keys.map((_, at) => ring(at));
   return mapping(async (batch, frame) =>
     (await projectRows(columns, batch, frame)).map((row) => {
-      if (frame.run.context.strict && row.includes(undefined))
-        fail(
-          'runtime',
-          `Project By: Next: The provided traverser of key '${keys[row.indexOf(undefined)]}' maps to nothing.`,
-        );
+      const missing = keys.find((_, at) => row[at] === undefined);
+      if (frame.run.context.strict && missing !== undefined)
+        fail('runtime', `Project By: Next: The provided traverser of key '${missing}' maps to nothing.`);
       return zip(keys, row);
     }),
   );

@@ -46,7 +46,8 @@ function checkWritable(run: Run): void {
   if (!run.isReadOnly) return;
   throw new DatabaseError(
     'Forbidden',
-    'Insufficient permissions provided in the authorization header for the corresponding request. Please retry with another authorization header.',
+    'Insufficient permissions provided in the authorization header for the corresponding request. ' +
+      'Please retry with another authorization header.',
   );
 }
 
@@ -112,7 +113,10 @@ function add(step: Step, compiler: Compiler): Operator {
   const assignmentsFor = assignmentsOf(calls, compiler);
   const endColumns = step.name === 'addE' ? ['from', 'to'].map((name) => edgeEnd(step, name, compiler)) : [];
   return writing(run, async (batch, frame) => {
-    const assignments = await assignmentsFor(batch, frame);
+    // A key that is repeated in `addV()` keeps all of its values.
+    const assignments = (await assignmentsFor(batch, frame)).map((list) =>
+      list.map((one) => ({ ...one, cardinality: one.cardinality ?? 'list' })),
+    );
     const ends = (await projectRows(endColumns, batch, frame)).map((row) =>
       row.length > 0 ? ([vertexEnd(row[0]), vertexEnd(row[1])] as const) : undefined,
     );

@@ -4,6 +4,7 @@ import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
+import type { IdLookups } from '../graph/id-lookups.ts';
 import type { Layout } from '../graph/layout.ts';
 import { parseScript } from '../language/parser.ts';
 import {
@@ -52,9 +53,11 @@ export class Execution {
   /** Whether the request has a step that changes the graph. */
   writes = false;
   readonly #context: ApiContext;
+  readonly #lookups: IdLookups;
   readonly #graphs: Graph[] = [];
 
-  constructor(context: ApiContext, pool: MemoryPool) {
+  constructor(context: ApiContext, pool: MemoryPool, lookups: IdLookups) {
+    this.#lookups = lookups;
     this.budget = new Budget(context.runtime, pool);
     this.#context = context;
   }
@@ -83,7 +86,7 @@ export class Execution {
   }
 
   #open({ path }: Grant): Graph {
-    const graph = new Graph(this.#context.engine, path, this.budget);
+    const graph = new Graph(this.#context.engine, path, this.budget, this.#lookups);
     this.#graphs.push(graph);
     return graph;
   }

@@ -8,8 +8,22 @@ import type { Run } from './flow.ts';
 import { checkSignature, signatureOf } from './step.ts';
 
 /** TinkerPop's optimizations do not change results, so they are accepted and ignored. */
-const OPTIMIZATIONS =
-  /^(AdjacentToIncident|ByModulatorOptimization|Count|EarlyLimit|FilterRanking|IdentityRemoval|IncidentToAdjacent|InlineFilter|LazyBarrier|MatchPredicate|OrderLimit|PathProcessor|PathRetraction|RepeatUnroll)Strategy$/;
+const OPTIMIZATIONS = new Set([
+  'AdjacentToIncidentStrategy',
+  'ByModulatorOptimizationStrategy',
+  'CountStrategy',
+  'EarlyLimitStrategy',
+  'FilterRankingStrategy',
+  'IdentityRemovalStrategy',
+  'IncidentToAdjacentStrategy',
+  'InlineFilterStrategy',
+  'LazyBarrierStrategy',
+  'MatchPredicateStrategy',
+  'OrderLimitStrategy',
+  'PathProcessorStrategy',
+  'PathRetractionStrategy',
+  'RepeatUnrollStrategy',
+]);
 
 function applyStrategy(run: Run, { name, options }: Strategy): void {
   const list = (key: string) => unfold(literal(options.get(key) ?? []));
@@ -21,7 +35,7 @@ function applyStrategy(run: Run, { name, options }: Strategy): void {
     for (const key of list('includeSystemProperties')) run.graph.layout.systemProperties.add(stringOf(key));
   } else if (name === 'ReadOnlyStrategy') run.isReadOnly = true;
   else if (name === 'OptionsStrategy') run.budget.requestTimeout(options.get('evaluationTimeout'));
-  else if (!OPTIMIZATIONS.test(name)) fail('compile', `The strategy '${name}' is not supported.`);
+  else if (!OPTIMIZATIONS.has(name)) fail('compile', `The strategy '${name}' is not supported.`);
 }
 
 function option(name: string, pattern: string, apply: (run: Run, args: readonly Argument[]) => void) {

@@ -8,8 +8,7 @@ import { fail } from '../errors.ts';
 import { Traversal } from '../language/syntax.ts';
 import { ValueMap } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
-import type { MemoryPool } from '../traversal/budget.ts';
-import { Execution, type Grant, type Query } from '../traversal/execution.ts';
+import type { Execution, Grant, Query } from '../traversal/execution.ts';
 import { decodeBinary } from './binary-reader.ts';
 import { encodeBinary } from './binary-writer.ts';
 import { type Format, plain, Request } from './format.ts';
@@ -59,7 +58,7 @@ function queryOf({ op, args, references }: Request, strict: boolean): Query {
 export class Session implements ConnectionHandler {
   readonly #context: ApiContext;
   readonly #connection: Connection;
-  readonly #pool: MemoryPool;
+  readonly #createExecution: () => Execution;
   readonly #running = new Set<Execution>();
   /** Requests that wait for authentication, or for a free slot. */
   readonly #waiting: Reply[] = [];
@@ -67,10 +66,10 @@ export class Session implements ConnectionHandler {
   #credentials: Credentials | undefined;
   #isPaused = false;
 
-  constructor(context: ApiContext, connection: Connection, pool: MemoryPool) {
+  constructor(context: ApiContext, connection: Connection, createExecution: () => Execution) {
     this.#context = context;
     this.#connection = connection;
-    this.#pool = pool;
+    this.#createExecution = createExecution;
   }
 
   onData(data: Buffer, isText: boolean): void {
@@ -156,7 +155,7 @@ export class Session implements ConnectionHandler {
 
   async #run(reply: Reply, credentials: Credentials): Promise<void> {
     const { request } = reply;
-    const execution = new Execution(this.#context, this.#pool);
+    const execution = this.#createExecution();
     reply.execution = execution;
     this.#running.add(execution);
     try {

@@ -14,7 +14,7 @@ const runner =
 const run = runner('graph');
 
 const TOWNS = `g.addV('town').property(id, 'a').property('pk', 'n').property('size', 30).as('a')
-  .property(list, 'name', 'Aln', 'since', 1900).property(list, 'name', 'Alne')
+  .property(list, 'name', 'Aln', 'since', 1900).property('name', 'Alne')
   .addV('town').property(id, 'b').property('pk', 'n').property('size', 10).as('b')
   .addV('port').property(id, 'c').property('pk', 's').property('size', 20).as('c')
   .addE('road').from('a').to('b').property('km', 5).property(id, 'ab')
@@ -201,6 +201,25 @@ test('a filter and a hop take one index scan each, which the profile shows', asy
     { name: 'GetVertices', counts: { resultCount: 2 }, storeOps: [{ count: 2 }] },
     { name: 'GetNeighborVertices', counts: { resultCount: 2 } },
   ]);
+});
+
+test('concurrent lookups by id share one scan', async () => {
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  const lookups = ['a', 'c', 'ab', 'a'].map((x) => gremlinClient(endpoint('A')).submit('g.V(x).id()', { x }));
+  expect(await regions.until(Promise.all(lookups))).toEqual([['a'], ['c'], [], ['a']]);
+  expect(scan).toHaveBeenCalledTimes(1);
+  scan.mockRestore();
+});
+
+test('--strict refuses what the service refuses', async () => {
+  const strict = await openApiDeployment('gremlin', { settings: { strict: true } });
+  await strict.regions.until(createGraph(strict.endpoint('A')));
+  const run = (script) => strict.regions.until(gremlinClient(strict.endpoint('A')).submit(script));
+  expect(await run(TOWNS)).toHaveLength(1);
+  await expect(run('g.V().elementMap()')).rejects.toThrow('Unable to find any method');
+  await expect(run('g.addV()')).rejects.toThrow('partition key');
+  await expect(run('g.V().repeat(both())')).rejects.toThrow('32 loops');
+  await strict.regions.close();
 });
 
 test('rate limiting and read-only keys', async () => {
