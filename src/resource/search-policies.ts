@@ -231,8 +231,8 @@ export function parseFullTextIndexes(body: JsonObject, paths: ReadonlySet<string
     checkIndexDepth(splitPath(path).length);
     if (!paths.has(nameOf(path)))
       throw refuse(
-        `The path of the Full Text Index ${path} does not match the path specified in the Full Text Policy. ` +
-          'Add it to the full-text policy.',
+        `The path of the Full Text Index ${path} does not match the path specified in the ` +
+          'Full Text Policy. Add it to the full-text policy.',
       );
     if (indexed.has(nameOf(path))) throw refuse(`Two full-text indexes have the path '${path}'.`);
     indexed.add(nameOf(path));

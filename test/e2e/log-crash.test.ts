@@ -92,7 +92,8 @@ test('kill -9 at random moments loses nothing that was acknowledged', async () =
   const tails = new Map<number, number>();
   let acknowledged = 0;
   let checked = 0;
-  for (let life = 1; life <= ROUNDS; life++) {
+  // A loaded machine needs more rounds for enough writes.
+  for (let life = 1; life <= ROUNDS || acknowledged <= 1000; life++) {
     const writer = new Writer(life);
     await writer.opened();
     await expect(open(), 'the lock belongs to a living process').rejects.toBeInstanceOf(LogLockedError);

@@ -81,8 +81,8 @@ test('each region is a process, and what one takes all get', async () => {
 test.runIf(process.platform === 'linux')(
   'the ports between the processes tell a stranger nothing, and hang up',
   async () => {
-    const known = [ready.endpoint, ready.management, ...ready.regions.map(({ endpoint }) => endpoint)];
-    const inner = server.ports().filter((port) => !known.some((url) => new URL(url).port === `${port}`));
+    const announced = JSON.stringify(ready).match(/(?<=127\.0\.0\.1:)\d+/g) ?? [];
+    const inner = server.ports().filter((port) => !announced.includes(`${port}`));
     // The directory, and of each region control, replication and forwarding.
     expect(inner).toHaveLength(1 + 3 * 3);
     const visits = inner.map(async (port) => {
