@@ -26,3 +26,15 @@ export {
   type MemoryMedium,
   type UnsyncedFate,
 } from './memory-log.ts';
+export { LogCandidate } from './remote/log-candidate.ts';
+export {
+  type Batch,
+  type Extent,
+  type LogEngine,
+  LogEngineError,
+  newStreamHead,
+  type StreamHead,
+} from './remote/log-engine.ts';
+export { loadLogEngine } from './remote/open-engine.ts';
+export type { Durability } from './remote/postgres-durability.ts';
+export { StandbyLog } from './remote/standby-log.ts';

@@ -15,6 +15,7 @@ export type {
   HttpResponse,
 } from './http/http.ts';
 export { HttpProxy, unproxied } from './http/http-proxy.ts';
+export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
 export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
@@ -22,9 +23,19 @@ export { listenConnections } from './net/connection-listener.ts';
 export { createLocalNetwork } from './net/local-network.ts';
 export type { Channel, Network, NetworkListener } from './net/network.ts';
 export { createTcpNetwork } from './net/node-network.ts';
-export { listenTcpProxy, type TcpListener, type TcpProxy } from './net/tcp-listener.ts';
+export { listenTcp, listenTcpProxy, type TcpListener, type TcpProxy } from './net/tcp-listener.ts';
+export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-network.ts';
 export { createNodeRuntime, sleepInBackground } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
+export {
+  findUser,
+  folderOfProgram,
+  giveFolder,
+  type Program,
+  type ProgramOptions,
+  type SystemUser,
+  startProgram,
+} from './process/programs.ts';
 export {
   listenToStarter,
   type StartThread,
@@ -41,6 +52,7 @@ export {
   type WasmModule,
 } from './process/wasm.ts';
 export { type Cancel, type Runtime, sleep } from './runtime.ts';
+export { createClusterCertificate } from './tls/cluster-certificates.ts';
 export {
   type CertificateWithKey,
   createDevelopmentCertificates,

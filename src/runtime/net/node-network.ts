@@ -92,11 +92,11 @@ function awaitProof(socket: Socket, proof: Buffer, onProven: () => void): void {
   socket.on('readable', check);
 }
 
-class TcpNetworkError extends Error {
+export class TcpNetworkError extends Error {
   override name = 'TcpNetworkError';
 }
 
-function parseAddress(address: string): { host: string; port: number } {
+export function parseAddress(address: string): { host: string; port: number } {
   const [, host = '', digits = ''] = /^(.+):(\d{1,5})$/.exec(address) ?? [];
   const port = Number(digits);
   if (host === '' || port > 65_535) throw new TcpNetworkError(`'${address}' is not of the form host:port`);
@@ -116,7 +116,7 @@ function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void
   });
 }
 
-class TcpChannel implements Channel {
+export class TcpChannel implements Channel {
   readonly #socket: Socket;
   readonly #frames = new FrameReader();
   #isProven = false;
@@ -124,13 +124,17 @@ class TcpChannel implements Channel {
   #onFrame: ((frame: Buffer) => void) | undefined;
   #onClose: (() => void) | undefined;
 
-  /** Frames are given out, and leave, only behind the other side's `proof`. */
-  constructor(socket: Socket, proof: Buffer, onProven?: () => void) {
+  /** Frames are given out, and leave, only behind the other side's `proof`. Mutual TLS needs none. */
+  constructor(socket: Socket, proof?: Buffer, onProven?: () => void) {
     this.#socket = socket;
     // 'close' follows every error and is where we act.
     socket.on('error', () => undefined);
     socket.on('end', () => socket.destroy());
     socket.on('close', () => this.#closed());
+    if (proof === undefined) {
+      this.#isProven = true;
+      return;
+    }
     // Whoever has taken the port of a process that died must not read what is asked of that one.
     socket.cork();
     awaitProof(socket, proof, () => {

@@ -22,38 +22,51 @@ export async function issueCertificates(
   const canSign =
     kept !== undefined && hosts.every((host) => permits(new x509.X509Certificate(kept.cert), host));
   const authority = canSign ? kept : await createAuthority(hosts, nowMs);
+  return { authority, ...(await signCertificate(authority, { hosts, nowMs, isMutual: false })) };
+}
+
+/** A server certificate with a new key; with `isMutual` it also authenticates a client. */
+export async function signCertificate(
+  authority: CertificateWithKey,
+  { hosts, nowMs, isMutual }: { hosts: readonly string[]; nowMs: number; isMutual: boolean },
+): Promise<CertificateWithKey> {
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const issuer = new x509.X509Certificate(authority.cert);
   const pkcs8 = createPrivateKey(authority.key).export({ type: 'pkcs8', format: 'der' });
   const keys = await generateKeys();
   const certificate = await x509.X509CertificateGenerator.create({
     ...commonFields(nowMs, SERVER_DAYS),
-    subject: 'CN=localhost',
+    subject: `CN=${hosts[0]}`,
     issuer: issuer.subjectName,
     publicKey: keys.publicKey,
     signingKey: await webcrypto.subtle.importKey('pkcs8', pkcs8, ALGORITHM, false, ['sign']),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+      new x509.ExtendedKeyUsageExtension(isMutual ? [serverAuth, clientAuth] : [serverAuth]),
       alternativeNames(hosts),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],
   });
-  return { authority, ...pemOf(certificate, keys) };
+  return pemOf(certificate, keys);
 }
 
-async function createAuthority(hosts: readonly string[], nowMs: number): Promise<CertificateWithKey> {
+/** A development CA limited to `hosts` and private names; without `hosts`, a cluster's CA. */
+export async function createAuthority(
+  hosts: readonly string[] | undefined,
+  nowMs: number,
+): Promise<CertificateWithKey> {
   const keys = await generateKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     ...commonFields(nowMs, AUTHORITY_DAYS),
     // Two CAs of one name on a machine confuse clients that look issuers up by name.
-    name: `CN=Orrery development CA ${randomBytes(4).toString('hex')}`,
+    name: `CN=Orrery ${hosts === undefined ? 'cluster' : 'development'} CA ${randomBytes(4).toString('hex')}`,
     keys,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-      nameConstraints(hosts),
+      ...(hosts === undefined ? [] : [nameConstraints(hosts)]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });

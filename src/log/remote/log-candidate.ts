@@ -1,0 +1,69 @@
+import { EMPTY_GROUP, LogEngineError, type StreamHead } from './log-engine.ts';
+import { RemoteLog, type RemoteLogOptions } from './remote-log.ts';
+
+export interface LogCandidateOptions extends RemoteLogOptions {
+  /** This node's address. */
+  readonly owner: string;
+  /** How long a leader must have been silent: `leaseMs`, plus the most that clocks drift. */
+  readonly silenceMs: number;
+}
+
+/** Watches a stream, and claims it when its leader's lease must have ended. */
+export class LogCandidate {
+  readonly #options: LogCandidateOptions;
+  #seen: { readonly head: StreamHead; readonly sinceMs: number } | undefined;
+  #ownClaim: string | undefined;
+  #log: RemoteLog | undefined;
+  #acknowledgedSeq = 0;
+
+  constructor(options: LogCandidateOptions) {
+    this.#options = options;
+  }
+
+  /** The leader's address at the last poll. */
+  get leader(): string | undefined {
+    return this.#seen?.head.owner || undefined;
+  }
+
+  /**
+   * Returns the log if this node now leads. `mayClaim` gets the milliseconds for which the stream has been
+   * free. Call it repeatedly, but only after the log of the previous term was closed.
+   */
+  async poll(mayClaim: (vacantMs: number) => boolean = () => true): Promise<RemoteLog | undefined> {
+    const { runtime, engine, silenceMs } = this.#options;
+    const head = await engine.peek();
+    this.#checkNothingLost(head);
+    const nowMs = runtime.monotonicMs();
+    if (this.#seen?.head.claim !== head.claim || this.#seen.head.seq !== head.seq)
+      this.#seen = { head, sinceMs: nowMs };
+    const isReleased = head.owner === '' || head.claim === this.#ownClaim;
+    const vacantMs = nowMs - this.#seen.sinceMs - (isReleased ? 0 : silenceMs);
+    return vacantMs >= 0 && mayClaim(vacantMs) ? this.#claim(head) : undefined;
+  }
+
+  #checkNothingLost({ seq, claim }: StreamHead): void {
+    this.#acknowledgedSeq = Math.max(this.#acknowledgedSeq, this.#log?.position.seq ?? 0);
+    this.#log = undefined;
+    if (seq < this.#acknowledgedSeq)
+      throw new LogEngineError('the log has lost acknowledged commits: it was restored or wrongly promoted');
+    // A leader sends a group only after the one before was acknowledged.
+    const previous = this.#seen?.head;
+    if (previous !== undefined && previous.seq < seq && previous.claim === claim)
+      this.#acknowledgedSeq = Math.max(this.#acknowledgedSeq, previous.seq);
+  }
+
+  async #claim(head: StreamHead): Promise<RemoteLog | undefined> {
+    const { runtime, engine, owner } = this.#options;
+    const claim = runtime.uuid();
+    this.#ownClaim = claim;
+    const next = { ...head, term: head.term + 1, seq: head.seq + 1, claim, owner };
+    if (!(await engine.swap(head, next, EMPTY_GROUP))) return undefined;
+    // Tails are read only now: the claim's quorum covers every group before it.
+    const snapshot = await engine.snapshot();
+    if (snapshot.head.claim !== claim) return undefined;
+    this.#seen = { head: next, sinceMs: runtime.monotonicMs() };
+    this.#log = new RemoteLog(this.#options, snapshot);
+    await this.#log.flush();
+    return this.#log;
+  }
+}

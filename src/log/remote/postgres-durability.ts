@@ -1,0 +1,32 @@
+/** `majority`: Orrery checks the replication settings. `managed`: the provider guarantees them. */
+export type Durability = 'majority' | 'managed';
+
+export interface DurabilitySettings {
+  readonly fsync: string;
+  readonly commit: string;
+  readonly standbys: string;
+}
+
+/** A select list that yields DurabilitySettings. */
+export const SETTINGS = `current_setting('fsync') AS fsync, current_setting('synchronous_commit') AS commit,
+  current_setting('synchronous_standby_names') AS standbys`;
+
+const MEMBERS_MIN = 3;
+
+/** Why a commit under these settings is not on the disks of a majority; undefined if it is. */
+export function durabilityProblem(
+  settings: DurabilitySettings,
+  durability: Durability,
+  hostCount: number,
+): string | undefined {
+  const { fsync, commit, standbys } = settings;
+  if (fsync !== 'on') return 'fsync is off';
+  if (commit !== 'on' && commit !== 'remote_apply') return `synchronous_commit is ${commit}, not on`;
+  if (durability === 'managed') return undefined;
+  const [, count = '1', list = standbys] = /^\s*(?:any|first)?\s*(\d+)\s*\((.*)\)\s*$/is.exec(standbys) ?? [];
+  const names = list.match(/(?:"[^"]*")+|[^\s,]+/g) ?? [];
+  const copies = names.length === 0 ? 1 : 1 + Number(count);
+  const members = Math.max(MEMBERS_MIN, hostCount, 1 + names.length);
+  if (2 * copies > members) return undefined;
+  return `synchronous_standby_names is '${standbys}', which commits on ${copies} of ${members} members`;
+}

@@ -1,0 +1,110 @@
+import type { BlobStore } from '../blob-store.ts';
+import type { Lsn, PartitionNumber } from '../log.ts';
+import {
+  type Batch,
+  type Group,
+  type LogEngine,
+  LogEngineError,
+  type StreamHead,
+  type StreamSnapshot,
+} from './log-engine.ts';
+import type { EngineOptions } from './open-engine.ts';
+import { createPostgresBlobs } from './postgres-blobs.ts';
+import { type DurabilitySettings, durabilityProblem } from './postgres-durability.ts';
+import { PostgresPrimary, type Statement } from './postgres-primary.ts';
+import * as sql from './postgres-statements.ts';
+
+const READ_ROWS_MAX = 1024;
+const ROW_BYTES_GUESS = 512;
+
+/** A stream in a PostgreSQL cluster with synchronous replication. Promotion is left to Patroni. */
+export class PostgresEngine implements LogEngine {
+  readonly #options: EngineOptions;
+  readonly #hostCount: number;
+  readonly #primary: PostgresPrimary;
+  /** The stream's row; 0 until the first `peek`. */
+  #id = 0;
+
+  constructor(urls: readonly URL[], options: EngineOptions) {
+    this.#options = options;
+    this.#hostCount = urls.length;
+    this.#primary = new PostgresPrimary(urls);
+  }
+
+  async peek(): Promise<StreamHead> {
+    if (this.#id === 0) await this.#create();
+    const row = await this.#checked<{ id: number; head: StreamHead }>(sql.PEEK, [this.#options.stream]);
+    if (row === undefined) throw this.#missing();
+    this.#id = row.id;
+    return row.head;
+  }
+
+  async #create(): Promise<void> {
+    const { stream, runtime } = this.#options;
+    const hasSchema = async () => (await this.#checked<{ found: boolean }>(sql.HAS_SCHEMA, []))?.found;
+    if (!(await hasSchema())) {
+      await this.#primary.query('commit', sql.CREATE_SCHEMA).catch(async (error: unknown) => {
+        // Another node may have been faster.
+        if (!(await hasSchema())) throw error;
+      });
+    }
+    await this.#primary.query('commit', sql.CREATE_STREAM, [stream, runtime.uuid()]);
+  }
+
+  async swap(expected: StreamHead, next: StreamHead, group: Group): Promise<boolean> {
+    const heads = [this.#id, expected.seq, expected.claim, next.term, next.seq, next.claim, next.owner];
+    const [statement, ...values] = swapOf(group);
+    return (await this.#checked(statement, [...heads, ...values])) !== undefined;
+  }
+
+  async snapshot(): Promise<StreamSnapshot> {
+    const [row] = await this.#primary.query<StreamSnapshot>('bulk', sql.SNAPSHOT, [this.#id]);
+    if (row === undefined) throw this.#missing();
+    return row;
+  }
+
+  read(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
+    const rows = Math.min(READ_ROWS_MAX, 1 + Math.floor(bytesMax / ROW_BYTES_GUESS));
+    return this.#primary.query('bulk', sql.READ, [this.#id, partition, fromLsn, rows, bytesMax]);
+  }
+
+  async purge(): Promise<void> {
+    let deleted: unknown[];
+    do deleted = await this.#primary.query('bulk', sql.PURGE, [this.#id]);
+    while (deleted.length > 0);
+  }
+
+  blobs(claim: string): BlobStore {
+    return createPostgresBlobs(this.#primary, () => this.#id, claim);
+  }
+
+  close(): void {
+    this.#primary.close();
+  }
+
+  /** Runs a statement that also returns the settings under which it ran, and judges them. */
+  async #checked<Row>(statement: Statement, values: unknown[]): Promise<Row | undefined> {
+    const [row] = await this.#primary.query<Row & DurabilitySettings>('commit', statement, values);
+    const problem = row && durabilityProblem(row, this.#options.durability ?? 'majority', this.#hostCount);
+    if (problem === undefined) return row;
+    throw new LogEngineError(`refusing to write without majority commit in PostgreSQL: ${problem}`);
+  }
+
+  #missing(): LogEngineError {
+    return new LogEngineError(`PostgreSQL has no stream ${this.#options.stream}`);
+  }
+}
+
+function swapOf({ batches, extents }: Group): [Statement, ...unknown[]] {
+  const [only] = batches;
+  if (only !== undefined && batches.length === 1 && extents.length === 0)
+    return [sql.SWAP_ONE, only.partition, only.firstLsn, only.lastLsn, only.data];
+  let end = 0;
+  const slices = batches.map(({ partition, firstLsn, lastLsn, data }) => {
+    const start = end;
+    end += data.length;
+    return { part: partition, first: firstLsn, last: lastLsn, start, size: data.length };
+  });
+  const bytes = Buffer.concat(batches.map(({ data }) => data));
+  return [sql.SWAP, bytes, JSON.stringify(slices), JSON.stringify(extents)];
+}

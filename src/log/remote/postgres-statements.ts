@@ -1,0 +1,97 @@
+/** The tables and statements of the log in PostgreSQL. `$1` is the stream. */
+import { SETTINGS } from './postgres-durability.ts';
+
+export const HAS_SCHEMA = { text: `SELECT to_regclass('orrery_stream') IS NOT NULL AS found, ${SETTINGS}` };
+
+/** One transaction. The unique key on `claim` makes a claim conflict with the lock that blob writes take. */
+export const CREATE_SCHEMA = {
+  text: `
+    CREATE TABLE orrery_stream (
+      id serial PRIMARY KEY, name text NOT NULL UNIQUE, identity text NOT NULL,
+      term bigint NOT NULL DEFAULT 0, seq bigint NOT NULL DEFAULT 0,
+      claim text NOT NULL DEFAULT '', owner text NOT NULL DEFAULT '', UNIQUE (id, claim)
+    ) WITH (fillfactor = 20);
+    CREATE TABLE orrery_extent (
+      stream int, part bigint, head bigint NOT NULL, dropped boolean NOT NULL, PRIMARY KEY (stream, part));
+    CREATE TABLE orrery_batch (
+      stream int, part bigint, first_lsn bigint NOT NULL, last_lsn bigint, data bytea NOT NULL,
+      PRIMARY KEY (stream, part, last_lsn)
+    ) WITH (toast_tuple_target = 8160);
+    CREATE TABLE orrery_blob (
+      stream int NOT NULL, name text NOT NULL, start bigint NOT NULL, stop bigint NOT NULL, data bytea);
+    CREATE INDEX ON orrery_blob (stream, name, stop);
+    ALTER TABLE orrery_batch ALTER data SET STORAGE EXTERNAL;
+    ALTER TABLE orrery_blob ALTER data SET STORAGE EXTERNAL`,
+};
+
+export const CREATE_STREAM = {
+  name: 'create-stream',
+  text: 'INSERT INTO orrery_stream (name, identity) VALUES ($1, $2) ON CONFLICT DO NOTHING',
+};
+
+const HEAD = `json_build_object(
+  'identity', identity, 'term', term, 'seq', seq, 'claim', claim, 'owner', owner) AS head`;
+
+export const PEEK = {
+  name: 'peek',
+  text: `SELECT id, ${HEAD}, ${SETTINGS} FROM orrery_stream WHERE name = $1`,
+};
+
+export const SNAPSHOT = {
+  name: 'snapshot',
+  text: `
+    SELECT ${HEAD}, (
+      SELECT coalesce(json_agg(json_build_object(
+        'partition', part, 'head', head, 'isDropped', dropped, 'lastLsn', (
+          SELECT coalesce(max(last_lsn), 0) FROM orrery_batch b WHERE b.stream = $1 AND b.part = e.part)
+      )), '[]') FROM orrery_extent e WHERE stream = $1
+    ) AS extents FROM orrery_stream WHERE id = $1`,
+};
+
+/** Every insert selects from `swapped`, so a stale leader writes nothing. */
+const SWAPPED = `WITH swapped AS (
+  UPDATE orrery_stream SET term = $4, seq = $5, claim = $6, owner = $7
+  WHERE id = $1 AND seq = $2 AND claim = $3 RETURNING id)`;
+
+/** The common group: one batch, no extent. */
+export const SWAP_ONE = {
+  name: 'swap-one',
+  text: `${SWAPPED} INSERT INTO orrery_batch SELECT id, $8, $9, $10, $11 FROM swapped RETURNING ${SETTINGS}`,
+};
+
+/** The batches are slices of one parameter, because the driver would send an array of them as hex. */
+export const SWAP = {
+  name: 'swap',
+  text: `${SWAPPED},
+    batches AS (
+      INSERT INTO orrery_batch SELECT id, part, first, last, substring($8::bytea FROM start + 1 FOR size)
+      FROM swapped, json_to_recordset($9) AS b(part bigint, first bigint, last bigint, start int, size int)),
+    extents AS (
+      INSERT INTO orrery_extent SELECT id, e.*
+      FROM swapped, json_to_recordset($10) AS e(partition bigint, head bigint, "isDropped" boolean)
+      ON CONFLICT (stream, part) DO UPDATE SET head = excluded.head, dropped = excluded.dropped)
+    SELECT ${SETTINGS} FROM swapped`,
+};
+
+export const READ = {
+  name: 'read',
+  text: `
+    SELECT part::float8 AS partition, first_lsn::float8 AS "firstLsn", last_lsn::float8 AS "lastLsn", data
+    FROM (
+      SELECT *, sum(length(data)) OVER (ORDER BY last_lsn ROWS UNBOUNDED PRECEDING) - length(data) AS before
+      FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn >= $3 ORDER BY last_lsn LIMIT $4
+    ) b WHERE before <= $5::float8 ORDER BY last_lsn`,
+};
+
+/** Returns a row if it deleted any. */
+export const PURGE = {
+  name: 'purge',
+  text: `
+    WITH deleted AS (
+      DELETE FROM orrery_batch WHERE ctid = ANY (ARRAY (
+        SELECT b.ctid FROM orrery_extent e, LATERAL (
+          SELECT ctid FROM orrery_batch WHERE stream = $1 AND part = e.part AND last_lsn < e.head
+          ORDER BY last_lsn LIMIT 500) b
+        WHERE e.stream = $1 AND e.head > 1 LIMIT 500)) RETURNING 1)
+    SELECT 1 FROM deleted LIMIT 1`,
+};

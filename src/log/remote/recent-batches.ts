@@ -1,0 +1,34 @@
+import type { Lsn, PartitionNumber } from '../log.ts';
+import type { Batch } from './log-engine.ts';
+
+const GENERATION_BYTES = 8 << 20;
+const BATCH_OVERHEAD_BYTES = 256;
+
+/** The newest batches, in two generations, so that replication and change feeds rarely read the engine. */
+export class RecentBatches {
+  #older = new Map<PartitionNumber, Batch[]>();
+  #newer = new Map<PartitionNumber, Batch[]>();
+  #newerBytes = 0;
+
+  add(batch: Batch): void {
+    if (this.#newerBytes > GENERATION_BYTES) {
+      this.#older = this.#newer;
+      this.#newer = new Map();
+      this.#newerBytes = 0;
+    }
+    const batches = this.#newer.get(batch.partition);
+    if (batches === undefined) this.#newer.set(batch.partition, [batch]);
+    else batches.push(batch);
+    this.#newerBytes += batch.data.length + BATCH_OVERHEAD_BYTES;
+  }
+
+  /** The cached batches that end at `lsn` or later, in order. */
+  *from(partition: PartitionNumber, lsn: Lsn): Iterable<Batch> {
+    for (const generation of [this.#older, this.#newer]) {
+      const batches = generation.get(partition) ?? [];
+      // Readers are usually near the tail.
+      const start = batches.findLastIndex(({ lastLsn }) => lastLsn < lsn) + 1;
+      for (let index = start; index < batches.length; index++) yield batches[index] as Batch;
+    }
+  }
+}

@@ -1,0 +1,170 @@
+import { DatabaseError } from '../../errors/index.ts';
+import type { Cancel, Runtime } from '../../runtime/index.ts';
+import { FrameKind } from '../frame.ts';
+import { GroupCommit } from '../group-commit.ts';
+import type { Log, Lsn, PartitionNumber } from '../log.ts';
+import type { LogRecord } from '../log-record.ts';
+import { encodeBatch } from './batch.ts';
+import {
+  type Batch,
+  type Extent,
+  type Group,
+  type LogEngine,
+  LogEngineError,
+  type StreamHead,
+  type StreamSnapshot,
+} from './log-engine.ts';
+import { StreamView } from './stream-view.ts';
+
+const HEARTBEATS_PER_LEASE = 4;
+const HEARTBEAT: LogRecord = { kind: FrameKind.group, partition: 0, lsn: 0 };
+
+export interface RemoteLogOptions {
+  readonly runtime: Runtime;
+  readonly engine: LogEngine;
+  /** The leader may serve for this long after it sent its last acknowledged group. */
+  readonly leaseMs: number;
+}
+
+/**
+ * The leader's log on a remote engine, for one term. One group is in flight at a time. A group that is
+ * refused or has an unknown outcome fails the log and is never retried: the next claim decides its fate.
+ */
+export class RemoteLog extends StreamView implements Log {
+  readonly failed: Promise<unknown>;
+  readonly #options: RemoteLogOptions;
+  readonly #commits: GroupCommit;
+  #position: StreamHead;
+  #renewedAtMs = Number.NEGATIVE_INFINITY;
+  #cancelHeartbeat: Cancel = () => undefined;
+  #isPurgeDue = true;
+  #purging: Promise<void> | undefined;
+
+  /** `snapshot` was taken after this node's claim was acknowledged. The first `flush` starts the lease. */
+  constructor(options: RemoteLogOptions, snapshot: StreamSnapshot) {
+    super(options.engine);
+    this.#options = options;
+    this.#position = snapshot.head;
+    this.adopt(snapshot);
+    this.#commits = new GroupCommit(this.table, options.runtime, {
+      commit: (records) => this.#commit(records),
+      onNote: ({ partition }) => {
+        if (partition !== 0) this.#isPurgeDue = true;
+      },
+    });
+    this.failed = this.#commits.failed;
+    this.#scheduleHeartbeat();
+  }
+
+  /** The stream's head after the last acknowledged group. */
+  get position(): StreamHead {
+    return this.#position;
+  }
+
+  /** Whether no other node can have claimed the log. */
+  holdsLease(): boolean {
+    const { runtime, leaseMs } = this.#options;
+    return this.#commits.isOpen && runtime.monotonicMs() < this.#renewedAtMs + leaseMs;
+  }
+
+  /** Resolves when all earlier appends are durable and the lease is renewed. */
+  async flush(): Promise<void> {
+    await this.#commits.write(HEARTBEAT);
+  }
+
+  append(partition: PartitionNumber, expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<Lsn> {
+    return this.#commits.append(partition, expectedTail, entries);
+  }
+
+  trim(partition: PartitionNumber, lsn: Lsn): Promise<void> {
+    return this.#commits.trim(partition, lsn);
+  }
+
+  startAt(partition: PartitionNumber, lsn: Lsn): Promise<void> {
+    return this.#commits.startAt(partition, lsn);
+  }
+
+  drop(partition: PartitionNumber): Promise<void> {
+    return this.#commits.drop(partition);
+  }
+
+  onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {
+    return this.#commits.onDurable(listener);
+  }
+
+  /** Also releases the lease, so that a successor need not wait for its end. */
+  close(): Promise<void> {
+    this.#cancelHeartbeat();
+    return this.#commits.finish({ ...HEARTBEAT, kind: FrameKind.close });
+  }
+
+  protected override fetch(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
+    return super
+      .fetch(partition, fromLsn, bytesMax)
+      .catch((cause: unknown) =>
+        cause instanceof LogEngineError ? this.#fail(cause) : Promise.reject(cause),
+      );
+  }
+
+  async #commit(records: readonly LogRecord[]): Promise<void> {
+    const expected = this.#position;
+    const owner = records.at(-1)?.kind === FrameKind.close ? '' : expected.owner;
+    const next = { ...expected, seq: expected.seq + 1, owner };
+    const group = this.#groupOf(records);
+    const sentAtMs = this.#options.runtime.monotonicMs();
+    const isLeader = await this.engine.swap(expected, next, group).catch((cause) => this.#fail(cause));
+    if (!isLeader) this.#fail('another node has claimed the log');
+    this.#position = next;
+    this.#renewedAtMs = sentAtMs;
+    for (const batch of group.batches) this.recent.add(batch);
+  }
+
+  #fail(cause: unknown): never {
+    const message = 'The node lost its log; whether a write took effect is unknown.';
+    const error = new DatabaseError('RequestTimeout', message, { cause });
+    this.#commits.fail(error);
+    throw error;
+  }
+
+  #groupOf(records: readonly LogRecord[]): Group {
+    const appends = new Map<PartitionNumber, { firstLsn: Lsn; entries: Uint8Array[] }>();
+    const extents = new Map<PartitionNumber, Extent>();
+    for (const { kind, partition, lsn, payloads = [] } of records) {
+      if (payloads.length > 0) {
+        const append = appends.get(partition) ?? { firstLsn: lsn, entries: [] };
+        appends.set(partition, append);
+        for (const payload of payloads) append.entries.push(payload);
+        if (lsn === 1) extents.set(partition, { partition, head: 1, isDropped: false });
+      } else if (kind === FrameKind.drop) {
+        extents.set(partition, { partition, head: Number.MAX_SAFE_INTEGER, isDropped: true });
+      } else if (kind === FrameKind.trim || kind === FrameKind.start) {
+        const head = Math.max(lsn + 1, extents.get(partition)?.head ?? this.head(partition));
+        extents.set(partition, { partition, head, isDropped: false });
+      }
+    }
+    const batches = [...appends].map(([number, { firstLsn, entries }]) =>
+      encodeBatch(number, firstLsn, entries),
+    );
+    return { batches, extents: [...extents.values()] };
+  }
+
+  #scheduleHeartbeat(): void {
+    const { runtime, leaseMs } = this.#options;
+    this.#cancelHeartbeat = runtime.after(leaseMs / HEARTBEATS_PER_LEASE, () => {
+      if (!this.#commits.isOpen) return;
+      // Under load the heartbeat joins a group and costs nothing. `failed` reports a failure.
+      this.flush().catch(() => undefined);
+      if (this.#isPurgeDue) this.#purging ??= this.#purge();
+      this.#scheduleHeartbeat();
+    });
+  }
+
+  /** Outside the commit path: a large delete must not delay a heartbeat. */
+  async #purge(): Promise<void> {
+    this.#isPurgeDue = false;
+    await this.engine.purge().catch(() => {
+      this.#isPurgeDue = true;
+    });
+    this.#purging = undefined;
+  }
+}
