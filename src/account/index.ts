@@ -14,7 +14,13 @@ export {
 } from './consistency-policy.ts';
 export type { AccountChange, Edits } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';
-export { type AccountHistory, readAccountHistory, stateAfter } from './directory/directory-log.ts';
+export {
+  type AccountHistory,
+  DIRECTORY_PARTITION,
+  readAccountHistory,
+  stateAfter,
+} from './directory/directory-log.ts';
+export { DirectoryReplica, logAccount, loggedAccount } from './directory/directory-replica.ts';
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';

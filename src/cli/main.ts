@@ -24,6 +24,7 @@ orrery merge DATABASE/CONTAINER [--range ID] [flags]
 orrery backup --to DIR [--continuous]
 orrery restore --from DIR [--at TIME] --data NEW
                           back up a running server, or restore it to any moment; see orrery backup --help
+orrery cluster … | node … run a cluster on one or many machines; see orrery cluster --help
 orrery --help | --version
 
 Flags of start (a flag beats its variable):
@@ -45,6 +46,8 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 /** Commands that answer --help themselves. */
 const DATA_COMMANDS = new Map([
+  ['node', async () => (await import('./cluster-command.ts')).node],
+  ['cluster', async () => (await import('./cluster-command.ts')).cluster],
   ['query', async () => (await import('./data/query-command.ts')).query],
   ['import', async () => (await import('./data/import-command.ts')).importItems],
   ['backup', async () => (await import('./backup-commands.ts')).backup],

@@ -10,6 +10,13 @@ export class ManagementError extends Error {
   }
 }
 
+interface Sent {
+  readonly method: string;
+  readonly body?: string;
+  readonly signal?: AbortSignal;
+  readonly headers?: Record<string, string>;
+}
+
 export interface ManagementResult {
   readonly status: number;
   /** The JSON body; undefined when there is none. */
@@ -56,10 +63,10 @@ export async function demandManagement(
 export async function fetchManagement(
   base: string,
   path: string,
-  request: RequestInit,
+  request: Sent,
 ): Promise<{ readonly status: number; readonly bytes: Buffer }> {
   try {
-    const response = await fetch(base + path, request);
+    const response = await send(base, path, request);
     return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
   } catch (error) {
     throw new ManagementError(`no server answers at ${base} (${reasonOf(error)}); is it running there?`);
@@ -71,4 +78,12 @@ function reasonOf(error: unknown): string {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
   if (cause instanceof Error && 'code' in cause && typeof cause.code === 'string') return cause.code;
   return cause instanceof Error ? cause.message : String(cause);
+}
+
+/** Like `fetch`. The base `cluster:FILE` stands for the coordinator of a cluster. */
+async function send(base: string, path: string, init: Sent): Promise<Response> {
+  const file = /^cluster:(.+)/.exec(base)?.[1];
+  if (file === undefined) return fetch(base + path, init);
+  const { loadCluster } = await import('../server/index.ts');
+  return (await loadCluster()).askCoordinator(file, path, init);
 }

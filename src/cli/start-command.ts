@@ -71,7 +71,7 @@ function announce(server: RunningServer, options: StartOptions, terminal: Termin
 }
 
 /** Resolves at the first SIGTERM or SIGINT; the second ends the process at once. */
-function firstStopSignal(supervisor?: Readable): Promise<void> {
+export function firstStopSignal(supervisor?: Readable): Promise<void> {
   return new Promise((resolve) => {
     let isStopping = false;
     const stop = (): void => {

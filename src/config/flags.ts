@@ -80,10 +80,11 @@ function readArguments(
     }
     const text = option.type === 'switch' ? (value ?? String(!isNegated)) : value;
     if (isNegated && value !== undefined) problems.push(`${label} takes no value`);
-    if (seen.has(name)) problems.push(`${flagOf(name)} is given twice`);
+    const earlier = seen.has(name) && option.isRepeatable ? `${given.get(name)?.text}\n` : '';
+    if (seen.has(name) && !option.isRepeatable) problems.push(`${flagOf(name)} is given twice`);
     seen.add(name);
     if (text === undefined || text === '') problems.push(`${label} needs a value`);
-    else given.set(name, { name, text, source: 'flag', label });
+    else given.set(name, { name, text: earlier + text, source: 'flag', label });
   }
 }
 

@@ -2,6 +2,14 @@
 
 export type { ApiPort } from './api-options.ts';
 export { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
+export {
+  type ClusterFlags,
+  CREDENTIALS_OPTIONS,
+  INIT_OPTIONS,
+  NODE_OPTIONS,
+  readClusterFlags,
+  UP_OPTIONS,
+} from './cluster-options.ts';
 export { DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS } from './data-options.ts';
 export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';

@@ -5,8 +5,11 @@ const MANAGEMENT_OFFSET = 9;
 
 /** Base URL of the management listener of the server that a client command addresses; no trailing slash. */
 export function managementUrl(
-  values: Pick<Values<typeof CLIENT_OPTIONS>, 'host' | 'port' | 'management'>,
+  values: Pick<Values<typeof CLIENT_OPTIONS>, 'host' | 'port' | 'management'> & {
+    readonly cluster?: string | undefined;
+  },
 ): string {
+  if (values.cluster !== undefined && values.management === undefined) return `cluster:${values.cluster}`;
   if (values.management !== undefined) return values.management.replace(/\/+$/, '');
   return `http://${reachable(values.host)}:${values.port + MANAGEMENT_OFFSET}`;
 }

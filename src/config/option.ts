@@ -9,6 +9,8 @@ export type Option = {
   readonly placeholder?: string;
   /** False for arguments of one command, which no variable should set behind its user's back. */
   readonly variable?: false;
+  /** The flag may be given several times: its value then has a line for each. */
+  readonly isRepeatable?: true;
   /** The option that is used instead when given: then the variable, which `start` shares, is not read. */
   readonly yieldsTo?: string;
 } & (

@@ -137,13 +137,13 @@ export const OPTIONS = {
     type: 'text',
     placeholder: 'file|postgres://…',
     default: 'file',
-    help: 'Where the partition logs live; postgres://… is refused in this version.',
+    help: 'Where the partition logs live; postgres://… needs orrery node.',
   },
   directory: {
     type: 'text',
     placeholder: 'embedded|etcd://…',
     default: 'embedded',
-    help: 'Where account state lives; etcd://… is refused in this version.',
+    help: 'Where account state lives; etcd://… needs orrery cluster init.',
   },
   allowFaults: {
     type: 'switch',
@@ -209,6 +209,12 @@ export const CLIENT_OPTIONS = {
     placeholder: 'URL',
     default: undefined,
     help: 'Management endpoint; needed when the server runs on free ports.',
+  },
+  cluster: {
+    type: 'text',
+    placeholder: 'FILE',
+    default: undefined,
+    help: "A cluster's admin.json: asks its coordinator instead.",
   },
   json: OPTIONS.json,
 } as const satisfies OptionTable;

@@ -1,5 +1,6 @@
 /** Replication between regions: log streaming, causal delivery, relaying and link fault injection. */
 
+export { assumedMs, STRONG_LEASE_MS } from './consistency/lease-terms.ts';
 export { type LeaseStatus, type LevelDemand, Levels, type LevelsOptions } from './consistency/levels.ts';
 export type { Member } from './pull/pull-link.ts';
 export type { Lag } from './pull/reports.ts';

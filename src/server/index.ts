@@ -6,6 +6,7 @@ export { type BackupProgress, backUpToFolder, restoreFromFolder } from './backup
 export { serveBackup } from './backup/backup-service.ts';
 export { type BackupSummary, BackupWriter } from './backup/backup-writer.ts';
 export { planRestore, restoreRegion } from './backup/restore.ts';
+export { loadCluster } from './cluster/load.ts';
 export { DataDirectoryError } from './deployment/data-directory.ts';
 export { RegionChanges, type RegionHosts } from './deployment/region-changes.ts';
 export { runRegionProcess } from './deployment/region-process.ts';

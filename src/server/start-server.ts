@@ -2,13 +2,7 @@
 
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import {
-  type AccountState,
-  type Directory,
-  findRegion,
-  initialAccountState,
-  openEmbeddedDirectory,
-} from '../account/index.ts';
+import { type Directory, findRegion, openEmbeddedDirectory } from '../account/index.ts';
 import type { BackupEndpoint } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { assert, type Logger } from '../base/index.ts';
@@ -36,7 +30,7 @@ import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { BODY_BYTES_MAX } from './listeners/limits.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
-import { checkSameAccount, ignoredFlags } from './stored-account.ts';
+import { checkSameAccount, ignoredFlags, newAccount } from './stored-account.ts';
 
 export interface ServerConsole {
   readonly logger: Logger;
@@ -47,7 +41,6 @@ export interface ServerConsole {
 }
 
 const MANAGEMENT_OFFSET = 9;
-const ACCOUNT_ID = 'orrery';
 
 /**
  * Starts a server as `options` say; resolves when it can answer its first request.
@@ -279,7 +272,7 @@ class Server {
       raiseFormat: () => data.raiseFormat(2),
       runtime,
       log,
-      initial: this.#initialState(),
+      initial: newAccount(this.#options, runtime.uuid()),
     });
     let isClosing = false;
     this.#closers.push(() => {
@@ -295,23 +288,6 @@ class Server {
     // Before a region opens its log and numbers writes.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;
-  }
-
-  #initialState(): AccountState {
-    const { regions, write, consistency, staleness, topology, automaticFailover } = this.#options;
-    return initialAccountState({
-      id: ACCOUNT_ID,
-      tokenSecret: this.#around.runtime.uuid(),
-      regions,
-      multipleWriteRegions: write === 'multi',
-      topology,
-      automaticFailover,
-      consistency: {
-        level: consistency,
-        stalenessOperations: staleness.operations,
-        stalenessSeconds: staleness.seconds,
-      },
-    });
   }
 
   async #listen(

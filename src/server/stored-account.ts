@@ -1,8 +1,28 @@
 /** Compares the flags that were given with the account in the data directory. */
 import { isDeepStrictEqual } from 'node:util';
-import { type AccountState, servingRegions } from '../account/index.ts';
+import { type AccountState, initialAccountState, servingRegions } from '../account/index.ts';
 import { flagOf, type StartOptions } from '../config/index.ts';
 import { DataDirectoryError } from './deployment/data-directory.ts';
+
+export const ACCOUNT_ID = 'orrery';
+
+/** The account that the flags ask for. */
+export function newAccount(options: StartOptions, tokenSecret: string): AccountState {
+  const { regions, write, consistency, staleness, topology, automaticFailover } = options;
+  return initialAccountState({
+    id: ACCOUNT_ID,
+    tokenSecret,
+    regions,
+    multipleWriteRegions: write === 'multi',
+    topology,
+    automaticFailover,
+    consistency: {
+      level: consistency,
+      stalenessOperations: staleness.operations,
+      stalenessSeconds: staleness.seconds,
+    },
+  });
+}
 
 /** @throws DataDirectoryError when the given regions, write mode, level or staleness differ. */
 export function checkSameAccount(state: AccountState, options: StartOptions): void {

@@ -93,13 +93,22 @@ function readFrame(frame: Buffer): { kind: number; sequence: number; body: unkno
   }
 }
 
-/** Lets the process at the other end use `directory`. Returns how to stop; the directory stays open. */
-export function serveDirectory(directory: Directory, channel: Channel): () => void {
+/**
+ * Lets the process at the other end use `directory`. Returns how to stop; the directory stays open.
+ * `beforeReply` gets the state before a successful command, and may delay the reply.
+ */
+export function serveDirectory(
+  directory: Directory,
+  channel: Channel,
+  beforeReply?: (before: AccountState) => Promise<void>,
+): () => void {
   const frames = new NumberedFrames(channel);
 
   async function answer({ id, command }: Question): Promise<void> {
     try {
+      const before = directory.state;
       const result = await directory.execute(command);
+      if (beforeReply !== undefined) await beforeReply(before);
       frames.send(KIND_ANSWER, { id, result } satisfies Reply);
     } catch (error) {
       frames.send(KIND_ANSWER, { id, error: describe(error) } satisfies Reply);

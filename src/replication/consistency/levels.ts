@@ -64,6 +64,8 @@ export interface LevelsOptions extends Pick<ReplicationLagOptions, 'heardBefore'
   readonly awaitsBeginning?: boolean;
   /** Whether items may still show writes that were fenced. */
   readonly isRollingBack?: () => boolean;
+  /** False while another node may have taken this one's place: it then neither holds nor gives leases. */
+  readonly mayVouch?: (() => boolean) | undefined;
   /** Asks the directory for another quorum set; rejects when it is refused or nobody knows. */
   readonly changeQuorum: (expectedEpoch: number, origins: readonly Origin[]) => Promise<unknown>;
 }
@@ -329,6 +331,7 @@ export class Levels {
 
   /** Another region asks for a lease: its length in milliseconds, 0 for none. */
   ask(origin: Origin): number {
+    if (this.#options.mayVouch?.() === false) return 0;
     if (!this.#isWriter || !this.#demand.members.includes(origin)) return 0;
     if (this.#demand.kind === 'strong') return this.#quorum.ask(origin, this.#nowMs(), this.#view);
     if (this.#demand.kind === 'none') return 0;
@@ -394,7 +397,7 @@ export class Levels {
 
   /** Reads of the account's level may be answered from this region's own data. */
   holdsLease(): boolean {
-    if (this.#options.isRollingBack?.() === true) return false;
+    if (this.#options.isRollingBack?.() === true || this.#options.mayVouch?.() === false) return false;
     return this.#hasBegun && this.#isMember && this.#nowMs() < this.#holder.untilMs;
   }
 

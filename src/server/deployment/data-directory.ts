@@ -88,6 +88,11 @@ export class DataDirectory {
     }
   }
 
+  /** Makes every version refuse the directory, because a cluster continues its history. */
+  markMoved(): Promise<void> {
+    return writeFormat(this.#disk, this.path, MOVED);
+  }
+
   get tls(): string {
     return `${this.path}/tls`;
   }
@@ -127,8 +132,10 @@ export async function allowTrimming(disk: Disk, path: string, uuid: string): Pro
   if ((await checkFormat(disk, path)) < FORMAT_TRIMMED) await writeFormat(disk, path, FORMAT_TRIMMED, uuid);
 }
 
+const MOVED = 'moved to a cluster';
+
 /** Replaces the format file atomically. */
-async function writeFormat(disk: Disk, path: string, format: number, suffix = 'new'): Promise<void> {
+async function writeFormat(disk: Disk, path: string, format: number | string, suffix = 'new'): Promise<void> {
   await disk.remove(`${path}/format.${suffix}`);
   const file = await disk.open(`${path}/format.${suffix}`, 'create');
   try {
@@ -150,6 +157,7 @@ async function checkFormat(disk: Disk, path: string): Promise<number> {
   const file = await disk.open(`${path}/format`, 'read');
   const text = (await file.read(0, 64)).toString('utf8').trim();
   await file.close();
+  if (text === MOVED) throw new DataDirectoryError(`the data directory ${path} was ${MOVED}`);
   const format = Number(text);
   if (!Number.isSafeInteger(format) || format < 1) {
     throw new DataDirectoryError(`the data directory ${path} has an unreadable format file ('${text}')`);
@@ -175,7 +183,7 @@ async function ignoreInGit(disk: Disk, path: string): Promise<void> {
 export const NAME_BYTES_MAX = 255;
 
 /** A file name for a region name: readable, and different for different names. */
-function slug(name: string): string {
+export function slug(name: string): string {
   assert(name !== '', 'regions have names');
   const whole = encodeURIComponent(name).replaceAll('-', '%2D').replaceAll('%20', '-');
   if (whole.length <= NAME_BYTES_MAX) return whole;

@@ -33,15 +33,18 @@ export interface ApiListeners {
   close(): Promise<void>;
 }
 
+/** What serves the clients of an endpoint. */
+export type ApiTarget = Pick<RegionApis, 'accept' | 'handle'>;
+
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
 
 /** Serves the region in this process that `target` returns; undefined while that region is down. */
 export async function listenApis(
   options: ApiListenOptions,
-  target: () => RegionApis | undefined,
+  target: () => ApiTarget | undefined,
 ): Promise<ApiListeners> {
   const { host, tls } = options;
-  const bound = new Map<Connection, RegionApis | undefined>();
+  const bound = new Map<Connection, ApiTarget | undefined>();
   const accept = (api: ApiName, connection: Connection): ConnectionHandler => {
     const region = target();
     const handler = region?.accept(api, connection);

@@ -38,7 +38,8 @@ export async function loadTls(
   return { certificate, trusted, trustedPath };
 }
 
-async function loadOwnCertificate(disk: Disk, paths: ServerCertificate): Promise<ServerTls> {
+/** The certificate of --tls-cert and --tls-key. */
+export async function loadOwnCertificate(disk: Disk, paths: ServerCertificate): Promise<ServerTls> {
   const certificate = { cert: await readText(disk, paths.cert), key: await readText(disk, paths.key) };
   if (!isPair(certificate)) {
     throw new CertificateError('--tls-cert and --tls-key must be a PEM certificate and its unencrypted key');
@@ -128,15 +129,16 @@ function names(certificate: X509Certificate, host: string): boolean {
   return (isAddress ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
 }
 
-async function readText(disk: Disk, path: string): Promise<string> {
+/** A whole file. Those of /proc report no size, so at least 64 KiB are asked for. */
+export async function readText(disk: Disk, path: string): Promise<string> {
   const file = await disk.open(path, 'read');
-  const text = (await file.read(0, 1 << 16)).toString('utf8');
+  const text = (await file.read(0, Math.max(await file.size(), 1 << 16))).toString('utf8');
   await file.close();
   return text;
 }
 
 /** Whole or not at all: a start that is cut short must not leave half a key behind. */
-async function writeText(disk: Disk, path: string, text: string, readers: Readers): Promise<void> {
+export async function writeText(disk: Disk, path: string, text: string, readers: Readers): Promise<void> {
   const fresh = `${path}.new`;
   await disk.remove(fresh);
   const file = await disk.open(fresh, 'create', readers);

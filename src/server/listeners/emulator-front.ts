@@ -14,6 +14,16 @@ export interface EmulatorFrontOptions {
 const PROBE = /^\/(_explorer\/emulator\.pem|ready|alive)(?:\?|$)/;
 const ACCOUNT = /^\/+(?:\?|$)/;
 
+type Probes = Pick<EmulatorFrontOptions, 'isReady' | 'trusted'>;
+
+/** Adds only the health probes and the certificate. */
+export function withProbes(handle: HttpHandler, options: Probes): HttpHandler {
+  return (request) => {
+    const probe = request.method === 'GET' ? PROBE.exec(request.target)?.[1] : undefined;
+    return probe === undefined ? handle(request) : answerProbe(probe, options);
+  };
+}
+
 /** Wraps the handler of the global endpoint. */
 export function withEmulatorFront(handle: HttpHandler, options: EmulatorFrontOptions): HttpHandler {
   return (request) => {
@@ -26,7 +36,7 @@ export function withEmulatorFront(handle: HttpHandler, options: EmulatorFrontOpt
   };
 }
 
-function answerProbe(probe: string, { isReady, trusted }: EmulatorFrontOptions): HttpResponse {
+function answerProbe(probe: string, { isReady, trusted }: Probes): HttpResponse {
   const headers = ['content-type', 'application/json'];
   if (probe !== 'alive' && !isReady()) return { status: 503, headers, body: '{"status":"starting"}' };
   if (!probe.endsWith('.pem')) return { status: 200, headers, body: JSON.stringify({ status: probe }) };

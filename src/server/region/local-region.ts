@@ -18,7 +18,7 @@ import {
   createSqlApi,
   type SqlApi,
 } from '../../api/sql/index.ts';
-import { AssertionError, type Logger, type Settings, Slots } from '../../base/index.ts';
+import { AssertionError, type Logger, Slots } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { LogDamagedError } from '../../log/index.ts';
@@ -48,13 +48,12 @@ import { SeedsReadyError } from '../storage/seeder.ts';
 import { openRegion } from './region.ts';
 import { type ApiAddressOf, RegionApis } from './region-apis.ts';
 import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
-import { openRegionDisk, openRegionStore, type RegionDisk } from './region-disk.ts';
+import { openRegionDisk, openRegionStore, type RegionDisk, type RegionMedia } from './region-disk.ts';
 import { wipeRegion } from './region-files.ts';
-import type { Region, RegionAddresses } from './region-interface.ts';
+import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
 
-export interface LocalRegionOptions {
-  /** Absent: every setting is off. */
-  readonly settings?: Settings | undefined;
+export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'leases'> {
+  readonly media?: RegionMedia;
   readonly runtime: Runtime;
   /** Of regions that share a process. */
   readonly spareTime?: SpareTime;

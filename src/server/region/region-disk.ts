@@ -1,5 +1,5 @@
 /** Opens what a region keeps in its folder: its log, its store and its checkpoints. */
-import { createFileBlobStore, type FileLog, openFileLog } from '../../log/index.ts';
+import { type BlobStore, createFileBlobStore, type FileLog, openFileLog } from '../../log/index.ts';
 import { STORE_FORMAT } from '../../partition/index.ts';
 import { retryWhenFull } from '../../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../../store/index.ts';
@@ -14,6 +14,13 @@ const SEGMENT_BYTES_MAX = 64 << 20;
 /** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
 const WRITE_BUFFER_BYTES = 48 << 20;
 const WRITE_BUFFER_BYTES_MIN = 16 << 20;
+
+/** Replaces the files of a region's folder, for the leader of a shard. */
+export interface RegionMedia {
+  readonly log: FileLog;
+  readonly blobs: BlobStore | undefined;
+  openStore(): Promise<Store>;
+}
 
 export interface RegionDisk {
   readonly log: FileLog;
@@ -31,15 +38,17 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
   const { runtime, disk, paths, settings } = options;
   const checkpointBytes = settings?.checkpointBytes ?? CHECKPOINT_BYTES;
   const space = new DiskSpace({ ...options, directory: paths.root });
-  const log = await openFileLog({
-    runtime,
-    disk: retryWhenFull(disk, () => space.markFull()),
-    directory: paths.log,
-    segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
-  });
+  const log =
+    options.media?.log ??
+    (await openFileLog({
+      runtime,
+      disk: retryWhenFull(disk, () => space.markFull()),
+      directory: paths.log,
+      segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
+    }));
   await space.watch();
   const storage = {
-    blobs: createFileBlobStore(disk, checkpointFolder(paths.root)),
+    blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
     checkpointBytes,
     initialLogBytes: log.retention().usedBytes,
     beforeTrim: async () => {
@@ -51,7 +60,12 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
 }
 
 /** The store is only a view: one that cannot be opened is deleted, and rebuilt when its partitions open. */
-export async function openRegionStore(options: LocalRegionOptions): Promise<Store> {
+export async function openRegionStore(
+  options: Pick<LocalRegionOptions, 'disk' | 'logger' | 'region' | 'regionsInProcess' | 'media'> & {
+    readonly paths: { readonly store: string };
+  },
+): Promise<Store> {
+  if (options.media !== undefined) return options.media.openStore();
   const { disk, paths, logger, region } = options;
   const share = Math.floor(WRITE_BUFFER_BYTES / options.regionsInProcess());
   const writeBufferBytes = Math.max(WRITE_BUFFER_BYTES_MIN, share);

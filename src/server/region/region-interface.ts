@@ -37,6 +37,8 @@ export interface RegionOptions {
   readonly rangeBytesMax?: number;
   /** The region has a new origin: its data is not authoritative until `admit` is called. */
   readonly awaitsAdmission?: boolean;
+  /** The leases of a cluster's node. `demandWrite` throws without the write lease; see also LevelsOptions. */
+  readonly leases?: { demandWrite(): void; mayVouch(): boolean };
   /** Reports non-fatal problems to the operator. */
   readonly warn?: (line: string) => void;
   /** See PartitionHostOptions. */

@@ -179,6 +179,7 @@ class RegionNode implements Region {
       table: this.#host,
       demand: () => levelDemand(directory.state),
       revision: () => directory.state.revision,
+      mayVouch: this.#options.leases?.mayVouch,
       awaitsBeginning: awaitsAdmission,
       isRollingBack: () => this.#takeover.isRollingBack,
       heardBefore: (partition, origin, writer) =>
@@ -337,6 +338,7 @@ class RegionNode implements Region {
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
     this.#options.storage?.space?.demandRoom();
+    this.#options.leases?.demandWrite();
     if (!this.#takeover.allowsWrites)
       throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
     if (this.#levels.kind !== 'bounded') return;

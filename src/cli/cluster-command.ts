@@ -1,0 +1,144 @@
+import { fileURLToPath } from 'node:url';
+import {
+  type ClusterFlags,
+  CREDENTIALS_OPTIONS,
+  describeOptions,
+  environment,
+  INIT_OPTIONS,
+  NODE_OPTIONS,
+  type OptionTable,
+  readClusterFlags,
+  UP_OPTIONS,
+} from '../config/index.ts';
+import { createLogger, loadCluster } from '../server/index.ts';
+import { firstStopSignal } from './start-command.ts';
+import { messageOf, refuse, type Terminal } from './terminal.ts';
+
+const HELP = `orrery cluster up [flags]
+  Runs etcd, PostgreSQL under Patroni and every region's nodes on this machine, until Ctrl-C.
+${describeOptions(UP_OPTIONS)}
+
+orrery cluster init DIR --directory URL --region "NAME=URL" … [flags]
+  Creates the account, and writes a certificate authority and each region's credentials to DIR.
+${describeOptions(INIT_OPTIONS)}
+
+orrery cluster credentials DIR [--region "NAME=URL" …]
+  Renews all credentials in DIR, and adds those of new regions.
+
+orrery node --cluster FILE --advertise HOST --log URL [flags]
+  Runs one node of a region.
+${describeOptions(NODE_OPTIONS)}`;
+
+type Command = (argv: readonly string[], terminal: Terminal) => Promise<number>;
+
+/** Exit codes as for `start`: 1 for a failure, 2 for bad flags. */
+function command<T extends OptionTable>(
+  {
+    table,
+    required = [],
+    takesFolder = false,
+  }: { table: T; required?: (keyof T & string)[]; takesFolder?: boolean },
+  run: (flags: ClusterFlags<T>, terminal: Terminal) => Promise<void>,
+): Command {
+  return async (argv, terminal) => {
+    const fail = (code: number, problems: string[]) => {
+      refuse(terminal, argv.includes('--json'), problems);
+      return code;
+    };
+    if (wantsHelp(argv)) return help(terminal);
+    const flags = readClusterFlags(table, required, argv, environment());
+    if (Array.isArray(flags)) return fail(2, flags);
+    if (flags.positionals.length !== Number(takesFolder))
+      return fail(2, [
+        takesFolder ? 'name one folder for the credentials' : `unexpected argument '${flags.positionals[0]}'`,
+      ]);
+    return run(flags, terminal).then(
+      () => 0,
+      (error) => fail(1, [messageOf(error)]),
+    );
+  };
+}
+
+/** Runs `orrery node` until a signal ends it. */
+export const node = command(
+  { table: NODE_OPTIONS, required: ['cluster', 'advertise', 'log'] },
+  async (flags, terminal) => {
+    const stopped = firstStopSignal();
+    const running = await (await loadCluster()).startNode(flags, terminal.err);
+    void running.ready.then((ready) => announce(ready, flags.start.json, terminal));
+    await stopped;
+    await running.close();
+  },
+);
+
+const up = command({ table: UP_OPTIONS }, async (flags, terminal) => {
+  const stopped = firstStopSignal();
+  const local = new (await loadCluster()).LocalCluster({
+    flags,
+    env: environment(),
+    entry: fileURLToPath(new URL('main.js', import.meta.url)),
+    logger: createLogger(flags.start, terminal.err),
+  });
+  try {
+    const ready = await Promise.race([local.start(), stopped]);
+    if (ready !== undefined) announce(ready, flags.start.json, terminal);
+    await stopped;
+  } finally {
+    await local.close();
+  }
+});
+
+const init = command(
+  { table: INIT_OPTIONS, required: ['directory', 'region'], takesFolder: true },
+  async (flags, terminal) => {
+    const {
+      values,
+      positionals: [folder = ''],
+    } = flags;
+    const key = flags.start.given.includes('key') ? values.key : undefined;
+    const plan = { ...flags, ...values, folder, key, directory: `${values.directory}` };
+    listFiles(await (await loadCluster()).initCluster(plan), values.json, terminal);
+  },
+);
+
+const credentials = command({ table: CREDENTIALS_OPTIONS, takesFolder: true }, async (flags, terminal) => {
+  const files = await (await loadCluster()).renewCredentials(`${flags.positionals[0]}`, flags.endpoints);
+  listFiles(files, flags.values.json, terminal);
+});
+
+/** Runs `orrery cluster …`. */
+export const cluster: Command = async ([name = '--help', ...argv], terminal) => {
+  const found = new Map(Object.entries({ up, init, credentials })).get(name);
+  if (found !== undefined) return found(argv, terminal);
+  if (wantsHelp([name])) return help(terminal);
+  terminal.err(`orrery: unknown command 'cluster ${name}'; see orrery cluster --help`);
+  return 2;
+};
+
+function wantsHelp(argv: readonly string[]): boolean {
+  return argv.includes('--help') || argv.includes('-h');
+}
+
+function help(terminal: Terminal): number {
+  terminal.out(HELP);
+  return 0;
+}
+
+function announce(
+  ready: { endpoint: string; management: string },
+  asJson: boolean,
+  terminal: Terminal,
+): void {
+  const readySeconds = process.uptime();
+  if (asJson) terminal.out(JSON.stringify({ event: 'ready', ...ready, readySeconds }));
+  else
+    terminal.out(
+      `orrery ready ${ready.endpoint} (${readySeconds.toFixed(2)} s)\nstate: ${ready.management}cluster`,
+    );
+}
+
+function listFiles(files: readonly string[], asJson: boolean, terminal: Terminal): void {
+  terminal.out(
+    asJson ? JSON.stringify({ event: 'written', files }) : files.map((file) => `wrote ${file}`).join('\n'),
+  );
+}

@@ -1,0 +1,144 @@
+/** The flags of `orrery node` and `orrery cluster`. Those shared with `start` are validated as there. */
+import { type Environment, readFlags } from './flags.ts';
+import { flagOf, type OptionTable, type Values } from './option.ts';
+import { OPTIONS } from './options.ts';
+import { readOptions, type StartOptions } from './start-options.ts';
+
+function shared<Name extends keyof typeof OPTIONS>(...names: Name[]): Pick<typeof OPTIONS, Name> {
+  return Object.fromEntries(names.map((name) => [name, OPTIONS[name]])) as Pick<typeof OPTIONS, Name>;
+}
+
+function text(placeholder: string, help: string) {
+  return { type: 'text', placeholder, default: undefined, help } as const;
+}
+
+const ACCOUNT_OPTIONS = {
+  ...shared('write', 'consistency', 'staleness', 'unsafeBounds', 'topology', 'automaticFailover', 'json'),
+  lease: {
+    type: 'integer',
+    placeholder: 'MS',
+    default: 2_000,
+    min: 500,
+    max: 60_000,
+    help: 'How long a silent node keeps its shards.',
+  },
+} as const satisfies OptionTable;
+
+const LOG_DURABILITY = {
+  type: 'choice',
+  choices: ['majority', 'managed'],
+  default: 'majority',
+  help: "Check PostgreSQL's synchronous replication, or trust a provider whose failover loses no commit.",
+} as const;
+
+/** What `orrery cluster credentials` takes. */
+export const CREDENTIALS_OPTIONS = {
+  region: {
+    ...text('"NAME=URL"', 'A region and its endpoint; repeat it, in failover order.'),
+    isRepeatable: true,
+  },
+  json: OPTIONS.json,
+} as const satisfies OptionTable;
+
+/** What `orrery cluster init` takes. */
+export const INIT_OPTIONS = {
+  ...CREDENTIALS_OPTIONS,
+  directory: text('URL', 'Where the account lives: etcd://…, etcds://…, postgres://… or node://HOST:PORT.'),
+  from: text('DIR', 'The data directory of a stopped server to import.'),
+  log: {
+    ...text('"[NAME=]URL"', "With --from: a region's log, postgres://… or file; repeat it."),
+    isRepeatable: true,
+  },
+  logDurability: LOG_DURABILITY,
+  key: { ...OPTIONS.key, help: 'Account key; a random one unless given.' },
+  ...ACCOUNT_OPTIONS,
+} as const satisfies OptionTable;
+
+/** What `orrery cluster up` takes. */
+export const UP_OPTIONS = {
+  data: { ...OPTIONS.data, default: './.orrery-cluster' },
+  ...shared('regions', 'port', 'key', 'logLevel'),
+  nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
+  ...ACCOUNT_OPTIONS,
+} as const satisfies OptionTable;
+
+/** What `orrery node` takes. */
+export const NODE_OPTIONS = {
+  cluster: text('FILE', "The region's credentials file, from orrery cluster init."),
+  advertise: text('HOST[:PORT]', 'Where other nodes reach this one; the port is 8071 unless given.'),
+  log: text('postgres://…|file', "The region's log, with all its hosts. A file log allows one node."),
+  logDurability: LOG_DURABILITY,
+  data: { ...OPTIONS.data, default: './.orrery-node', help: "Folder of the node's store." },
+  host: {
+    ...OPTIONS.host,
+    default: undefined,
+    help: 'Listen address; the host of --advertise unless given.',
+  },
+  port: { ...OPTIONS.port, help: 'Port of the SQL API.' },
+  managementPort: {
+    ...OPTIONS.port,
+    default: undefined,
+    help: 'Port of the management listener, on loopback; 9 above --port unless given.',
+  },
+  restoreDirectory: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: "Refill an empty directory from this node's copy of the account.",
+  },
+  ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
+  ...shared('checkpointBytes', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
+} as const satisfies OptionTable;
+
+/** The flags of a cluster command. */
+export interface ClusterFlags<T extends OptionTable> {
+  readonly values: Values<T>;
+  /** The flags that `start` has too, in its validated form. */
+  readonly start: StartOptions;
+  readonly positionals: readonly string[];
+  /** Of `--region`. */
+  readonly endpoints: readonly { readonly name: string; readonly endpoint: string }[];
+}
+
+const FORMS: Readonly<Record<string, readonly [RegExp, string]>> = {
+  log: [/^([^=:]+=)?(file$|postgres(ql)?:\/\/.)/, 'file or postgres://…'],
+  directory: [
+    /^((etcds?|postgres(ql)?):\/\/.|node:\/\/[^/]+:\d+$)/,
+    'etcd://…, postgres://… or node://HOST:PORT',
+  ],
+  advertise: [
+    /^(?!0\.0\.0\.0|\[::\])([\w.-]+|\[[\da-f:]+\])(:[1-9]\d{0,4})?$/i,
+    'a reachable HOST or HOST:PORT',
+  ],
+};
+
+/** Reads a cluster command's flags, or lists every problem. No problem repeats a URL with its password. */
+export function readClusterFlags<T extends OptionTable>(
+  table: T,
+  required: readonly (keyof T & string)[],
+  argv: readonly string[],
+  env: Environment,
+): ClusterFlags<T> | string[] {
+  const { values, sources, positionals, ...reading } = readFlags(table, argv, env);
+  const missing = required.filter((name) => !sources.has(name));
+  const problems = [...reading.problems, ...missing.map((name) => `${flagOf(name)} is required`)];
+  const listOf = (name: string) => (sources.has(name) ? String(values[name]).split('\n') : []);
+  for (const [name, [form, description]] of Object.entries(FORMS)) {
+    if (!listOf(name).every((value) => form.test(value))) problems.push(`--${name} must be ${description}`);
+  }
+  const endpoints = listOf('region').flatMap((pair) => {
+    const [, name = '', url = ''] = /^([^=,]+)=(https?:\/\/[^/@]+\/?)$/.exec(pair) ?? [];
+    if (URL.canParse(url)) return [{ name: name.trim(), endpoint: new URL(url).href }];
+    problems.push('--region must look like "West US=https://us.example.com"');
+    return [];
+  });
+  if (problems.length > 0) return problems;
+  const startFlags = Object.keys(table)
+    .filter((name) => sources.has(name) && name in OPTIONS && !(name in FORMS))
+    .map((name) => `${flagOf(name)}=${values[name]}`);
+  if (endpoints.length > 0) startFlags.push(`--regions=${endpoints.map(({ name }) => name)}`, '--port=0');
+  const result = readOptions(startFlags, {});
+  return result.kind === 'problems'
+    ? [...result.problems]
+    : { values, positionals, endpoints, start: result.options };
+}

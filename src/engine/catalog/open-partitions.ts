@@ -1,0 +1,19 @@
+import type { Directory } from '../../account/index.ts';
+import type { Origin } from '../../causality/index.ts';
+import type { PartitionHost } from '../../partition/index.ts';
+import { Containers } from './containers.ts';
+import { RegionPartitions } from './region-partitions.ts';
+
+/** Opens the account's partitions without an engine, and clears the views of all others. */
+export async function openPartitions(
+  host: PartitionHost,
+  origin: Origin,
+  directory: Directory,
+): Promise<void> {
+  const records = Object.values(directory.state.containers);
+  const partitions = new RegionPartitions(host, origin, ({ rid }) => directory.state.containers[rid]);
+  const containers = new Containers(directory, partitions);
+  const numbers = records.flatMap((record) => record.partitions.map(({ number }) => number));
+  await host.forgetOthers(new Set(numbers), () => true);
+  for (const record of records) await partitions.openAll(record, () => containers.policiesNow(record));
+}

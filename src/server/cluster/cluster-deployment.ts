@@ -1,0 +1,159 @@
+import { type Directory, findRegion } from '../../account/index.ts';
+import type {
+  BackupRequest,
+  Deployment,
+  Faults,
+  RegionMetrics,
+  RegionStatus,
+} from '../../api/management/index.ts';
+import type { Logger } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import { AutomaticFailover } from '../deployment/automatic-failover.ts';
+import { RegionChanges } from '../deployment/region-changes.ts';
+import { waitAtMost } from '../deployment/start-timeout.ts';
+import { type AdmissionOptions, awaitAdmission } from '../region/admission.ts';
+import { RELAY_TIMEOUT_MS } from './client-router.ts';
+import { reasonOf } from './cluster-error.ts';
+import type { Member, Members } from './members.ts';
+import type { Peers } from './peers.ts';
+import { WRITE_FENCE_MS } from './write-lease.ts';
+
+export interface ClusterDeploymentOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly directory: Directory;
+  readonly members: Members;
+  readonly peers: Peers;
+  /** The latest moment at which a node of the region may have been granted the write lease. */
+  readonly grantedAtMs: (region: string) => number;
+}
+
+const FENCE_POLL_MS = 50;
+
+/** The regions of a cluster, as the coordinator manages them during one term. */
+export class ClusterDeployment implements Deployment {
+  readonly directory: Directory;
+  readonly changes: RegionChanges;
+  readonly faults: Faults = { list: () => [], add: refuse, remove: refuse, clear: refuse };
+  readonly kill = refuse;
+  readonly start = refuse;
+  readonly wipe = refuse;
+  readonly collect = refuse;
+  readonly #options: ClusterDeploymentOptions;
+  readonly #failover: AutomaticFailover;
+  readonly #latest = new Map<string, RegionStatus | undefined>();
+  #isStopped = false;
+
+  constructor(options: ClusterDeploymentOptions) {
+    this.#options = options;
+    this.directory = options.directory;
+    const status = (region: string) => this.status(region);
+    this.changes = new RegionChanges({
+      ...options,
+      hosts: {
+        status,
+        join: (region) => waitAtMost(options.runtime, this.#admit(region)),
+        fence: (region) => this.#fence(region),
+        // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
+        clear: async () => undefined,
+        dismiss: async () => undefined,
+      },
+    });
+    this.#failover = new AutomaticFailover({
+      ...options,
+      status,
+      metrics: (region) => this.metrics(region),
+      replace: (region, isLost) => this.changes.takeOffline(region, isLost),
+    });
+  }
+
+  get regions(): readonly string[] {
+    return this.directory.state.regions.map(({ name }) => name);
+  }
+
+  /** Continues the changes that the previous coordinator left unfinished. */
+  resume(): void {
+    this.#failover.start();
+    for (const work of [this.changes.resume(), ...this.regions.map((region) => this.#admit(region))]) {
+      work.catch((error: unknown) => {
+        if (!this.#isStopped) this.#options.logger.warn(`coordinator: ${reasonOf(error)}`);
+      });
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.changes.stop();
+    this.#failover.stop();
+  }
+
+  async status(region: string): Promise<RegionStatus | undefined> {
+    const status = await this.#ask(region, 'status');
+    this.#latest.set(region, status);
+    return status;
+  }
+
+  metrics(region: string): Promise<RegionMetrics | undefined> {
+    return this.#ask(region, 'metrics');
+  }
+
+  async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
+    const leader = this.#leaderOf(region);
+    return (
+      leader &&
+      this.#options.peers
+        .call(leader.address, 'backup', { shard: 0, request }, RELAY_TIMEOUT_MS)
+        .catch(() => undefined)
+    );
+  }
+
+  /** A damaged shard is reported by its node's log. */
+  damage(): undefined {
+    return undefined;
+  }
+
+  #leaderOf(region: string): Member | undefined {
+    return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, 0);
+  }
+
+  async #ask<N extends 'status' | 'metrics'>(region: string, name: N) {
+    const leader = this.#leaderOf(region);
+    return leader && this.#options.peers.call(leader.address, name, 0).catch(() => undefined);
+  }
+
+  /** A cluster never wipes a region in place, so a region has caught up unless it is joining. */
+  #admit(region: string): Promise<void> {
+    const recordOf = (name: string) => findRegion(this.directory.state, name);
+    const admission: AdmissionOptions = {
+      ...this.#options,
+      marks: {
+        get: async (name) => (recordOf(name)?.phase === 'joining' ? undefined : recordOf(name)?.origin),
+        set: async () => undefined,
+      },
+      latest: (name) => {
+        void this.status(name);
+        return this.#latest.get(name);
+      },
+      ask: (name) => this.status(name),
+    };
+    this.#latest.delete(region);
+    return awaitAdmission(admission, region, () => !this.#isStopped && recordOf(region)?.phase === 'joining');
+  }
+
+  /** Waits until the region has logged the current account, or its write lease must have ended. */
+  async #fence(region: string): Promise<void> {
+    const { runtime, grantedAtMs } = this.#options;
+    const { revision } = this.directory.state;
+    // Later grants name this revision or a newer one.
+    const deadlineMs = grantedAtMs(region) + WRITE_FENCE_MS;
+    while (runtime.monotonicMs() < deadlineMs) {
+      if (((await this.status(region))?.revision ?? -1) >= revision) return;
+      await sleep(runtime, FENCE_POLL_MS);
+    }
+  }
+}
+
+function refuse(): Promise<never> {
+  return Promise.reject(new DatabaseError('Forbidden', 'A cluster has no fault interface.'));
+}

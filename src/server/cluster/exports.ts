@@ -1,0 +1,10 @@
+/** What `loadCluster` gives. */
+export { ClusterNode } from './cluster-node.ts';
+export { COORDINATOR_LEASE_MS } from './coordinator.ts';
+export { LocalCluster } from './local/local-cluster.ts';
+export { remoteHome } from './log-home.ts';
+export { createNodeManagement } from './node-management.ts';
+export { askCoordinator } from './setup/admin-client.ts';
+export { renewCredentials } from './setup/credentials.ts';
+export { initCluster } from './setup/init-cluster.ts';
+export { startNode } from './setup/start-node.ts';

@@ -1,0 +1,243 @@
+import {
+  type Directory,
+  DirectoryReplica,
+  findRegion,
+  logAccount,
+  loggedAccount,
+} from '../../account/index.ts';
+import { AssertionError } from '../../base/index.ts';
+import type { Origin } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Store } from '../../store/index.ts';
+import { LocalRegion, type LocalRegionOptions } from '../region/local-region.ts';
+import { regionDamage } from '../region/region-damage.ts';
+import type { RegionAddresses } from '../region/region-interface.ts';
+import { problemReporter, reasonOf } from './cluster-error.ts';
+import { type Leadership, type LogHome, lend } from './log-home.ts';
+import { Loop } from './loop.ts';
+import type { Members } from './members.ts';
+import type { Peers } from './peers.ts';
+import { Standby } from './standby.ts';
+import type { WriteLease } from './write-lease.ts';
+
+/** What all shards of a node pass on to their regions. */
+export type SharedRegionOptions = Omit<
+  LocalRegionOptions,
+  'directory' | 'paths' | 'listenAddresses' | 'addressesOf' | 'onFatal'
+>;
+
+export interface ShardOptions {
+  readonly shared: SharedRegionOptions;
+  readonly number: number;
+  readonly origin: Origin;
+  /** The node's address. */
+  readonly address: string;
+  /** The shard's folder on this node. */
+  readonly root: string;
+  readonly home: LogHome;
+  /** The node's copy of the account. */
+  readonly account: Directory;
+  readonly writeLease: WriteLease;
+  readonly members: Members;
+  readonly peers: Peers;
+  /** Registers a new log with the coordinator. */
+  readonly bind: (identity: string) => Promise<void>;
+  readonly openStore: (path: string, isDamaged: boolean) => Promise<Store>;
+  /** See LogCandidate.poll. */
+  readonly mayClaim?: (vacantMs: number) => boolean;
+  /** An invariant is broken: the process must end. */
+  readonly onFatal: (reason: unknown) => void;
+}
+
+/** An open region over a log that this node leads. */
+export interface ShardTerm {
+  readonly leadership: Leadership;
+  readonly account: Directory;
+  readonly local: LocalRegion;
+}
+
+const POLL_MS = 250;
+/** After a term has ended, other nodes get this head start: the cause may lie in this node. */
+const YIELD_MS = 1_000;
+
+/** A node's part in one shard of its region: standby, then leader until the log fails, then standby again. */
+export class Shard {
+  readonly #options: ShardOptions;
+  readonly #name: string;
+  readonly #loop: Loop;
+  #standby: Standby | undefined;
+  /** The standby's store, until the region takes it. */
+  #warmStore: Store | undefined;
+  #term: ShardTerm | undefined;
+  #endTerm: (failure?: unknown) => void = () => undefined;
+  #yieldUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ShardOptions) {
+    const { runtime, logger, region } = options.shared;
+    this.#options = options;
+    this.#name = `region ${region}, shard ${options.number}`;
+    this.#loop = new Loop(runtime, POLL_MS, () => this.#campaign(), problemReporter(logger, this.#name));
+  }
+
+  get term(): ShardTerm | undefined {
+    return this.#term;
+  }
+
+  /** The region, while no other node can be leading the shard. */
+  get leased(): LocalRegion | undefined {
+    return this.#term?.leadership.holdsLease() ? this.#term.local : undefined;
+  }
+
+  /** Flushes, and releases the log to the other nodes. */
+  resign(): void {
+    this.#endTerm();
+  }
+
+  async close(): Promise<void> {
+    this.resign();
+    await this.#loop.stop();
+    this.#options.home.close?.();
+    await (await this.#standby?.stop())?.close();
+  }
+
+  async #campaign(): Promise<void> {
+    const { home, shared, mayClaim = () => true } = this.#options;
+    const { runtime } = shared;
+    const leadership = await home.poll(
+      (vacantMs) => runtime.monotonicMs() >= this.#yieldUntilMs && mayClaim(vacantMs),
+    );
+    if (leadership === undefined) {
+      this.#standby ??= this.#createStandby();
+      return;
+    }
+    try {
+      if (!this.#loop.isStopped) await this.#lead(leadership);
+    } catch (error) {
+      this.#judge(error, leadership);
+      throw error;
+    } finally {
+      await leadership.log.close();
+      await this.#takeWarmStore()?.close();
+      this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
+    }
+  }
+
+  /** A deposed leader may take its successor's writes for damage, so only a lease holder's finding counts. */
+  #judge(error: unknown, leadership: Leadership): void {
+    const { shared, onFatal } = this.#options;
+    if (!leadership.holdsLease()) return;
+    if (error instanceof AssertionError) onFatal(error);
+    if (regionDamage(shared.region, error) === undefined) return;
+    shared.logger.error(`${this.#name} stays down: ${reasonOf(error)}. Remove the region and add it again`);
+    void this.#loop.stop();
+  }
+
+  async #lead(leadership: Leadership): Promise<void> {
+    let endTerm = this.#endTerm;
+    const ended = new Promise<unknown>((resolve) => {
+      endTerm = resolve;
+    });
+    this.#endTerm = endTerm;
+    void leadership.log.failed.then(endTerm);
+    this.#warmStore = await this.#standby?.stop();
+    this.#standby = undefined;
+    await this.#options.shared.disk.makeDirectory(this.#options.root, 'owner');
+    const account = await this.#openAccount(leadership);
+    void account.closed.then(endTerm);
+    try {
+      await account.follow(this.#options.account);
+      const local = this.#createRegion(leadership, account, endTerm);
+      await local.open();
+      this.#begin({ leadership, account, local });
+      const failure = await ended;
+      this.#term = undefined;
+      this.#options.members.announce();
+      if (failure === undefined) return await local.close();
+      await local.kill().catch(() => undefined);
+      throw failure;
+    } finally {
+      await account.close();
+    }
+  }
+
+  #begin(term: ShardTerm): void {
+    const { shared, members } = this.#options;
+    const admitIfServing = () => {
+      if (!term.local.isServing && findRegion(term.account.state, shared.region)?.phase === undefined)
+        term.local.admit();
+    };
+    admitIfServing();
+    term.account.onChange(admitIfServing);
+    this.#term = term;
+    members.announce();
+    shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);
+  }
+
+  async #openAccount({ log, identity }: Leadership): Promise<DirectoryReplica> {
+    let state = await loggedAccount(log);
+    if (state === undefined) {
+      // A second log under the same origin would number its writes from 1 again.
+      await this.#options.bind(identity);
+      state = this.#options.account.state;
+      await logAccount(log, state);
+    }
+    return new DirectoryReplica(log, state);
+  }
+
+  #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): LocalRegion {
+    const { shared, number, address, root, members, writeLease, openStore } = this.#options;
+    const paths = { root, log: `${root}/log`, store: `${root}/store` };
+    const mayWrite = () => {
+      const { multipleWriteRegions, regions, revision } = account.state;
+      return multipleWriteRegions || regions[0]?.name !== shared.region || writeLease.isHeld(revision);
+    };
+    return new LocalRegion({
+      ...shared,
+      directory: account,
+      paths,
+      onFatal,
+      leases: {
+        demandWrite() {
+          if (!mayWrite())
+            throw new DatabaseError('ServiceUnavailable', 'The write region cannot renew its lease.');
+        },
+        mayVouch: () => leadership.holdsLease() && mayWrite(),
+      },
+      media: {
+        log: lend(leadership),
+        blobs: leadership.blobs,
+        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store, false),
+      },
+      listenAddresses: shardAddresses(address, number),
+      addressesOf: (region) => {
+        const leader = members.leaderOf(findRegion(account.state, region)?.origin, number);
+        return leader && shardAddresses(leader.address, number);
+      },
+    });
+  }
+
+  #takeWarmStore(): Store | undefined {
+    const store = this.#warmStore;
+    this.#warmStore = undefined;
+    return store;
+  }
+
+  #createStandby(): Standby | undefined {
+    const { shared, number, origin, root, home, peers, openStore } = this.#options;
+    if (home.follow === undefined) return undefined;
+    return new Standby({
+      ...shared,
+      origin,
+      follow: home.follow,
+      openStore: (isDamaged) => openStore(`${root}/store`, isDamaged),
+      leaderHorizons: async () => {
+        const leader = home.leader();
+        return leader === undefined ? [] : peers.call(leader, 'horizons', number);
+      },
+    });
+  }
+}
+
+function shardAddresses(node: string, shard: number): RegionAddresses {
+  return { replication: `${node}/replication/${shard}`, forwarding: `${node}/forwarding/${shard}` };
+}
