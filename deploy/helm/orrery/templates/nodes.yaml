@@ -1,0 +1,76 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "orrery.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ .Release.Name }}-peers
+  replicas: {{ .Values.nodes }}
+  podManagementPolicy: Parallel
+  # Time for a restarted standby to catch up before the next node stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {{- include "orrery.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "orrery.labels" . | nindent 8 }}
+    spec:
+      # A service named orrery would set ORRERY_PORT, which is also a flag's variable.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 60
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "orrery.labels" . | nindent 14 }}
+      containers:
+        - name: node
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          args:
+            - node
+            - --json
+            - --cluster=/etc/orrery/region.json
+            - --data=/data
+            - --host=0.0.0.0
+            - --advertise=$(POD_NAME).{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            - name: ORRERY_LOG
+              valueFrom:
+                secretKeyRef: { name: {{ quote .Values.secretName }}, key: log }
+          # Not /ready: a node without a leader must stay reachable, to send clients to the next region.
+          readinessProbe:
+            httpGet: { path: /alive, port: 8081 }
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: { path: /alive, port: 8081 }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: credentials, mountPath: /etc/orrery, readOnly: true }
+      volumes:
+        - name: credentials
+          secret: { secretName: {{ quote .Values.secretName }}, defaultMode: 0440 }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.storage.size }} }

@@ -1,0 +1,61 @@
+# One of the three members of a region's log. Replace the names, addresses and paths.
+# Passwords come from PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD and PATRONI_RESTAPI_PASSWORD.
+scope: orrery-west-us
+name: pg1
+
+restapi:
+  listen: pg1.internal:8008
+  connect_address: pg1.internal:8008
+
+# An etcd inside this region: with only the global one, a region that is cut off loses its primary.
+etcd3:
+  hosts: [pg1.internal:2379, pg2.internal:2379, pg3.internal:2379]
+  protocol: https
+  cacert: /etc/orrery/engines-ca.pem
+  cert: /etc/orrery/pg1.pem
+  key: /etc/orrery/pg1.key
+
+bootstrap:
+  dcs:
+    # 20 s is Patroni's lowest ttl, and most of the time that a lost primary costs.
+    ttl: 20
+    loop_wait: 2
+    retry_timeout: 8
+    # Every commit is on two of three members, and only a member that has them all is promoted.
+    synchronous_mode: true
+    synchronous_mode_strict: true
+    synchronous_node_count: 1
+    postgresql:
+      use_pg_rewind: true
+      parameters:
+        fsync: "on"
+        synchronous_commit: "on"
+        # Up to three for each shard on each node.
+        max_connections: 500
+        max_wal_size: 8GB
+        wal_retrieve_retry_interval: 500ms
+        # Trimming deletes rows, and vacuum makes their space reusable.
+        autovacuum_naptime: 15s
+        autovacuum_vacuum_cost_limit: 2000
+  initdb:
+    - encoding: UTF8
+    - data-checksums
+
+postgresql:
+  listen: pg1.internal:5432
+  connect_address: pg1.internal:5432
+  bin_dir: /usr/lib/postgresql/15/bin
+  data_dir: /var/lib/postgresql/orrery
+  authentication:
+    superuser:
+      username: postgres
+    replication:
+      username: replicator
+  parameters:
+    ssl: "on"
+    ssl_cert_file: /etc/orrery/pg1.pem
+    ssl_key_file: /etc/orrery/pg1.key
+  pg_hba:
+    - local all postgres peer
+    - hostssl all all 10.0.0.0/8 scram-sha-256
+    - hostssl replication replicator 10.0.0.0/8 scram-sha-256
