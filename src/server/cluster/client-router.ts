@@ -101,7 +101,7 @@ export class ClientRouter {
     const address = shard()?.leased === undefined ? leader() : undefined;
     if (address === undefined) return this.#serve(api, request);
     return peers
-      .call(address, 'request', { api, request: plainRequest(request) }, RELAY_TIMEOUT_MS)
+      .call(address, 'request', { api, request }, RELAY_TIMEOUT_MS)
       .catch((error) =>
         error instanceof NoResponseError ? this.#interrupted(api, request) : this.#unavailable[api](request),
       );
@@ -123,9 +123,4 @@ export class ClientRouter {
   #interrupted(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
     return (request.method === 'GET' ? this.#unavailable : this.#timedOut)[api](request);
   }
-}
-
-/** A request without what its listener attached, for sending to another node. */
-export function plainRequest({ method, target, headers, body, secure }: HttpRequest): HttpRequest {
-  return { method, target, headers, body, secure };
 }

@@ -1,6 +1,6 @@
 import { servingRegions } from '../../account/index.ts';
 import { type HttpHandler, type HttpResponse, NoResponseError } from '../../runtime/index.ts';
-import { plainRequest, RELAY_TIMEOUT_MS } from './client-router.ts';
+import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import type { ClusterNode } from './cluster-node.ts';
 
@@ -13,7 +13,7 @@ export function createNodeManagement(node: ClusterNode): HttpHandler {
     if (path === '/cluster') return describeCluster(node);
     try {
       if (coordinator === null) throw new ClusterError('none is known');
-      return await peers.call(coordinator, 'manage', plainRequest(request), RELAY_TIMEOUT_MS);
+      return await peers.call(coordinator, 'manage', request, RELAY_TIMEOUT_MS);
     } catch (error) {
       const message = `The coordinator does not answer: ${reasonOf(error)}.`;
       if (error instanceof NoResponseError && path === undefined)

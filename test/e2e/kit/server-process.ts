@@ -27,8 +27,13 @@ export class ServerProcess {
   stdout = '';
   stderr = '';
 
-  constructor(flags: readonly string[], env: Readonly<Record<string, string>> = {}, launch = LAUNCH) {
-    this.#child = spawn(process.execPath, [launch, 'start', ...flags], {
+  constructor(
+    flags: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+    launch = LAUNCH,
+    command = 'start',
+  ) {
+    this.#child = spawn(process.execPath, [launch, command, ...flags], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
     });

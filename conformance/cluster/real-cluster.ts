@@ -1,0 +1,135 @@
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, createServer, type Server } from 'node:net';
+import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { loggerOf } from '../../src/base/index.ts';
+import { readClusterFlags, UP_OPTIONS } from '../../src/config/index.ts';
+import { loadCluster } from '../../src/server/index.ts';
+
+export const ENTRY = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
+export const REGIONS = ['A', 'B', 'C'];
+/** run.sh has made the bridge `regions` with this address. */
+const HAS_NAMESPACES = process.env.CLUSTER_NAMESPACES === '1';
+const HOST = HAS_NAMESPACES ? '10.77.0.1' : '127.0.0.1';
+
+/** Polls for two minutes, and returns the first truthy result. */
+export async function until<T>(find: () => T | Promise<T>): Promise<NonNullable<T>> {
+  for (const deadline = Date.now() + 120_000; Date.now() < deadline; await sleep(200)) {
+    const found = await find();
+    if (found) return found;
+  }
+  throw new Error(`gave up waiting for ${find}`);
+}
+
+/** The cluster of `orrery cluster up`, with a namespace for each region and a relay before each node's log. */
+export class RealCluster {
+  readonly path = mkdtempSync(`${tmpdir()}/orrery-cluster-`);
+  /** Nodes whose traffic to PostgreSQL is held back, and delivered late. */
+  readonly cutFromLog = new Set<string>();
+  local;
+  readonly #holders: ChildProcess[] = [];
+  readonly #relays: Server[] = [];
+
+  async start(flags: string[]): Promise<void> {
+    const { LocalCluster } = await loadCluster();
+    this.local = new LocalCluster({
+      flags: readClusterFlags(
+        UP_OPTIONS,
+        [],
+        [`--data=${this.path}`, '--port=0', `--regions=${REGIONS}`, ...flags],
+        {},
+      ),
+      env: process.env,
+      entry: ENTRY,
+      logger: loggerOf(() => undefined),
+      postgresHost: HOST,
+      sites: HAS_NAMESPACES ? await Promise.all(REGIONS.map((_name, index) => this.#site(index))) : undefined,
+      detour: (node, addresses) => Promise.all(addresses.map((address) => this.#relay(node, address))),
+    });
+    await this.local.start();
+  }
+
+  /** The nodes, with the roles that the coordinator knows of. */
+  async nodes() {
+    const { coordinator, nodes } = await until(() =>
+      this.local.manage('GET', '/cluster').then(
+        (response) => response.ok && response.json(),
+        () => undefined,
+      ),
+    );
+    return this.local.nodes.all.map((node) => ({
+      ...node,
+      pid: this.local.workspace.programs.get(node.name).pid,
+      isCoordinator: node.address === coordinator,
+      isLeader: nodes.some(
+        ({ address, leads, isLive }) => address === node.address && isLive && leads.length > 0,
+      ),
+    }));
+  }
+
+  async rows(kind: 'etcd' | 'postgres') {
+    return (await Promise.all(this.local[kind].rows())).filter(Boolean);
+  }
+
+  /** Kills processes as a power cut would, a PostgreSQL server with its Patroni. Returns their restart. */
+  async kill(victims: { name: string; kind?: string; pid?: number }[]): Promise<() => void> {
+    const programs = victims.map(({ name }) => this.local.workspace.programs.get(name));
+    await Promise.all(programs.map((program) => program.stop('SIGKILL')));
+    for (const { kind, pid } of victims) if (kind === 'postgres') process.kill(pid, 'SIGKILL');
+    return () => programs.map((program) => program.start());
+  }
+
+  /** Without its link a dead region does not even refuse connections. */
+  setLink(region: string, state: 'up' | 'down'): void {
+    if (HAS_NAMESPACES)
+      execFileSync('ip', ['link', 'set', `site${this.#holders[REGIONS.indexOf(region)].pid}`, state]);
+  }
+
+  async close({ keepsFiles }: { keepsFiles: boolean }): Promise<void> {
+    this.cutFromLog.clear();
+    await this.local?.close();
+    for (const relay of this.#relays) relay.close();
+    for (const holder of this.#holders) holder.kill();
+    if (HAS_NAMESPACES) execFileSync('ip', ['neighbour', 'flush', 'dev', 'regions']);
+    if (keepsFiles) process.stderr.write(`the logs are in ${this.path}/logs\n`);
+    else rmSync(this.path, { recursive: true, force: true });
+  }
+
+  async #site(index: number) {
+    const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo; exec cat']);
+    this.#holders.push(holder);
+    await once(holder.stdout, 'data');
+    const [host, link] = [`10.77.0.${10 + index}`, `site${holder.pid}`];
+    const enter = `--net=/proc/${holder.pid}/ns/net`;
+    const outside = `link add name ${link} type veth peer name wan netns ${holder.pid}\nlink set ${link} master regions up\n`;
+    execFileSync('ip', ['-batch', '-'], { input: outside });
+    const inside = `link set lo up\nlink set wan up\naddress add ${host}/24 dev wan\n`;
+    execFileSync('nsenter', [enter, 'ip', '-batch', '-'], { input: inside });
+    return { host, launcher: ['nsenter', enter] };
+  }
+
+  async #relay(node: string, address: string): Promise<string> {
+    const pump = async (from, to) => {
+      for await (const chunk of from) {
+        while (this.cutFromLog.has(node)) await sleep(50);
+        to.write(chunk);
+      }
+    };
+    const relay = createServer({ noDelay: true }, (client) => {
+      const server = connect({ host: HOST, port: Number(address.split(':')[1]), noDelay: true });
+      for (const [from, to] of [
+        [client, server],
+        [server, client],
+      ]) {
+        from.on('error', () => undefined);
+        void Promise.allSettled([pump(from, to)]).then(() => to.end());
+      }
+    });
+    this.#relays.push(relay);
+    await once(relay.listen(0, HOST), 'listening');
+    return `${HOST}:${relay.address().port}`;
+  }
+}

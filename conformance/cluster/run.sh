@@ -1,0 +1,17 @@
+#!/bin/sh
+# Runs the cluster suite, inside a network namespace of its own where this user may create one.
+# --short: one dead node and one dead primary. Other arguments go to vitest.
+set -e
+cd "$(dirname "$0")/.."
+if [ "$1" = --short ]; then export CLUSTER_SHORT=1; shift; fi
+set -- node_modules/.bin/vitest run --config cluster/vitest.config.ts "$@"
+
+isolate='unshare --net'
+[ "$(id -u)" = 0 ] || isolate="$isolate --map-current-user --keep-caps"
+bridge='ip link set lo up && ip link add name regions up type bridge && ip address add 10.77.0.1/24 dev regions'
+if $isolate sh -c "$bridge && ip link add name near type veth peer name far" 2>/dev/null; then
+  export CLUSTER_NAMESPACES=1
+  exec $isolate sh -c "$bridge"' && exec "$@"' sh "$@"
+fi
+echo 'Network namespaces are not allowed here: all regions share the loopback interface.'
+exec "$@"

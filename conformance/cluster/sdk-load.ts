@@ -1,0 +1,76 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Container, CosmosClient } from '@azure/cosmos';
+import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { ClusterHistory, type ItemClient } from '../../test/kit/cluster-history.ts';
+
+const PAUSE_MS = 150;
+const SESSION_NOT_AVAILABLE = 1002;
+
+/** An official client that talks to one endpoint only. */
+export function clientAt(endpoint: string): CosmosClient {
+  const connectionPolicy = { enableEndpointDiscovery: false, requestTimeout: 10_000 };
+  return new CosmosClient({ endpoint, key: WELL_KNOWN_KEY, connectionPolicy });
+}
+
+function itemClient(container: Container): ItemClient {
+  const statusOf = (outcome) => {
+    const status = outcome.statusCode ?? outcome.code;
+    return typeof status === 'number' && outcome.substatus !== SESSION_NOT_AVAILABLE ? status : 0;
+  };
+  return {
+    upsert: (item) => container.items.upsert(item).then(statusOf, statusOf),
+    async read(id) {
+      const outcome = await container
+        .item(id, id)
+        .read()
+        .catch((error) => error);
+      return { status: statusOf(outcome), value: outcome.resource?.value };
+    },
+  };
+}
+
+/** A client at every node. Requests start at a steady rate, whether or not earlier ones have ended. */
+export class SdkLoad {
+  readonly history = new ClusterHistory(() => performance.now());
+  readonly #targets: { region: string; container: Container }[];
+  readonly #isStrong: boolean;
+
+  constructor(nodes, isStrong: boolean) {
+    this.#isStrong = isStrong;
+    this.#targets = nodes.map(({ region, host, ports }) => ({
+      region,
+      container: clientAt(`http://${host}:${ports.sql}/`).database('d').container('c'),
+    }));
+  }
+
+  async setUp(): Promise<void> {
+    const { database } = this.#targets[0].container;
+    await database.client.databases.createIfNotExists({ id: 'd' });
+    await database.containers.createIfNotExists({ id: 'c', partitionKey: '/id', throughput: 20_000 });
+    for (const { container } of this.#targets) await container.read();
+  }
+
+  async during(work: () => Promise<void>): Promise<void> {
+    const steps = [];
+    let isOver = false;
+    const clients = this.#targets.map(async ({ region, container }) => {
+      while (!isOver) {
+        steps.push(
+          this.history.step(itemClient(container), region, this.#isStrong ? 'shared' : region, Math.random()),
+        );
+        await sleep(2 * PAUSE_MS * Math.random());
+      }
+    });
+    await work().finally(() => {
+      isOver = true;
+    });
+    await Promise.all([...clients, ...steps]);
+  }
+
+  async check(): Promise<void> {
+    const reads = this.#targets.map(({ container }) =>
+      container.items.query('SELECT c.id, c["value"] FROM c', { maxItemCount: 1_000 }).fetchAll(),
+    );
+    this.history.check((await Promise.all(reads)).map(({ resources }) => resources));
+  }
+}

@@ -1,0 +1,13 @@
+import { defineConfig } from 'vitest/config';
+
+// Each file runs a whole cluster, so one runs at a time.
+export default defineConfig({
+  test: {
+    include: ['cluster/*.test.ts'],
+    maxWorkers: 1,
+    reporters: 'verbose',
+    bail: 1,
+    testTimeout: 300_000,
+    hookTimeout: 300_000,
+  },
+});

@@ -1,0 +1,149 @@
+import { expect, test } from 'vitest';
+import { ClusterHistory } from '../../kit/cluster-history.ts';
+import { NODES, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
+
+/** `ORRERY_CLUSTER_SEEDS=1-500` plays more worlds; `ORRERY_SIM_LOG=1` prints what the nodes log. */
+const [FIRST, LAST = FIRST] = (process.env.ORRERY_CLUSTER_SEEDS ?? '1-4').split('-').map(Number);
+
+/** Each begins a fault at a node, and returns its end. */
+const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => unknown> = {
+  crash(cluster, node) {
+    cluster.crash(node, { losesDisk: cluster.random.next() < 0.3 });
+    return () => cluster.start(node);
+  },
+  pause(cluster, node) {
+    const { machine } = cluster.running.get(node);
+    machine.pause();
+    return () => machine.resume();
+  },
+  cutFromLog({ logs }, node) {
+    logs[node[0]].cut.add(node);
+    return () => logs[node[0]].cut.delete(node);
+  },
+  noQuorum({ logs, random }, node) {
+    logs[node[0]].loseQuorum();
+    return () => logs[node[0]].regainQuorum({ byFailover: random.next() < 0.7 });
+  },
+  unknownOutcomes({ logs, directory }, node) {
+    const set = (mishaps: number) =>
+      [logs[node[0]], directory].map((engine) => Object.assign(engine, { mishaps }));
+    set(0.1);
+    return () => set(0);
+  },
+  lostDirectory({ directory }) {
+    directory.isDown = true;
+    return () => Object.assign(directory, { isDown: false });
+  },
+  isolateNode: (cluster, node) => cluster.isolate([node]),
+  isolateRegion: (cluster, node) => cluster.isolate(NODES.filter((name) => name[0] === node[0])),
+  split(cluster, node) {
+    void cluster
+      .manage(node, 'POST', '/split', { container: 'c' })
+      .then(({ status }) => cluster.note(`split: ${status}`));
+    return () => undefined;
+  },
+  forcedFailover(cluster, node) {
+    const region = cluster.running.get(node).node.account?.regions[0].name;
+    const heal = FAULTS.isolateRegion(cluster, `${region}`);
+    const operator = NODES.find((name) => name[0] !== region);
+    const order = cluster
+      .sleep(5_000)
+      .then(() => cluster.manage(operator, 'POST', '/regions/offline', { region }));
+    return () => order.then(heal);
+  },
+};
+
+/** Two series of faults overlap, never at the same node. */
+async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise<void> {
+  const { random } = cluster;
+  const busy = new Set<string>();
+  const series = async () => {
+    for (let round = 0; round < 4; round++) {
+      await cluster.sleep(random.between(500, 6_000));
+      const targets = [
+        cluster.coordinator,
+        ...REGIONS.map((region) => cluster.leader(region)),
+        random.pick(NODES),
+      ];
+      const [node, kind] = [random.pick(targets), random.pick(kinds)];
+      if (!node || busy.has(node)) continue;
+      busy.add(node);
+      cluster.note(`${kind} at ${node}`);
+      const end = FAULTS[kind](cluster, node);
+      await cluster.sleep(random.between(1_000, 12_000));
+      await end();
+      cluster.note(`end of ${kind} at ${node}`);
+      busy.delete(node);
+    }
+  };
+  await Promise.all([series(), series()]);
+}
+
+async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = Object.keys(FAULTS)) {
+  const history = new ClusterHistory(() => cluster.runtime.elapsedMs);
+  let isOver = false;
+  const runClient = async (node: string) => {
+    const steps = [];
+    while (!isOver) {
+      steps.push(
+        history.step(cluster.client(node), node[0], isStrong ? 'shared' : node[0], cluster.random.next()),
+      );
+      await cluster.sleep(cluster.random.between(50, 800));
+    }
+    await Promise.all(steps);
+  };
+  const isWhole = async () => {
+    const { regions = [], handover } = cluster.running.get('A1').node.account ?? {};
+    for (const { name, phase } of regions) {
+      if (phase === 'offline') await cluster.manage('A1', 'POST', '/regions/online', { region: name });
+    }
+    return handover === null && NODES.every((name) => cluster.running.get(name).node.isReady);
+  };
+  await cluster.play(async () => {
+    const clients = Promise.all(NODES.map(runClient));
+    await injectFaults(cluster, kinds);
+    await cluster.sleep(10_000);
+    await cluster.until(isWhole);
+    const healedAtMs = cluster.runtime.elapsedMs;
+    await cluster.until(
+      () => REGIONS.filter((region) => history.firstWrite(region, healedAtMs)).length >= (isStrong ? 1 : 3),
+    );
+    isOver = true;
+    await clients;
+    await cluster.sleep(5_000);
+    history.check(await Promise.all(NODES.map((node) => cluster.items(node))));
+    expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
+  });
+}
+
+test.each(Array.from({ length: LAST - FIRST + 1 }, (_, index) => FIRST + index))(
+  'seed %i loses nothing',
+  async (seed) => {
+    const isStrong = seed % 2 === 0;
+    await playWorld(new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session'), isStrong);
+  },
+);
+
+test('unknown outcomes, fencing, undone commits and trimming all occur, and lose nothing', async () => {
+  const cluster = new SimulatedCluster(1);
+  await playWorld(cluster, false, ['unknownOutcomes', 'noQuorum', 'pause']);
+  for (const name of ['fenced', 'unknown', 'undone', 'purged'])
+    expect(
+      REGIONS.some((region) => cluster.logs[region].counts[name] > 0),
+      name,
+    ).toBe(true);
+});
+
+test('the checker finds a leader that serves after its lease', async () => {
+  const search = async () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const cluster = new SimulatedCluster(seed);
+      cluster.tamper = (home) => ({
+        ...home,
+        poll: (mayClaim) => home.poll(mayClaim).then((won) => won && { ...won, holdsLease: () => true }),
+      });
+      await playWorld(cluster, false, ['pause', 'cutFromLog']);
+    }
+  };
+  await expect(search()).rejects.toThrow('linearizability');
+});

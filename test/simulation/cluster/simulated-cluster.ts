@@ -1,0 +1,256 @@
+import { createHmac } from 'node:crypto';
+import { expect } from 'vitest';
+import { type AccountPlan, initialAccountState } from '../../../src/account/index.ts';
+import { loggerOf } from '../../../src/base/index.ts';
+import { createMemoryLog } from '../../../src/log/index.ts';
+import { loadCluster } from '../../../src/server/index.ts';
+import { createMemoryStore, MemoryStoreState } from '../../../src/store/index.ts';
+import type { ItemClient } from '../../kit/cluster-history.ts';
+import { SeededRandom } from '../environment/seeded-random.ts';
+import { SimulatedDisk } from '../environment/simulated-disk.ts';
+import { PERFECT_LINK, SimulatedNetwork } from '../environment/simulated-network.ts';
+import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
+import { Trace } from '../environment/trace.ts';
+import { SimulatedEngine } from './simulated-engine.ts';
+
+const { ClusterNode, COORDINATOR_LEASE_MS, createNodeManagement, remoteHome } = await loadCluster();
+
+export const REGIONS = ['A', 'B', 'C'];
+/** A node's name begins with its region. */
+export const NODES = REGIONS.flatMap((region) => [`${region}1`, `${region}2`]);
+const KEY = btoa('the key');
+const DOCS = '/dbs/d/colls/c/docs';
+const CLIENT_TIMEOUT_MS = 8_000;
+
+/** Real nodes over a simulated network, a simulated log engine for each region, and one for the directory. */
+export class SimulatedCluster {
+  readonly random: SeededRandom;
+  readonly runtime: SimulatedRuntime;
+  readonly network: SimulatedNetwork;
+  readonly directory: SimulatedEngine;
+  readonly logs: Record<string, SimulatedEngine>;
+  readonly running = new Map();
+  readonly lines: string[] = [];
+  readonly fatal: unknown[] = [];
+  /** Plants a bug in the home of a shard's log. */
+  tamper = (home) => home;
+  readonly #disks = new Map();
+  readonly #account;
+  #lives = 0;
+
+  constructor(seed: number, level = 'Session', plan: Partial<AccountPlan> = {}) {
+    this.random = new SeededRandom(seed);
+    this.runtime = new SimulatedRuntime({ random: this.random.split('runtime'), trace: new Trace() });
+    this.network = new SimulatedNetwork({ runtime: this.runtime, random: this.random.split('network') });
+    this.network.setAllLinks({ ...PERFECT_LINK, delayMs: 2, jitterMs: 10 });
+    const engine = (name: string) => new SimulatedEngine(this.runtime, this.random.split(`engine ${name}`));
+    this.directory = engine('directory');
+    this.logs = Object.fromEntries([...REGIONS, 'D'].map((region) => [region, engine(region)]));
+    const consistency = { level, stalenessOperations: 100_000, stalenessSeconds: 300 };
+    this.#account = initialAccountState({
+      id: 'tested',
+      tokenSecret: 'secret',
+      regions: REGIONS,
+      multipleWriteRegions: level !== 'Strong',
+      consistency,
+      ...plan,
+    });
+  }
+
+  /** Starts the nodes in a random order, creates a container, and plays `story` in simulated time. */
+  async play(story: () => Promise<void>): Promise<void> {
+    let isDone = false;
+    const playing = this.#setUp().then(story);
+    void Promise.allSettled([playing]).then(() => {
+      isDone = true;
+    });
+    await this.runtime.run({ untilMs: 900_000, isDone: () => isDone });
+    if (process.env.ORRERY_SIM_LOG) process.stderr.write(`${this.lines.join('\n')}\n`);
+    expect(this.fatal).toEqual([]);
+    expect(isDone, 'the story ends').toBe(true);
+    await playing;
+  }
+
+  async #setUp(): Promise<void> {
+    const seed = () => this.#account;
+    await Promise.all(
+      NODES.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name, { seed }))),
+    );
+    await this.until(() => NODES.every((name) => this.running.get(name).node.isReady));
+    expect((await this.request('A1', 'POST', '/dbs', { id: 'd' })).body).toMatchObject({ id: 'd' });
+    const made = await this.request('A1', 'POST', '/dbs/d/colls', {
+      id: 'c',
+      partitionKey: { paths: ['/id'] },
+    });
+    expect(made.status, made.body?.message).toBe(201);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.runtime.sleep(ms, 'story');
+  }
+
+  note(line: string): void {
+    this.lines.push(`${Math.round(this.runtime.elapsedMs)} ${line}`);
+  }
+
+  /** Returns the milliseconds that it took. */
+  async until(isDone: () => unknown): Promise<number> {
+    const startMs = this.runtime.elapsedMs;
+    while (!(await isDone())) {
+      expect(this.runtime.elapsedMs - startMs, `waiting for ${isDone}`).toBeLessThan(60_000);
+      await this.sleep(100);
+    }
+    return this.runtime.elapsedMs - startMs;
+  }
+
+  async start(
+    name: string,
+    { seed = (_copy) => undefined, engine = this.logs[name[0]] } = {},
+  ): Promise<void> {
+    const runtime = this.runtime.forRegion(name, { life: ++this.#lives });
+    runtime.setDrift(this.random.between(-10_000, 10_000));
+    const { medium, stores = new Map() } = this.#disks.get(name) ?? {};
+    const log = createMemoryLog({ runtime, medium });
+    this.#disks.set(name, { medium: log.medium, stores });
+    const address = `${name}:1`;
+    const homeIn = (server: SimulatedEngine, stream: string, leaseMs: number) =>
+      remoteHome({ runtime, engine: server.connect(runtime, stream), owner: address, leaseMs });
+    const node = await ClusterNode.open({
+      shared: {
+        runtime,
+        region: name[0],
+        network: this.network.forRegion(runtime),
+        disk: new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime),
+        logger: loggerOf((line) => this.note(`${name}: ${line}`)),
+        keys: { primary: KEY },
+        settings: { strict: false, cors: [], checkpointBytes: 8_000 },
+        operationTimeoutMs: 5_000,
+      },
+      clusterId: 'simulated',
+      address,
+      listenAddress: address,
+      endpoints: [{ name: name[0], endpoint: `http://${name[0]}/` }],
+      apiPorts: {},
+      data: name,
+      log,
+      seed,
+      directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
+      shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000)),
+      openStore: async (path) => {
+        if (!stores.has(path)) stores.set(path, new MemoryStoreState());
+        return createMemoryStore({ state: stores.get(path), runtime });
+      },
+      onFatal: (reason) => this.fatal.push(reason),
+    });
+    this.running.set(name, { node, machine: runtime, log });
+  }
+
+  crash(name: string, { losesDisk = false } = {}): void {
+    const { machine, log } = this.running.get(name);
+    this.running.delete(name);
+    machine.halt();
+    log.powerLoss(this.random.pick(['lost', 'torn', 'kept']));
+    this.network.crash(machine);
+    if (losesDisk) this.#disks.delete(name);
+  }
+
+  leader(region: string): string | undefined {
+    return [...this.running].find(
+      ([name, { node }]) => name[0] === region && node.shards.get(0)?.leased,
+    )?.[0];
+  }
+
+  get coordinator(): string {
+    return this.directory.streams.get('directory').head.owner.split(':')[0];
+  }
+
+  /** Cuts nodes from all others and from the directory. Returns the cure. */
+  isolate(names: string[]): () => void {
+    const others = NODES.filter((name) => !names.includes(name));
+    const links = names.flatMap((one) =>
+      others.flatMap((other) => [
+        [one, other],
+        [other, one],
+      ]),
+    );
+    for (const [from, to] of links) this.network.cut(from, to);
+    for (const name of names) this.directory.cut.add(name);
+    return () => {
+      for (const [from, to] of links) this.network.heal(from, to);
+      for (const name of names) this.directory.cut.delete(name);
+    };
+  }
+
+  client(name: string): ItemClient {
+    const keyed = (id: string) => ({ 'x-ms-documentdb-partitionkey': JSON.stringify([id]) });
+    return {
+      upsert: async (item) =>
+        (
+          await this.request(name, 'POST', DOCS, item, {
+            ...keyed(item.id),
+            'x-ms-documentdb-is-upsert': 'true',
+          })
+        ).status,
+      read: async (id) => {
+        const { status, body } = await this.request(name, 'GET', `${DOCS}/${id}`, undefined, keyed(id));
+        return { status, value: body?.value };
+      },
+    };
+  }
+
+  async items(name: string) {
+    const items = [];
+    let continuation: string | undefined;
+    do {
+      const page = await this.request(name, 'GET', DOCS, undefined, {
+        'x-ms-max-item-count': '1000',
+        'x-ms-continuation': continuation,
+      });
+      expect(page.status, `listing at ${name}`).toBe(200);
+      items.push(...page.body.Documents);
+      continuation = page.headers.find((_value, index) => page.headers[index - 1] === 'x-ms-continuation');
+    } while (continuation !== undefined);
+    return items;
+  }
+
+  manage(name: string, method: string, target: string, body?: object) {
+    return this.#send(name, createNodeManagement, { method, target, headers: {}, body }, 60_000);
+  }
+
+  request(name: string, method: string, target: string, body?: object, more = {}) {
+    const date = new Date(this.running.get(name)?.machine.nowMs() ?? 0).toUTCString();
+    const parts = target.split('/').slice(1);
+    const type = parts.length % 2 === 1 ? parts.pop() : parts.at(-2);
+    const text = `${method.toLowerCase()}\n${type}\n${parts.join('/')}\n${date.toLowerCase()}\n\n`;
+    const signature = createHmac('sha256', Buffer.from(KEY, 'base64')).update(text).digest('base64');
+    const authorization = encodeURIComponent(`type=master&ver=1.0&sig=${signature}`);
+    const headers = {
+      authorization,
+      'x-ms-date': date,
+      'x-ms-version': '2018-12-31',
+      'x-ms-cosmos-allow-tentative-writes': 'true',
+      ...more,
+    };
+    return this.#send(
+      name,
+      (node) => node.router.handle,
+      { method, target, headers, body },
+      CLIENT_TIMEOUT_MS,
+    );
+  }
+
+  /** A paused node takes the request when it resumes. */
+  #send(name: string, handlerOf, request, timeoutMs: number) {
+    const { node, machine } = this.running.get(name) ?? {};
+    return new Promise((resolve) => {
+      void this.sleep(node === undefined ? 1 : timeoutMs).then(() => resolve({ status: 0 }));
+      machine?.after(0.1, async () => {
+        const response = await handlerOf(node)({
+          ...request,
+          body: Buffer.from(JSON.stringify(request.body) ?? ''),
+        });
+        resolve({ ...response, body: JSON.parse(Buffer.from(response.body ?? 'null').toString()) });
+      });
+    });
+  }
+}

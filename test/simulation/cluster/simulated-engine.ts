@@ -1,0 +1,162 @@
+import {
+  type Batch,
+  type BlobStore,
+  type Extent,
+  type LogEngine,
+  LogEngineError,
+  newStreamHead,
+  type StreamHead,
+} from '../../../src/log/index.ts';
+import type { SeededRandom } from '../environment/seeded-random.ts';
+import type { SimulatedMachine, SimulatedRuntime } from '../environment/simulated-runtime.ts';
+
+interface Stream {
+  head: StreamHead;
+  batches: Batch[];
+  extents: Map<number, Extent>;
+  blobs: Map<string, Buffer>;
+}
+
+type Call = <T>(kind: 'read' | 'write', effect: (stream: Stream) => T) => Promise<T>;
+
+const TIMEOUT_MS = 5_000;
+
+/**
+ * A model of PostgreSQL or etcd. Requests can be lost, arrive after their timeout, or lose their response.
+ * Without a quorum writes are visible but unacknowledged, and a failover may undo them.
+ */
+export class SimulatedEngine {
+  /** Names of the machines that cannot reach it. */
+  readonly cut = new Set<string>();
+  isDown = false;
+  /** The share of requests that arrive late or lose their response. */
+  mishaps = 0;
+  readonly counts = { fenced: 0, unknown: 0, undone: 0, purged: 0 };
+  streams = new Map<string, Stream>();
+  /** What a majority has, while there is no quorum. */
+  #replicated: Map<string, Stream> | undefined;
+  readonly #runtime: SimulatedRuntime;
+  readonly #random: SeededRandom;
+
+  constructor(runtime: SimulatedRuntime, random: SeededRandom) {
+    this.#runtime = runtime;
+    this.#random = random;
+  }
+
+  loseQuorum(): void {
+    this.#replicated ??= this.copy();
+  }
+
+  regainQuorum({ byFailover }: { byFailover: boolean }): void {
+    if (byFailover && this.#replicated !== undefined) {
+      this.streams = this.#replicated;
+      this.counts.undone++;
+    }
+    this.#replicated = undefined;
+  }
+
+  copy(): Map<string, Stream> {
+    const copyOf = ({ head, batches, extents, blobs }: Stream) => ({
+      head,
+      batches: [...batches],
+      extents: new Map(extents),
+      blobs: new Map(blobs),
+    });
+    return new Map([...this.streams].map(([name, stream]) => [name, copyOf(stream)]));
+  }
+
+  connect(machine: SimulatedMachine, name: string): LogEngine {
+    const call: Call = (kind, effect) =>
+      this.#call(machine, kind, () => {
+        if (!this.streams.has(name))
+          this.streams.set(name, {
+            head: newStreamHead(machine.uuid()),
+            batches: [],
+            extents: new Map(),
+            blobs: new Map(),
+          });
+        return effect(this.streams.get(name));
+      });
+    return {
+      peek: () => call('read', ({ head }) => head),
+      swap: (expected, next, group) =>
+        call('write', (stream) => {
+          if (stream.head.seq !== expected.seq || stream.head.claim !== expected.claim) {
+            this.counts.fenced++;
+            return false;
+          }
+          stream.head = next;
+          stream.batches.push(...group.batches);
+          for (const extent of group.extents) stream.extents.set(extent.partition, extent);
+          return true;
+        }),
+      snapshot: () =>
+        call('read', ({ head, extents, batches }) => ({
+          head,
+          extents: [...extents.values()].map((extent) => ({
+            ...extent,
+            lastLsn: batches.findLast(({ partition }) => partition === extent.partition)?.lastLsn ?? 0,
+          })),
+        })),
+      read: (number, fromLsn) =>
+        call('read', ({ batches }) =>
+          batches.filter(({ partition, lastLsn }) => partition === number && lastLsn >= fromLsn).slice(0, 64),
+        ),
+      purge: () =>
+        call('write', (stream) => {
+          const kept = stream.batches.filter(
+            ({ partition, lastLsn }) => lastLsn >= stream.extents.get(partition).head,
+          );
+          this.counts.purged += stream.batches.length - kept.length;
+          stream.batches = kept;
+        }),
+      blobs: (claim) => blobsOf(call, claim),
+      close: () => undefined,
+    };
+  }
+
+  #call<T>(machine: SimulatedMachine, kind: 'read' | 'write', effect: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const cancel = machine.after(TIMEOUT_MS, () => reject(new LogEngineError('timeout')));
+      if (this.isDown || this.cut.has(machine.name)) return;
+      const draw = this.#random.next();
+      const isLate = draw < this.mishaps / 2;
+      const delayMs = this.#random.between(0.5, isLate ? 3 * TIMEOUT_MS : 3);
+      this.#runtime.schedule({ delayMs, label: 'engine' }, () => {
+        const result = effect();
+        if ((!isLate && draw < this.mishaps) || (kind === 'write' && this.#replicated !== undefined)) {
+          if (kind === 'write') this.counts.unknown++;
+          return;
+        }
+        machine.after(1, () => {
+          cancel();
+          resolve(result);
+        });
+      });
+    });
+  }
+}
+
+function blobsOf(call: Call, claim: string): BlobStore {
+  const EMPTY = Buffer.alloc(0);
+  const change = async (effect: (blobs: Stream['blobs']) => void) => {
+    const isLeader = await call('write', ({ head, blobs }) => {
+      if (head.claim === claim) effect(blobs);
+      return head.claim === claim;
+    });
+    if (!isLeader) throw new LogEngineError('not the leader');
+  };
+  return {
+    list: () => call('read', ({ blobs }) => [...blobs.keys()].sort()),
+    size: (name) => call('read', ({ blobs }) => blobs.get(name)?.length ?? 0),
+    read: (name, offset, length) =>
+      call('read', ({ blobs }) => Buffer.from((blobs.get(name) ?? EMPTY).subarray(offset, offset + length))),
+    write: (name, offset, bytes) =>
+      change((blobs) =>
+        blobs.set(name, Buffer.concat([(blobs.get(name) ?? EMPTY).subarray(0, offset), bytes])),
+      ),
+    sync: async () => undefined,
+    rename: (from, to) => change((blobs) => blobs.has(from) && blobs.set(to, blobs.get(from)).delete(from)),
+    remove: (name) => change((blobs) => blobs.delete(name)),
+  };
+}
