@@ -288,10 +288,10 @@ function checkPorts(port: number, regionCount: number, problems: string[]): void
 /** Repeats no value: such addresses hold passwords. */
 function checkEngines(log: string, directory: string, problems: string[]): void {
   if (/^postgres(ql)?:\/\//.test(log)) {
-    problems.push('--log postgres://… is not available in this version');
+    problems.push('--log postgres://… is not available in this version of start; use orrery node');
   } else if (log !== 'file') problems.push('--log must be file or postgres://…');
   if (directory.startsWith('etcd://')) {
-    problems.push('--directory etcd://… is not available in this version');
+    problems.push('--directory etcd://… is not available in this version of start; use orrery cluster');
   } else if (directory !== 'embedded') {
     problems.push('--directory must be embedded or etcd://…');
   }

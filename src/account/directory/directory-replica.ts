@@ -96,7 +96,7 @@ function difference(from: AccountState, to: AccountState): AccountChange {
     databases: editsOf(from.databases, to.databases),
     containers: editsOf(from.containers, to.containers),
     offers: editsOf(from.offers, to.offers),
-    access: editsOf(from.access, to.access),
+    access: editsOf(from.access ?? {}, to.access ?? {}),
     scripts: editsOf(from.scripts, to.scripts),
   };
   const names = Object.keys({ ...from, ...to }) as (keyof AccountState)[];
