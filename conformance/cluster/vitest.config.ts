@@ -6,7 +6,7 @@ export default defineConfig({
     include: ['cluster/*.test.ts'],
     maxWorkers: 1,
     reporters: 'verbose',
-    bail: 1,
+    experimental: { fsModuleCache: true },
     testTimeout: 300_000,
     hookTimeout: 300_000,
   },

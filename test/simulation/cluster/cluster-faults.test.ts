@@ -34,6 +34,10 @@ const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => 
     directory.isDown = true;
     return () => Object.assign(directory, { isDown: false });
   },
+  cutFromAll(cluster, node) {
+    const ends = [FAULTS.isolateNode(cluster, node), FAULTS.cutFromLog(cluster, node)];
+    return () => cluster.sleep(5_000).then(() => ends.map((end) => end()));
+  },
   isolateNode: (cluster, node) => cluster.isolate([node]),
   isolateRegion: (cluster, node) => cluster.isolate(NODES.filter((name) => name[0] === node[0])),
   split(cluster, node) {
@@ -65,8 +69,8 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
         ...REGIONS.map((region) => cluster.leader(region)),
         random.pick(NODES),
       ];
-      const [node, kind] = [random.pick(targets), random.pick(kinds)];
-      if (!node || busy.has(node)) continue;
+      const [node, kind] = [random.pick(targets.filter(Boolean)), random.pick(kinds)];
+      if (busy.has(node)) continue;
       busy.add(node);
       cluster.note(`${kind} at ${node}`);
       const end = FAULTS[kind](cluster, node);
@@ -112,7 +116,6 @@ async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = O
     await clients;
     await cluster.sleep(5_000);
     history.check(await Promise.all(NODES.map((node) => cluster.items(node))));
-    expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
   });
 }
 
@@ -120,7 +123,9 @@ test.each(Array.from({ length: LAST - FIRST + 1 }, (_, index) => FIRST + index))
   'seed %i loses nothing',
   async (seed) => {
     const isStrong = seed % 2 === 0;
-    await playWorld(new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session'), isStrong);
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session');
+    await playWorld(cluster, isStrong);
+    expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
   },
 );
 
@@ -136,13 +141,13 @@ test('unknown outcomes, fencing, undone commits and trimming all occur, and lose
 
 test('the checker finds a leader that serves after its lease', async () => {
   const search = async () => {
-    for (let seed = 1; seed <= 10; seed++) {
+    for (let seed = 1; seed <= 5; seed++) {
       const cluster = new SimulatedCluster(seed);
       cluster.tamper = (home) => ({
         ...home,
         poll: (mayClaim) => home.poll(mayClaim).then((won) => won && { ...won, holdsLease: () => true }),
       });
-      await playWorld(cluster, false, ['pause', 'cutFromLog']);
+      await playWorld(cluster, false, ['cutFromAll']);
     }
   };
   await expect(search()).rejects.toThrow('linearizability');

@@ -16,9 +16,11 @@ export async function requirePrograms({ disk, options }: Workspace): Promise<str
   const { PATH = '' } = options.env;
   const versions = (await disk.list(DEBIAN_POSTGRES)).sort((a, b) => Number(b) - Number(a));
   const searchPath = [PATH, ...versions.map((version) => `${DEBIAN_POSTGRES}/${version}/bin`)].join(':');
+  // Some systems link only a few of PostgreSQL's programs into the search path, and Patroni needs them all.
+  const folderOf = (name: string) => folderOfProgram(name === 'postgres' ? 'pg_controldata' : name, searchPath);
   const missing = Object.entries(INSTALL)
-    .filter(([name]) => folderOfProgram(name, searchPath) === undefined)
+    .filter(([name]) => folderOf(name) === undefined)
     .map(([name, command]) => `${name} is missing (${command})`);
   if (missing.length > 0) throw new ClusterError(missing.join('; '));
-  return `${folderOfProgram('postgres', searchPath)}`;
+  return `${folderOf('postgres')}`;
 }
