@@ -41,9 +41,11 @@ export class LogCandidate {
     return vacantMs >= 0 && mayClaim(vacantMs) ? this.#claim(head) : undefined;
   }
 
-  #checkNothingLost({ seq, claim }: StreamHead): void {
+  #checkNothingLost({ identity, seq, claim }: StreamHead): void {
     this.#acknowledgedSeq = Math.max(this.#acknowledgedSeq, this.#log?.position.seq ?? 0);
     this.#log = undefined;
+    // A stream that was created anew is empty, which its users notice and judge themselves.
+    if (identity !== this.#seen?.head.identity) this.#acknowledgedSeq = 0;
     if (seq < this.#acknowledgedSeq)
       throw new LogEngineError('the log has lost acknowledged commits: it was restored or wrongly promoted');
     // A leader sends a group only after the one before was acknowledged.

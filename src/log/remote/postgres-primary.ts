@@ -10,6 +10,9 @@ const LANES = {
 /** While a commit waits for dead standbys, claims must not pile up behind its row lock. */
 const LOCK_TIMEOUT_MS = 2_000;
 
+/** The keepalives end the session, and so the locks, of a node that vanished in the middle of a statement. */
+const SESSION_SETTINGS = ['client_min_messages=warning', 'jit=off', 'tcp_keepalives_idle=5', 'tcp_keepalives_interval=1', 'tcp_keepalives_count=5'];
+
 export type Lane = keyof typeof LANES;
 
 /** A prepared statement, or a script if it has no name. */
@@ -36,7 +39,7 @@ class Member {
       connectionString: this.#url.href,
       connectionTimeoutMillis: lane === 'commit' ? CONNECT_TIMEOUT_MS : LANES.bulk.query_timeout,
       lock_timeout: LOCK_TIMEOUT_MS,
-      options: '-c client_min_messages=warning -c jit=off',
+      options: SESSION_SETTINGS.map((setting) => `-c ${setting}`).join(' '),
       application_name: 'orrery',
     });
     pool.on('error', (error) => this.fail(error.message));

@@ -14,7 +14,7 @@ import type { ApiPorts } from '../listeners/api-listeners.ts';
 import type { ApiAddressOf } from '../region/region-apis.ts';
 import { ClientRouter } from './client-router.ts';
 import { ClusterError, problemReporter } from './cluster-error.ts';
-import { Coordinator } from './coordinator.ts';
+import { type Bindings, Coordinator } from './coordinator.ts';
 import { CoordinatorLink } from './coordinator-link.ts';
 import { type LogHome, streamOf } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
@@ -44,6 +44,7 @@ export interface ClusterNodeOptions extends Pick<ShardOptions, 'openStore' | 'on
   readonly shardHome: (stream: string) => LogHome;
   /** The account for an empty directory, given the node's copy. */
   readonly seed: (copy: AccountState | undefined) => AccountState | undefined;
+  readonly bindings?: Bindings | undefined;
   /** A leader has changed. */
   readonly onRouteChange?: () => void;
 }
@@ -103,6 +104,7 @@ export class ClusterNode {
       members,
       address,
       home,
+bindings: options.bindings,
       keys: () => [options.shared.keys.primary],
       seed: options.seed(copy),
     });

@@ -35,6 +35,8 @@ export interface CoordinatorOptions {
   readonly members: Members;
   readonly address: string;
   readonly keys: BackupEndpoint['keys'];
+  /** Those of imported logs, for a directory that has none yet. */
+ readonly bindings: Bindings | undefined;
   readonly home: LogHome;
   /** The account for an empty directory. Without it this node refuses to lead one. */
   readonly seed: AccountState | undefined;
@@ -105,7 +107,7 @@ export class Coordinator {
     const { log } = leadership;
     const initial = (await loggedAccount(log)) ?? seed;
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
-    const bindings = await LoggedValue.open<Bindings>(log, {});
+    const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});
     const directory = await openEmbeddedDirectory({ runtime, log, initial });
     const grants = new Map<string, number>();
     // The predecessor may have granted leases until now.

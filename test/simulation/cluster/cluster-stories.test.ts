@@ -120,6 +120,13 @@ story('a node whose --log names another database never leads', {}, async (cluste
   expect(cluster.lines.filter((line) => /A3: .* leads/.test(line))).toEqual([]);
 });
 
+story('a region stays down when its database is emptied', {}, async (cluster) => {
+  cluster.logs.A.streams.clear();
+  await logs(cluster, 'already has a log elsewhere');
+  await cluster.sleep(5_000);
+  expect(await cluster.client('A1').upsert({ id: 'item' })).toBe(503);
+});
+
 story('a region stays down when its log loses acknowledged commits', {}, async (cluster) => {
   const old = cluster.logs.A.copy();
   await writes(cluster, 'A1');
@@ -132,9 +139,8 @@ story('a region stays down when its log loses acknowledged commits', {}, async (
 
 story("a destroyed directory is refilled from a node's copy, but only on request", {}, async (cluster) => {
   await cluster.sleep(1_000);
-  for (const node of NODES) cluster.crash(node);
+  cluster.crash('A1');
   cluster.directory.streams.clear();
-  for (const node of NODES.slice(1)) await cluster.start(node);
   await logs(cluster, 'holds no account');
   await cluster.start('A1', { seed: (copy) => copy });
   await cluster.until(async () => (await cluster.request('B1', 'POST', '/dbs', { id: 'e' })).status === 201);

@@ -18,6 +18,7 @@ import {
 import { slug } from '../../deployment/data-directory.ts';
 import { readText, writeText } from '../../listeners/certificates.ts';
 import { ClusterError } from '../cluster-error.ts';
+import type { Bindings } from '../coordinator.ts';
 
 const FORMAT = 1;
 export const ADMIN = 'admin';
@@ -34,6 +35,7 @@ export interface ClusterDescription {
   readonly endpoints: readonly RegionEndpoint[];
   /** The first account state, where a node keeps the directory on its own disk. */
   readonly account?: AccountState;
+  readonly bindings?: Bindings;
 }
 
 export interface Credentials extends ClusterDescription {
