@@ -10,8 +10,14 @@ const LANES = {
 /** While a commit waits for dead standbys, claims must not pile up behind its row lock. */
 const LOCK_TIMEOUT_MS = 2_000;
 
-/** The keepalives end the session, and so the locks, of a node that vanished in the middle of a statement. */
-const SESSION_SETTINGS = ['client_min_messages=warning', 'jit=off', 'tcp_keepalives_idle=5', 'tcp_keepalives_interval=1', 'tcp_keepalives_count=5'];
+/** The keepalives end the session, and so the locks, of a node that vanished during a statement. */
+const SESSION_SETTINGS = [
+  'client_min_messages=warning',
+  'jit=off',
+  'tcp_keepalives_idle=5',
+  'tcp_keepalives_interval=1',
+  'tcp_keepalives_count=5',
+];
 
 export type Lane = keyof typeof LANES;
 

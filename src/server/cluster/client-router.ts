@@ -11,7 +11,7 @@ import {
   NoResponseError,
   type Runtime,
 } from '../../runtime/index.ts';
-import type { ApiTarget } from '../listeners/api-listeners.ts';
+import type { ApiPorts, ApiTarget } from '../listeners/api-listeners.ts';
 import { UNAVAILABLE } from '../region/region-apis.ts';
 import type { NodeHandlers, Peers } from './peers.ts';
 import type { Shard } from './shard.ts';
@@ -22,6 +22,7 @@ export interface ClientRouterOptions {
   readonly network: Network;
   readonly peers: Peers;
   readonly region: string;
+  readonly apiPorts: ApiPorts;
   readonly shard: () => Shard | undefined;
   /** The address of the shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
@@ -85,9 +86,11 @@ export class ClientRouter {
 
   /** A connection that another node passes on. */
   readonly serveConnection = (channel: Channel): void => {
-    const { runtime, shard } = this.#options;
+    const { runtime, shard, apiPorts } = this.#options;
     serveTunnel(runtime, channel, (api, client) => {
-      const handler = shard()?.leased?.apis?.accept(api, client);
+      // An API recognises its regional endpoint by the port.
+      const port = apiPorts[api] ?? client.port;
+      const handler = shard()?.leased?.apis?.accept(api, { ...client, port });
       if (handler === undefined) return undefined;
       return {
         onData: (data, isText) => (shard()?.leased ? handler.onData(data, isText) : client.close()),

@@ -104,7 +104,7 @@ export class ClusterNode {
       members,
       address,
       home,
-bindings: options.bindings,
+      bindings: options.bindings,
       keys: () => [options.shared.keys.primary],
       seed: options.seed(copy),
     });
@@ -113,6 +113,7 @@ bindings: options.bindings,
     this.router = new ClientRouter({
       ...common,
       region,
+      apiPorts: options.apiPorts,
       shard: () => this.shards.get(0),
       leader: () => {
         const leader = members.leaderOf(this.#origin, 0)?.address;

@@ -36,7 +36,7 @@ export interface CoordinatorOptions {
   readonly address: string;
   readonly keys: BackupEndpoint['keys'];
   /** Those of imported logs, for a directory that has none yet. */
- readonly bindings: Bindings | undefined;
+  readonly bindings: Bindings | undefined;
   readonly home: LogHome;
   /** The account for an empty directory. Without it this node refuses to lead one. */
   readonly seed: AccountState | undefined;

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { expect } from 'vitest';
-import { type AccountPlan, initialAccountState } from '../../../src/account/index.ts';
+import { type AccountPlan, initialAccountState, logAccount } from '../../../src/account/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { createMemoryLog } from '../../../src/log/index.ts';
 import { loadCluster } from '../../../src/server/index.ts';
@@ -72,9 +72,18 @@ export class SimulatedCluster {
   }
 
   async #setUp(): Promise<void> {
-    const seed = () => this.#account;
+    const runtime = this.runtime.forRegion('init');
+    const engine = this.directory.connect(runtime, 'directory');
+    const { log } = await remoteHome({
+      runtime,
+      engine,
+      owner: 'init',
+      leaseMs: COORDINATOR_LEASE_MS,
+    }).poll();
+    await logAccount(log, this.#account);
+    await log.close();
     await Promise.all(
-      NODES.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name, { seed }))),
+      NODES.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name))),
     );
     await this.until(() => NODES.every((name) => this.running.get(name).node.isReady));
     expect((await this.request('A1', 'POST', '/dbs', { id: 'd' })).body).toMatchObject({ id: 'd' });

@@ -17,7 +17,8 @@ export async function requirePrograms({ disk, options }: Workspace): Promise<str
   const versions = (await disk.list(DEBIAN_POSTGRES)).sort((a, b) => Number(b) - Number(a));
   const searchPath = [PATH, ...versions.map((version) => `${DEBIAN_POSTGRES}/${version}/bin`)].join(':');
   // Some systems link only a few of PostgreSQL's programs into the search path, and Patroni needs them all.
-  const folderOf = (name: string) => folderOfProgram(name === 'postgres' ? 'pg_controldata' : name, searchPath);
+  const folderOf = (name: string) =>
+    folderOfProgram(name === 'postgres' ? 'pg_controldata' : name, searchPath);
   const missing = Object.entries(INSTALL)
     .filter(([name]) => folderOf(name) === undefined)
     .map(([name, command]) => `${name} is missing (${command})`);

@@ -61,7 +61,8 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
 
 async function publish(context: HomeContext, account: AccountState, bindings: Bindings): Promise<string[]> {
   const { cluster, data: folder } = context;
-  if (fixedCoordinator(cluster) !== undefined) return writeCredentials(folder, { ...cluster, account, bindings });
+  if (fixedCoordinator(cluster) !== undefined)
+    return writeCredentials(folder, { ...cluster, account, bindings });
   await fillLog(await directoryHome(context), async ({ log }) => {
     await (await LoggedValue.open<Bindings>(log, {})).update(() => bindings);
     await logAccount(log, account);

@@ -133,7 +133,7 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     log: await openFileLog({ runtime, disk, directory: await ownFolder(context) }),
     directoryHome: await directoryHome(context),
     shardHome: await logHomes(context, `${values.log}`, values.logDurability),
-bindings: cluster.bindings,
+    bindings: cluster.bindings,
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
     async openStore(store, isDamaged) {
       if (isDamaged) await destroyLevelStore(store);
