@@ -50,7 +50,7 @@ export type {
   Topology,
 } from './state.ts';
 export { type Hub, hubOf } from './topology/hub.ts';
-export { greatCircleLatency, REGION_NAMES } from './topology/region-map.ts';
+export { coordinatesOf, greatCircleLatency, isKnownRegion, REGION_NAMES } from './topology/region-map.ts';
 export { displayedRegionName, foldedRegionName, regionNameProblem } from './topology/region-name.ts';
 export {
   demandWriteRole,

@@ -15,6 +15,7 @@ import { pollChanges } from './change-feed/long-poll.ts';
 import type { Peer } from './conflicts/conflict-barrier.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
+import { ConflictRetention } from './conflicts/conflict-retention.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import { LevelItems } from './consistency/level-items.ts';
@@ -108,6 +109,7 @@ export function createEngine(given: EngineOptions): EngineParts {
   const ranges = new MergedRanges(options);
   const timed = new TimedItems(items, { ...options, deadlines, meter, news, ranges });
   const hub = new ConflictHub({ ...options, containers, openSource: openSourceOf(host) });
+  const retention = new ConflictRetention(options);
   const engine: Engine = {
     get account() {
       return directory.state;
@@ -138,6 +140,7 @@ export function createEngine(given: EngineOptions): EngineParts {
     isDeciding: () => !hub.isIdle,
     stop() {
       hub.stop();
+      retention.stop();
       deadlines.stop();
     },
     open: async (record) => {
@@ -145,6 +148,7 @@ export function createEngine(given: EngineOptions): EngineParts {
       await partitions.openAll(record, () => containers.policiesNow(record));
       const present = now(record);
       if (present !== undefined) hub.watch(present);
+      retention.watch(record);
     },
     prepareSplits: (record) => partitions.prepareSplits(record, containers.policiesNow(record).indexer),
     async drop(record) {

@@ -24,7 +24,9 @@ export function parseConflictPolicy(body: JsonObject = {}): ConflictResolutionPo
   const procedure = body.conflictResolutionProcedure ?? '';
   if (typeof path !== 'string') throw refuse("'conflictResolutionPath' must be a string.");
   if (typeof procedure !== 'string') throw refuse("'conflictResolutionProcedure' must be a string.");
+  const retention = body.loserRetentionSeconds ?? undefined;
   if (mode === 'Custom') {
+    if (retention !== undefined) throw refuse("'loserRetentionSeconds' needs the mode 'LastWriterWins'.");
     return { mode, conflictResolutionPath: '', conflictResolutionProcedure: procedure };
   }
   if (procedure !== '')
@@ -34,7 +36,16 @@ export function parseConflictPolicy(body: JsonObject = {}): ConflictResolutionPo
     mode,
     conflictResolutionPath: isPath ? path : DEFAULT_CONFLICT_PATH,
     conflictResolutionProcedure: '',
+    ...(retention === undefined ? {} : { loserRetentionSeconds: checkLoserRetention(retention) }),
   };
+}
+
+const LOSER_RETENTION_SECONDS_MAX = 30 * 86_400;
+
+function checkLoserRetention(value: Json): number {
+  const seconds = Number.isInteger(value) ? Number(value) : 0;
+  if (seconds >= 1 && seconds <= LOSER_RETENTION_SECONDS_MAX) return seconds;
+  throw refuse(`'loserRetentionSeconds' must be a whole number from 1 to ${LOSER_RETENTION_SECONDS_MAX}.`);
 }
 
 export function parseGeospatialConfig(body: JsonObject = {}): { type: 'Geography' | 'Geometry' } {

@@ -47,6 +47,8 @@ export interface ConflictResolutionPolicy {
   readonly mode: 'LastWriterWins' | 'Custom';
   readonly conflictResolutionPath: string;
   readonly conflictResolutionProcedure: string;
+  /** How long `LastWriterWins` keeps losing versions in the conflicts feed. */
+  readonly loserRetentionSeconds?: number;
 }
 
 /** A container as its user defined it, validated, with every default filled in. */

@@ -3,7 +3,7 @@
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { type Directory, findRegion, openEmbeddedDirectory } from '../account/index.ts';
-import type { BackupEndpoint } from '../api/management/index.ts';
+import type { BackupEndpoint, ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
@@ -24,6 +24,7 @@ import { LocalDeployment } from './deployment/local-deployment.ts';
 import { ProcessDeployment } from './deployment/process-deployment.ts';
 import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
+import { readConsoleFile } from './listeners/console-files.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { endpointsFor, urlHost } from './listeners/endpoints.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
@@ -69,6 +70,12 @@ interface ServerContext {
   readonly terminal: ServerConsole;
 }
 
+interface OpenRegions {
+  readonly deployment: Deployment;
+  readonly globalPort: number;
+  readonly sql: ConsoleBackend['sql'];
+}
+
 class Server {
   readonly #options: StartOptions;
   readonly #around: ServerContext;
@@ -80,6 +87,7 @@ class Server {
   #directory: Directory | undefined;
   #trusted = '';
   #globalPort: number | undefined;
+  #managementPort: number | undefined;
   #isReady = false;
 
   constructor(options: StartOptions, around: ServerContext, closers: (() => Promise<void>)[]) {
@@ -105,7 +113,7 @@ class Server {
         endpoint: this.#url(own),
         apis: apis.connections(name),
       }));
-    const { deployment, globalPort } =
+    const { deployment, globalPort, sql } =
       isolation === 'process'
         ? await this.#processes(directory, tls, apis)
         : await this.#inProcess(directory, tls, apis);
@@ -123,11 +131,13 @@ class Server {
       keys: () => [this.#options.key],
       serve: (request) => serveBackup({ runtime, deployment, accountLog }, request),
     };
+    const webConsole = { readFile: readConsoleFile, sql };
     const management = await this.#listen(
       port === 0 ? 0 : port + MANAGEMENT_OFFSET,
       tls,
-      createManagementApi({ runtime, deployment, allowFaults, globalPort, endpoints, backup }),
+      createManagementApi({ runtime, deployment, allowFaults, globalPort, endpoints, backup, webConsole }),
     );
+    this.#managementPort = management.port;
     this.#isReady = true;
     return {
       dataPath: resolve(data.path),
@@ -144,11 +154,7 @@ class Server {
     };
   }
 
-  async #inProcess(
-    directory: Directory,
-    tls: ServerCertificate,
-    apis: ApiEndpoints,
-  ): Promise<{ deployment: Deployment; globalPort: number }> {
+  async #inProcess(directory: Directory, tls: ServerCertificate, apis: ApiEndpoints): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, key, latency, operationTimeoutMs } = this.#options;
     const listeners = new RegionListeners({
@@ -186,14 +192,14 @@ class Server {
     await apis.openGlobal(() => deployment.foremost());
     // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
     this.#closers.push(() => deployment.faults.clear());
-    return { deployment, globalPort: global.port };
+    return {
+      deployment,
+      globalPort: global.port,
+      sql: (region, request) => deployment.listenerOf(region).handle(request),
+    };
   }
 
-  async #processes(
-    directory: Directory,
-    tls: ServerCertificate,
-    apis: ApiEndpoints,
-  ): Promise<{ deployment: Deployment; globalPort: number }> {
+  async #processes(directory: Directory, tls: ServerCertificate, apis: ApiEndpoints): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, port, key, latency, operationTimeoutMs } = this.#options;
     const deployment = new ProcessDeployment({
@@ -241,7 +247,12 @@ class Server {
     const { refuse } = endpoint;
     const handler = this.#front(endpoint.handle);
     global = await listenHttp({ host, port, handler, refuse, tls, bodyBytesMax: BODY_BYTES_MAX });
-    return { deployment, globalPort: global.port };
+    return {
+      deployment,
+      globalPort: global.port,
+      sql: (region, request) =>
+        endpoint.forward(request, deployment.places().find(({ name }) => name === region)?.port),
+    };
   }
 
   #front(handle: HttpHandler): HttpHandler {
@@ -249,6 +260,7 @@ class Server {
       trusted: this.#trusted,
       singleEndpoint: this.#options.singleEndpoint,
       port: () => this.#globalPort,
+      managementPort: () => this.#managementPort,
       isReady: () => this.#isReady,
     });
   }

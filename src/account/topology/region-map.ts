@@ -99,7 +99,8 @@ function plain(name: string): string {
   return name.replaceAll(' ', '').toLowerCase();
 }
 
-function coordinatesOf(region: string): readonly [number, number] {
+/** Latitude and longitude. @throws DatabaseError `BadRequest` for an unknown region. */
+export function coordinatesOf(region: string): readonly [number, number] {
   const place = BY_PLAIN_NAME.get(plain(region));
   if (place !== undefined) return place;
   const known = REGION_NAMES.join(', ');

@@ -1,6 +1,7 @@
 /** The management API: status, metrics, regions, ranges and fault injection. */
 
 export { type BackupEndpoint, signBackupRequest } from './backup-route.ts';
+export type { ConsoleBackend } from './console-routes.ts';
 export type {
   ClockFault,
   Deployment,

@@ -12,6 +12,7 @@ import {
 } from '../../runtime/index.ts';
 import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
 import { type BackupEndpoint, backupRoute } from './backup-route.ts';
+import { type ConsoleBackend, consoleFile, regionalRequest, topologyBody } from './console-routes.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
 import { metricsText } from './metrics-text.ts';
@@ -23,6 +24,7 @@ export interface ManagementOptions {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly allowFaults: boolean;
+  readonly webConsole?: ConsoleBackend;
   readonly backup?: BackupEndpoint;
   /** The port of the SQL API's global endpoint on the same host. */
   readonly globalPort?: number;
@@ -44,6 +46,14 @@ const QUIESCE_POLL_MS = 25;
 const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
 const ROUTES: readonly Route[] = [
+  { method: 'GET', pattern: /^\/(?:assets\/([\w-]+\.(?:js|css|svg)))?$/, isFault: false, run: showConsole },
+  ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].map((method) => ({
+    method,
+    pattern: /^\/sql\/([^/]+)\//,
+    isFault: false,
+    run: forwardSql,
+  })),
+  { method: 'GET', pattern: /^\/topology$/, isFault: false, run: showTopology },
   { method: 'GET', pattern: /^\/healthz$/, isFault: false, run: async () => json(200, { status: 'ok' }) },
   { method: 'GET', pattern: /^\/readyz$/, isFault: false, run: ready },
   { method: 'GET', pattern: /^\/apis$/, isFault: false, run: showApis },
@@ -122,6 +132,24 @@ function decoded(text: string): string {
   }
 }
 
+function showConsole(options: ManagementOptions, request: HttpRequest, asset: string): Promise<HttpResponse> {
+  return consoleFile(options.webConsole, request, asset);
+}
+
+async function forwardSql(
+  { deployment, webConsole }: ManagementOptions,
+  request: HttpRequest,
+  region: string,
+): Promise<HttpResponse> {
+  if (webConsole === undefined || !deployment.regions.includes(region))
+    throw new DatabaseError('BadRequest', `The account has no region '${region}'.`);
+  return webConsole.sql(region, regionalRequest(request));
+}
+
+async function showTopology({ deployment, allowFaults }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, await topologyBody(deployment, allowFaults));
+}
+
 async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
   const answering = await statuses(deployment);
   // One that has yet to join, or was given up, keeps nobody from being served.
@@ -166,17 +194,19 @@ async function showAccount({ deployment }: ManagementOptions): Promise<HttpRespo
   return json(200, accountBody(deployment.directory.state));
 }
 
-/** What the command line needs to list containers and to find the SQL API. */
+/** What the command line and the console need to list containers and to find the SQL API. */
 async function overview({ deployment, globalPort }: ManagementOptions): Promise<HttpResponse> {
   const { state } = deployment.directory;
   const databases = new Map(Object.values(state.databases).map(({ rid, id }) => [rid, id]));
-  const containers = Object.values(state.containers).map(({ databaseRid, definition, partitions }) => ({
+  const containers = Object.values(state.containers).map(({ rid, databaseRid, definition, partitions }) => ({
     database: databases.get(databaseRid) ?? '',
     container: definition.id,
     partitionKey: [...definition.partitionKey.paths],
     ranges: partitions.length,
+    rid,
+    api: definition.model?.api ?? 'sql',
   }));
-  return json(200, { globalPort: globalPort ?? null, containers });
+  return json(200, { globalPort: globalPort ?? null, databases: [...databases.values()], containers });
 }
 
 async function changeAccount({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {

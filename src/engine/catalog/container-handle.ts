@@ -83,6 +83,7 @@ export function prepareContainer(
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
     definition.conflictResolutionPolicy;
+  const retainsLosers = definition.conflictResolutionPolicy.loserRetentionSeconds !== undefined;
   const keyPaths = definition.partitionKey.paths.map(splitPath);
   const priorityPath = priority === '' || priority === '/_ts' ? undefined : splitPath(priority);
   return {
@@ -96,8 +97,11 @@ export function prepareContainer(
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
     // Where one region writes, conflicts come only of a failover that left writes behind: no policy was
     // chosen for those, and none of them may vanish without a trace.
-    keepsConflicts: hasOneWriter || definition.conflictResolutionPolicy.mode === 'Custom' ? true : undefined,
-    contestsDeletes: hasOneWriter || procedure !== '' ? true : undefined,
+    keepsConflicts:
+      hasOneWriter || retainsLosers || definition.conflictResolutionPolicy.mode === 'Custom'
+        ? true
+        : undefined,
+    contestsDeletes: hasOneWriter || retainsLosers || procedure !== '' ? true : undefined,
     mergeProcedure: procedure === '' ? undefined : procedure,
     indexer: indexerFor(record),
     indexing: indexingOf(definition),

@@ -28,14 +28,15 @@ import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import type { ContainerPath } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import { conflictDetails } from './conflict-details.ts';
 
 /**
  * Conflicts as complete resources; `id` may be an entry's id or its rid. Under another partition key than its
  * item's an entry is not found.
  */
 export interface Conflicts {
-  /** In the order in which the losing writes were made. */
-  list(path: ContainerPath): Promise<JsonObject[]>;
+  /** In the order in which the losing writes were made. `withDetails` adds each entry's `details`. */
+  list(path: ContainerPath, withDetails?: boolean): Promise<JsonObject[]>;
   /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
   read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
   /** Ends the conflict in every region. @throws DatabaseError as `read`. */
@@ -113,8 +114,15 @@ export function createConflictFeed(options: {
     throughSplits(async () => work(containers.owner(path)));
 
   return {
-    list: (path) =>
-      run(path, async (handle) => (await entriesOf(handle)).map((entry) => resourceOf(handle, entry))),
+    list: (path, withDetails) =>
+      run(path, async (handle) =>
+        (await entriesOf(handle)).map((entry) => {
+          const resource = resourceOf(handle, entry);
+          if (withDetails)
+            resource.details = conflictDetails(options.directory.state, entry.partition, entry);
+          return resource;
+        }),
+      ),
     read: (path, id, key) => run(path, async (handle) => resourceOf(handle, await find(handle, id, key))),
     delete: (path, id, key) => run(path, (handle) => settle(handle, id, key)),
   };

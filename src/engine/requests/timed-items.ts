@@ -223,7 +223,7 @@ function hasHead<A extends object>(answer: A): answer is A & ResultHead {
 /** The conflicts feed under the same deadlines. What it charges is that of metadata. */
 export function timedConflicts(timed: TimedItems, inner: Conflicts): Conflicts {
   return {
-    list: (path) => timed.runUncharged('listConflicts', () => inner.list(path)),
+    list: (path, withDetails) => timed.runUncharged('listConflicts', () => inner.list(path, withDetails)),
     read: (path, id, key) => timed.runUncharged('readConflict', () => inner.read(path, id, key)),
     delete: (path, id, key) => timed.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
   };

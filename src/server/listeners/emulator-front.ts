@@ -8,10 +8,12 @@ export interface EmulatorFrontOptions {
   readonly singleEndpoint: boolean;
   /** The port on which the global endpoint listens. */
   readonly port: () => number | undefined;
+  readonly managementPort?: () => number | undefined;
   readonly isReady: () => boolean;
 }
 
 const PROBE = /^\/(_explorer\/emulator\.pem|ready|alive)(?:\?|$)/;
+const EXPLORER = /^\/_explorer(\/(index\.html)?)?(?:\?|$)/;
 const ACCOUNT = /^\/+(?:\?|$)/;
 
 type Probes = Pick<EmulatorFrontOptions, 'isReady' | 'trusted'>;
@@ -30,10 +32,27 @@ export function withEmulatorFront(handle: HttpHandler, options: EmulatorFrontOpt
     if (request.method !== 'GET' && request.method !== 'HEAD') return handle(request);
     const probe = PROBE.exec(request.target)?.[1];
     if (probe !== undefined) return answerProbe(probe, options);
+    const location = consoleAddress(request, options);
+    if (location !== undefined) return { status: 302, headers: ['location', location], body: '' };
     const address = ACCOUNT.test(request.target) ? soleAddress(request, options) : undefined;
     if (address === undefined) return handle(request);
     return Promise.resolve(handle(request)).then((response) => announceAt(address, response));
   };
+}
+
+/** The console's address, if the request is for the emulator's explorer or is a browser's visit. */
+function consoleAddress(
+  { target, headers, secure }: HttpRequest,
+  options: EmulatorFrontOptions,
+): string | undefined {
+  if (headers.authorization !== undefined) return undefined;
+  // Java's HTTP client accepts text/html by default, and health checks with it expect the 401.
+  const isVisit = ACCOUNT.test(target) && headers.accept?.includes('application/xhtml+xml');
+  const port = isVisit || EXPLORER.test(target) ? options.managementPort?.() : undefined;
+  const origin = `${secure ? 'https' : 'http'}://${headers.host ?? ''}`;
+  if (port === undefined || !URL.canParse(origin)) return undefined;
+  const { protocol, hostname } = new URL(origin);
+  return `${protocol}//${hostname}:${port}/`;
 }
 
 function answerProbe(probe: string, { isReady, trusted }: Probes): HttpResponse {

@@ -1,6 +1,6 @@
 import { createHttpRefusal, createRefusal } from '../../api/sql/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { HttpProxy, type Runtime } from '../../runtime/index.ts';
+import { type HttpHandler, HttpProxy, type HttpRequest, type Runtime } from '../../runtime/index.ts';
 import type { RegionHandlers } from './region-listeners.ts';
 
 export interface GlobalEndpointOptions {
@@ -11,13 +11,19 @@ export interface GlobalEndpointOptions {
   readonly regionPort: () => number | undefined;
 }
 
+interface GlobalEndpoint extends RegionHandlers {
+  /** Passes a request to the region that listens on `port`. */
+  forward(request: HttpRequest, port: number | undefined): ReturnType<HttpHandler>;
+  close(): void;
+}
+
 const LOOPBACK_OF_WILDCARD: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
 
 /**
  * The global endpoint under `--isolation process`. It picks the region for each request, not for each
  * connection: clients keep connections alive across failovers, and fall back to this endpoint for writes.
  */
-export function createGlobalEndpoint(options: GlobalEndpointOptions): RegionHandlers & { close(): void } {
+export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndpoint {
   const { runtime, regionPort } = options;
   const host = LOOPBACK_OF_WILDCARD[options.host] ?? options.host;
   const proxy = new HttpProxy();
@@ -29,16 +35,17 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): RegionHand
       'The region stopped answering; whether a write took effect is unknown.',
     ),
   );
+  const forward: GlobalEndpoint['forward'] = (request, port) => {
+    if (port === undefined) return unavailable(request);
+    return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
+      // Clients repeat a request after 503, so a write that may have been applied must not get one.
+      const hadNoEffect = request.method === 'GET' || error.code === 'ECONNREFUSED';
+      return hadNoEffect ? unavailable(request) : interrupted(request);
+    });
+  };
   return {
-    handle(request) {
-      const port = regionPort();
-      if (port === undefined) return unavailable(request);
-      return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
-        // Clients repeat a request after 503, so a write that may have been applied must not get one.
-        const hadNoEffect = request.method === 'GET' || error.code === 'ECONNREFUSED';
-        return hadNoEffect ? unavailable(request) : interrupted(request);
-      });
-    },
+    forward,
+    handle: (request) => forward(request, regionPort()),
     refuse: createHttpRefusal(runtime),
     close: () => proxy.close(),
   };

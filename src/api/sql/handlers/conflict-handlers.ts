@@ -1,7 +1,7 @@
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
-import { containerPath, partitionKeyOf } from '../http/request-headers.ts';
+import { containerPath, isSet, partitionKeyOf } from '../http/request-headers.ts';
 import { emptyResponse, METADATA_CHARGE } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
@@ -16,7 +16,7 @@ export function handleConflicts(exchange: Exchange): Reply {
   const path = containerPath(route);
   const ownerRid = resources.containerOf(path).rid;
   return conflicts
-    .list(path)
+    .list(path, isSet(request, 'x-orrery-conflict-details'))
     .then((entries) => metadataFeed(exchange, { ownerRid, name: 'Conflicts', resources: entries }));
 }
 

@@ -1,0 +1,39 @@
+/** Explains a conflict: where and when each version was written, and which rule chose between them. */
+import type { AccountState } from '../../account/index.ts';
+import { asBuffer, type JsonObject } from '../../base/index.ts';
+import { sameDot, unixMs } from '../../causality/index.ts';
+import type { Loser } from '../../merge/index.ts';
+import { hasGivenWay, type OpenConflict, type Partition } from '../../partition/index.ts';
+
+/** The `details` of an entry of the conflicts feed; see docs/conflicts.md. */
+export function conflictDetails(
+  { regions }: AccountState,
+  partition: Partition,
+  conflict: OpenConflict,
+): JsonObject {
+  const sourceOf = ({ dot, time }: Pick<Loser, 'dot' | 'time'>) => ({
+    region: regions.find(({ origin }) => origin === dot.origin)?.name ?? null,
+    timeMs: unixMs(time),
+  });
+  const winner = partition.shown(partition.lookup(conflict.key));
+  return {
+    ...sourceOf(conflict.loser),
+    rule: ruleOf(partition, conflict),
+    get winner() {
+      return winner === undefined ? null : { ...sourceOf(winner), content: asBuffer(winner.body).toString() };
+    },
+  };
+}
+
+function ruleOf(partition: Partition, conflict: OpenConflict): string {
+  const { key, loser } = conflict;
+  if (loser.fenced !== undefined) return 'failover';
+  if (loser.isTombstone === true) return 'delete';
+  const item = partition.lookup(key);
+  const winner = partition.shown(item);
+  if (winner === undefined && hasGivenWay(partition, conflict)) return 'uniqueKey';
+  const sibling = item?.state.siblings.find(({ dot }) => sameDot(dot, loser.dot));
+  if (winner === undefined || sibling === undefined) return 'superseded';
+  if (winner.priority !== sibling.priority) return 'path';
+  return winner.time > sibling.time ? 'timestamp' : 'order';
+}
