@@ -23,6 +23,11 @@ export default defineConfig({
         testTimeout: 60_000,
         hookTimeout: 60_000,
       }),
+      project('console', ['console/test/*.test.ts'], {
+        testTimeout: 240_000,
+        hookTimeout: 120_000,
+        server: { deps: { external: [/\/dist\/cli\//] } },
+      }),
       project('tidy', ['test/tidy.test.ts']),
       project('sim', ['test/simulation/**/*.test.ts'], {
         isolate: false,

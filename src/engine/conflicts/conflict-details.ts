@@ -2,7 +2,6 @@
 import type { AccountState } from '../../account/index.ts';
 import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
-import type { Loser } from '../../merge/index.ts';
 import { hasGivenWay, type OpenConflict, type Partition } from '../../partition/index.ts';
 
 /** The `details` of an entry of the conflicts feed; see docs/conflicts.md. */
@@ -11,7 +10,7 @@ export function conflictDetails(
   partition: Partition,
   conflict: OpenConflict,
 ): JsonObject {
-  const sourceOf = ({ dot, time }: Pick<Loser, 'dot' | 'time'>) => ({
+  const sourceOf = ({ dot, time }: Pick<OpenConflict['loser'], 'dot' | 'time'>) => ({
     region: regions.find(({ origin }) => origin === dot.origin)?.name ?? null,
     timeMs: unixMs(time),
   });

@@ -54,7 +54,7 @@ test('the resolution path is named as the rule, and a later write keeps the lose
 
 test('an update that loses to a delete is kept', async () => {
   await open();
-  await deployment.until(deployment.items('B').delete({ container: PATH, id: 'i', partitionKey: ['p'] }));
+  await deployment.until(deployment.items('B').delete({ path: PATH, id: 'i', partitionKey: ['p'] }));
   expect(await healedFeed()).toMatchObject([{ region: 'A', rule: 'delete', winner: null }]);
 });
 

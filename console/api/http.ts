@@ -1,0 +1,91 @@
+/** Requests to the management listener. Paths are relative, so the console also works below a prefix. */
+import { Store } from '../ui/state.ts';
+import { parseJson } from './json.ts';
+
+export class ApiError extends Error {
+  status = 0;
+  /** The offset of the mistake in a query's text. */
+  position: number | undefined;
+}
+
+export interface Reply<T> {
+  readonly body: T;
+  readonly headers: Headers;
+}
+
+/** The key that the user signed in with. It is kept in memory only. */
+export const signIn = new Store<{ key?: string; isNeeded?: boolean }>({});
+
+const THROTTLED_ATTEMPTS_MAX = 30;
+let clockOffsetMs = 0;
+
+/** Signatures carry the server's time, since the browser's clock may be wrong. */
+export function serverDate(): string {
+  return new Date(Date.now() + clockOffsetMs).toUTCString();
+}
+
+export function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/** Waits out throttling. @throws ApiError for every other error status. */
+export async function send<T>(
+  method: string,
+  path: string,
+  body?: unknown,
+  extraHeaders: Record<string, string> = {},
+): Promise<Reply<T>> {
+  const headers = new Headers({ 'content-type': 'application/json', ...extraHeaders });
+  if (signIn.value.key) headers.set('authorization', `Bearer ${signIn.value.key}`);
+  for (let attempt = 1; ; attempt++) {
+    const response = await fetch(path, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+      cache: 'no-store',
+    }).catch(() => {
+      throw new ApiError('The server does not answer.');
+    });
+    clockOffsetMs = Date.parse(response.headers.get('date') ?? serverDate()) - Date.now();
+    const text = await response.text();
+    if (response.ok) return { body: parseJson(text || 'null'), headers: response.headers };
+    if (response.status !== 429 || attempt === THROTTLED_ATTEMPTS_MAX)
+      throw Object.assign(new ApiError(), { status: response.status }, unwrap(text || response.statusText));
+    await sleep(Number(response.headers.get('x-ms-retry-after-ms') ?? 1000));
+  }
+}
+
+/** The APIs wrap their messages in up to two layers of JSON. */
+function unwrap(text: string, position?: number): { message: string; position?: number } {
+  const message = text.replace(/^Message: /, '').replace(/\r\nActivityId: .*$/s, '');
+  try {
+    const body = JSON.parse(message);
+    const inner = body.error ?? body.errors?.[0] ?? body;
+    return unwrap(inner.Errors?.[0] ?? inner.message, inner.location?.start ?? inner.position);
+  } catch {
+    return { message, position };
+  }
+}
+
+export function hasStatus(error: unknown, status: number): boolean {
+  return error instanceof ApiError && error.status === status;
+}
+
+/** A rejection handler that turns one status into null. */
+export function tolerate(status: number): (error: unknown) => null {
+  return (error) => {
+    if (hasStatus(error, status)) return null;
+    throw error;
+  };
+}
+
+/** A rejection handler that shows the sign-in form after a 401. */
+export function askForSignIn(error: unknown): never {
+  if (hasStatus(error, 401)) signIn.set({ ...signIn.value, isNeeded: true });
+  throw error;
+}
+
+/** Calls the management API. */
+export async function manage<T>(method: string, path: string, body?: unknown): Promise<T> {
+  return (await send<T>(method, path, body).catch(askForSignIn)).body;
+}

@@ -1,0 +1,85 @@
+/** Point operations on items. */
+import { hasStatus, tolerate } from './http.ts';
+import { type Item, isItem } from './json.ts';
+import { type HeaderMap, pathOf, sql } from './sql.ts';
+import type { Container } from './types.ts';
+
+type Keyed = Pick<Container, 'database' | 'container' | 'partitionKey'>;
+
+/** A container, and the regions in which the console reads and writes it. */
+export interface Scope extends Container {
+  reader: string;
+  writer: string;
+}
+
+export function segmentsOf(path: string): string[] {
+  return [...path.matchAll(/\/(?:"([^"]*)"|'([^']*)'|([^/]+))/g)].map(
+    ([, double, single, bare]) => double ?? single ?? bare ?? '',
+  );
+}
+
+/** An item's partition key as a JSON array, in which `{}` is a missing value. */
+export function keyOf({ partitionKey }: Keyed, item: Item): string {
+  const child = (parent: unknown, name: string) => (isItem(parent) ? parent[name] : undefined);
+  const values = partitionKey.map((path) => segmentsOf(path).reduce(child, item));
+  return JSON.stringify(values.map((value) => (value === undefined || isItem(value) ? {} : value)));
+}
+
+export function keyHeader(key: string): HeaderMap {
+  const ascii = key.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return { 'x-ms-documentdb-partitionkey': ascii };
+}
+
+export function ifMatch(resource: Item): HeaderMap {
+  return { 'if-match': String(resource._etag) };
+}
+
+export const STALE_MESSAGE =
+  'Another client changed this after you opened it, so nothing was written. Reload it first.';
+
+/** A rejection handler that explains a failed ETag check. */
+export function explainStale(error: unknown): never {
+  if (!hasStatus(error, 412)) throw error;
+  throw new Error(STALE_MESSAGE);
+}
+
+/** Null if the region does not have the item. */
+export function readItem(
+  region: string,
+  container: Keyed,
+  id: string,
+  key: string,
+  headers?: HeaderMap,
+): Promise<Item | null> {
+  return sql(region, 'GET', pathOf(container, 'docs', id), undefined, { ...keyHeader(key), ...headers }).then(
+    ({ body }) => body,
+    tolerate(404),
+  );
+}
+
+/** Replaces `base` if it is still current. Without a base, creates the item. */
+export async function saveItem(
+  region: string,
+  container: Keyed,
+  item: Item,
+  base?: Item | null,
+): Promise<Item> {
+  const headers = keyHeader(keyOf(container, base ?? item));
+  const saving = base
+    ? sql(region, 'PUT', pathOf(container, 'docs', String(base.id)), item, { ...headers, ...ifMatch(base) })
+    : sql(region, 'POST', pathOf(container, 'docs'), item, headers);
+  return (await saving.catch(explainStale)).body;
+}
+
+export async function upsertItem(region: string, container: Keyed, item: Item): Promise<void> {
+  const headers = { ...keyHeader(keyOf(container, item)), 'x-ms-documentdb-is-upsert': 'true' };
+  await sql(region, 'POST', pathOf(container, 'docs'), item, headers);
+}
+
+/** Deletes the item if this version is still current. */
+export async function deleteItem(region: string, container: Keyed, item: Item): Promise<void> {
+  const headers = { ...keyHeader(keyOf(container, item)), ...ifMatch(item) };
+  await sql(region, 'DELETE', pathOf(container, 'docs', String(item.id)), undefined, headers).catch(
+    explainStale,
+  );
+}

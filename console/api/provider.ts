@@ -1,0 +1,38 @@
+/** The resource-provider API, for this account. */
+import { askForSignIn, manage, send, signIn, sleep } from './http.ts';
+import type { Endpoints } from './types.ts';
+
+/** The published key of the Azure Cosmos DB emulator, which a server without `--key` uses. */
+const WELL_KNOWN_KEY =
+  'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
+const POLL_MS = 400;
+
+async function resourceId(): Promise<string | undefined> {
+  return (await manage<Endpoints>('GET', 'apis')).resourceId;
+}
+
+/** Calls a route below the account, and waits for the long-running operation if it starts one. */
+export async function provider<T>(method: string, path: string, body?: unknown): Promise<T> {
+  const id = await resourceId();
+  if (id === undefined) throw new Error('This deployment has no resource-provider API.');
+  const reply = await send<T>(method, `${id}${path}?api-version=2025-10-15`, body).catch(askForSignIn);
+  const operation = reply.headers.get('azure-asyncoperation');
+  if (operation !== null) await awaitOperation(new URL(operation));
+  return reply.body;
+}
+
+async function awaitOperation({ pathname, search }: URL): Promise<void> {
+  for (;;) {
+    const { status, error } = await manage<{ status: string; error?: Error }>('GET', pathname + search);
+    if (status === 'Succeeded') return;
+    if (status === 'Failed' || status === 'Canceled') throw new Error(error?.message ?? status);
+    await sleep(POLL_MS);
+  }
+}
+
+export type Keys = Record<string, string> & { primaryMasterKey: string };
+
+export async function listKeys(): Promise<Keys> {
+  if ((await resourceId()) !== undefined) return provider('POST', '/listKeys');
+  return { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
+}

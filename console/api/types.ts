@@ -1,0 +1,88 @@
+/** Responses of the management API; see docs/operating.md. */
+
+export const API_NAMES = {
+  sql: 'SQL',
+  mongo: 'MongoDB',
+  cassandra: 'Cassandra',
+  gremlin: 'Gremlin',
+  table: 'Table',
+};
+export type Api = keyof typeof API_NAMES;
+
+export interface Region {
+  name: string;
+  status: 'online' | 'joining' | 'leaving' | 'offline';
+  role: 'readWrite' | 'read';
+  isRunning: boolean;
+  coordinates: [latitude: number, longitude: number] | null;
+  peers: {
+    region: string;
+    isConnected: boolean;
+    lag: { operations: number; ms: number };
+    roundTripMs: number | null;
+  }[];
+}
+
+export interface Fault {
+  id: string;
+  kind: string;
+  region?: string;
+  from?: string;
+  to?: string;
+  ms?: number;
+}
+
+export interface Account {
+  id: string;
+  /** The serving regions by failover priority. */
+  regions: string[];
+  multipleWriteRegions: boolean;
+  automaticFailover: boolean;
+  consistency: { level: string; stalenessOperations: number; stalenessSeconds: number };
+}
+
+export interface Topology {
+  revision: number;
+  account: Account;
+  regions: Region[];
+  /** Null if the server does not allow fault injection. */
+  faults: Fault[] | null;
+}
+
+export interface ContainerName {
+  database: string;
+  container: string;
+}
+
+export interface Container extends ContainerName {
+  rid: string;
+  api: Api;
+  partitionKey: string[];
+}
+
+export interface Overview {
+  databases: string[];
+  containers: Container[];
+}
+
+export interface Endpoint {
+  endpoint?: string;
+  apis?: {
+    mongo?: string;
+    gremlin?: string;
+    table?: string;
+    cassandra?: { contactPoint: string; localDataCenter: string; username: string };
+  };
+}
+
+export interface Endpoints extends Endpoint {
+  resourceId?: string;
+  regions?: (Endpoint & { name: string })[];
+}
+
+export interface Place {
+  name: string;
+  latitude: number;
+  longitude: number /** The policy that fences the region off. */;
+  deniedBy?: string;
+}

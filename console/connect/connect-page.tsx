@@ -1,0 +1,134 @@
+import { useState } from 'preact/hooks';
+import { manage } from '../api/http.ts';
+import { type Keys, listKeys, provider } from '../api/provider.ts';
+import { API_NAMES, type Endpoints, type Overview, type Topology } from '../api/types.ts';
+import { ask } from '../ui/dialog.tsx';
+import { Button, Card, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
+import { route, setParams, useLoad, useStore } from '../ui/state.ts';
+import { perform } from '../ui/tasks.tsx';
+import { snippetsFor } from './snippets.ts';
+import { Welcome } from './welcome.tsx';
+
+const KEY_KINDS = {
+  primary: 'Primary',
+  secondary: 'Secondary',
+  primaryReadonly: 'Primary read-only',
+  secondaryReadonly: 'Secondary read-only',
+};
+const MASK = '************';
+
+async function copy(text: string): Promise<void> {
+  if (navigator.clipboard) return navigator.clipboard.writeText(text);
+  // The clipboard API exists only over HTTPS and on localhost.
+  const area = Object.assign(document.createElement('textarea'), { value: text, className: 'unseen' });
+  document.body.appendChild(area).select();
+  const isCopied = document.execCommand('copy');
+  area.remove();
+  if (!isCopied) throw new Error('The browser denied access to the clipboard.');
+}
+
+function Copy({ what, text }: { what: string; text: string }) {
+  return (
+    <Button label={`Copy ${what}`} onClick={() => perform(`Copy ${what}`, () => copy(text))}>
+      Copy
+    </Button>
+  );
+}
+
+export function ConnectPage(props: { topology: Topology; overview: Overview }) {
+  const { region = '' } = useStore(route).params;
+  const [isRevealed, setRevealed] = useState(false);
+  const loading = useLoad(() => Promise.all([manage<Endpoints>('GET', 'apis'), listKeys()]), []);
+  return (
+    <>
+      <Welcome {...props} />
+      <Heading title="Connect" text="Unmodified clients work with these settings. Copies include the key.">
+        <Select
+          label="Endpoint"
+          value={region}
+          options={[['', 'Global'], ...props.topology.account.regions]}
+          onChange={(name) => setParams({ region: name })}
+        />
+        <Button onClick={() => setRevealed(!isRevealed)}>{isRevealed ? 'Hide keys' : 'Show keys'}</Button>
+      </Heading>
+      <Loaded from={loading}>
+        {([endpoints, keys]) => (
+          <>
+            <Snippets endpoints={endpoints} secret={keys.primaryMasterKey} isRevealed={isRevealed} />
+            <KeyList keys={keys} isRevealed={isRevealed} />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Snippets({
+  endpoints,
+  secret,
+  isRevealed,
+}: {
+  endpoints: Endpoints;
+  secret: string;
+  isRevealed: boolean;
+}) {
+  const { params } = useStore(route);
+  const snippets = snippetsFor(
+    endpoints.regions?.find(({ name }) => name === params.region) ?? endpoints,
+    secret,
+  );
+  const snippet = snippets.find(({ api }) => api === params.api) ?? snippets[0];
+  if (snippet === undefined) return <Empty title="This endpoint is not available now" />;
+  const masked = (text: string) =>
+    isRevealed ? text : text.replaceAll(secret, MASK).replaceAll(encodeURIComponent(secret), MASK);
+  return (
+    <>
+      <Tabs
+        label="API"
+        value={snippet.api}
+        options={snippets.map(({ api }) => [api, API_NAMES[api]])}
+        onChange={(api) => setParams({ api })}
+      />
+      <Card
+        title="Connection string"
+        actions={<Copy what="the connection string" text={snippet.connection} />}
+      >
+        <pre>{masked(snippet.connection)}</pre>
+      </Card>
+      <Card title="Node.js" actions={<Copy what="the snippet" text={snippet.code} />}>
+        <pre>{masked(snippet.code)}</pre>
+      </Card>
+    </>
+  );
+}
+
+function KeyList({ keys, isRevealed }: { keys: Keys; isRevealed: boolean }) {
+  return (
+    <Card title="Keys">
+      {Object.entries(KEY_KINDS).map(([keyKind, label]) => {
+        const key = keys[`${keyKind}MasterKey`];
+        const what = `the ${label.toLowerCase()} key`;
+        const regenerate = () =>
+          ask({
+            title: `Regenerate ${what}?`,
+            text: 'Clients that use the old key lose access.',
+            action: 'Regenerate',
+            isDestructive: true,
+            run: () => provider('POST', '/regenerateKey', { keyKind }),
+          });
+        return (
+          key && (
+            <div key={keyKind} class="row">
+              <span class="key-name">{label}</span>
+              <code class="grow">{isRevealed ? key : MASK}</code>
+              <Copy what={what} text={key} />
+              <Button label={`Regenerate ${what}`} onClick={regenerate}>
+                Regenerate
+              </Button>
+            </div>
+          )
+        );
+      })}
+    </Card>
+  );
+}

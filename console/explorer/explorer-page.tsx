@@ -1,0 +1,90 @@
+import type { Scope } from '../api/items.ts';
+import { chooseRegions } from '../api/sql.ts';
+import { API_NAMES, type Overview, type Topology } from '../api/types.ts';
+import { Welcome } from '../connect/welcome.tsx';
+import { QueryTab } from '../query/query-tab.tsx';
+import { Button, Empty, Heading, Select, Tabs } from '../ui/parts.tsx';
+import { route, setParams, useStore } from '../ui/state.ts';
+import { askToCreateContainer, askToDeleteDatabase } from './catalog-actions.ts';
+import { ContainerTree } from './container-tree.tsx';
+import { ItemsTab } from './items-tab.tsx';
+import { ScriptsTab } from './scripts-tab.tsx';
+import { SettingsTab, Throughput } from './settings-tab.tsx';
+
+const TABS = { items: 'Items', query: 'Query', scripts: 'Scripts', settings: 'Settings' };
+
+export function ExplorerPage({ topology, overview }: { topology: Topology; overview: Overview }) {
+  const { database = '', container, region } = useStore(route).params;
+  const regions = chooseRegions(topology, region);
+  const found = overview.containers.find((one) => one.database === database && one.container === container);
+  const content = () => {
+    if (found)
+      return (
+        <ContainerView key={found.rid} scope={{ ...found, ...regions }} regions={topology.account.regions} />
+      );
+    if (!container && overview.databases.includes(database))
+      return (
+        <>
+          <Heading title={database} text="Database">
+            <Button onClick={() => askToDeleteDatabase(regions.writer, database)}>Delete database</Button>
+          </Heading>
+          <Throughput region={regions.writer} path={['dbs', database]} />
+        </>
+      );
+    return (
+      <>
+        <Heading title="Data explorer" text="Browse, edit and query the containers of all five APIs." />
+        {overview.databases.length === 0 ? (
+          <Welcome topology={topology} overview={overview} />
+        ) : (
+          <div class="card">
+            <Empty
+              title={database ? `${container ?? database} was not found` : 'No container selected'}
+              text="Choose a container on the left, or create one."
+            />
+          </div>
+        )}
+      </>
+    );
+  };
+  return (
+    <div class="split">
+      <div class="card stack">
+        <Button onClick={() => askToCreateContainer(regions.writer, database)}>New container</Button>
+        <ContainerTree overview={overview} />
+      </div>
+      <div class="stack">{content()}</div>
+    </div>
+  );
+}
+
+function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) {
+  const { tab = 'items' } = useStore(route).params;
+  return (
+    <>
+      <Heading
+        title={`${scope.database} / ${scope.container}`}
+        text={`${API_NAMES[scope.api]} API · partition key ${scope.partitionKey.join(', ') || 'none'}`}
+      >
+        <Select
+          label="Region"
+          value={scope.reader}
+          options={regions}
+          onChange={(region) => setParams({ region })}
+        />
+      </Heading>
+      <Tabs
+        label="Container"
+        value={tab}
+        options={Object.entries(TABS)}
+        onChange={(name) => setParams({ tab: name })}
+      />
+      {tab === 'items' && <ItemsTab scope={scope} regions={regions} />}
+      <div class="stack" hidden={tab !== 'query'}>
+        <QueryTab scope={scope} />
+      </div>
+      {tab === 'scripts' && <ScriptsTab scope={scope} />}
+      {tab === 'settings' && <SettingsTab scope={scope} />}
+    </>
+  );
+}

@@ -1,0 +1,123 @@
+import { useState } from 'preact/hooks';
+import { explainStale, ifMatch, type Scope } from '../api/items.ts';
+import { type Item, parseItem, pretty } from '../api/json.ts';
+import { type Path, pathOf, readPage, sql } from '../api/sql.ts';
+import { ask } from '../ui/dialog.tsx';
+import { Editor } from '../ui/editor.tsx';
+import { formatNumber } from '../ui/format.ts';
+import { Button, Card, Loaded } from '../ui/parts.tsx';
+import { useLoad } from '../ui/state.ts';
+import { askToDeleteContainer } from './catalog-actions.ts';
+
+interface Offer extends Item {
+  id: string;
+  content: { offerThroughput: number; offerAutopilotSettings?: { maxThroughput: number } };
+}
+
+export function SettingsTab({ scope }: { scope: Scope }) {
+  const [reloads, setReloads] = useState(0);
+  const definition = useLoad(() => sql(scope.reader, 'GET', pathOf(scope)), [scope.reader, reloads]);
+  return (
+    <>
+      <Throughput region={scope.writer} path={pathOf(scope)} />
+      <Loaded from={definition}>
+        {({ body }) => <Policies scope={scope} definition={body} onReload={() => setReloads(reloads + 1)} />}
+      </Loaded>
+      <Card
+        title="Delete this container"
+        actions={
+          <Button kind="danger" onClick={() => askToDeleteContainer(scope)}>
+            Delete container
+          </Button>
+        }
+      >
+        <p class="muted">Its items, scripts and conflicts are deleted in every region.</p>
+      </Card>
+    </>
+  );
+}
+
+function Policies({ scope, definition, onReload }: { scope: Scope; definition: Item; onReload: () => void }) {
+  const [base] = useState(definition);
+  const { id, partitionKey, ...rest } = base;
+  const [text, setText] = useState(
+    pretty(Object.fromEntries(Object.entries(rest).filter(([name]) => !name.startsWith('_')))),
+  );
+  const save = () =>
+    ask({
+      title: 'Save the policies?',
+      action: 'Save',
+      text: 'A shorter time to live deletes older items. A changed indexing policy rebuilds the index.',
+      run: () =>
+        sql(scope.writer, 'PUT', pathOf(scope), { ...parseItem(text), id, partitionKey }, ifMatch(base)).then(
+          onReload,
+          explainStale,
+        ),
+    });
+  return (
+    <Card
+      title="Policies"
+      actions={
+        <>
+          <Button onClick={onReload}>Reload</Button>
+          <Button kind="primary" onClick={save}>
+            Save policies
+          </Button>
+        </>
+      }
+    >
+      <p class="muted">
+        Indexing, time to live (<code>defaultTtl</code>, in seconds) and more. Conflict resolution and unique
+        keys are fixed.
+      </p>
+      <Editor label="Policies" language="json" value={text} onChange={setText} onSubmit={save} />
+    </Card>
+  );
+}
+
+function askForThroughput(region: string, offer: Offer): void {
+  const { offerThroughput, offerAutopilotSettings: autoscale } = offer.content;
+  ask({
+    title: 'Change the throughput',
+    action: 'Apply',
+    initial: { units: String(autoscale?.maxThroughput ?? offerThroughput) },
+    fields: () => [{ name: 'units', label: autoscale ? 'Maximum RU/s' : 'RU/s', type: 'number' }],
+    run({ units }) {
+      const content = autoscale
+        ? { offerAutopilotSettings: { maxThroughput: Number(units) } }
+        : { offerThroughput: Number(units) };
+      return sql(region, 'PUT', ['offers', offer.id], { ...offer, content });
+    },
+  });
+}
+
+/** The provisioned throughput of a database or container. */
+export function Throughput({ region, path }: { region: string; path: Path }) {
+  const offers = useLoad(async () => {
+    const { body } = await sql(region, 'GET', path);
+    return readPage<Offer>(region, ['offers'], {
+      query: `SELECT * FROM o WHERE o.offerResourceId = ${JSON.stringify(body._rid)}`,
+    });
+  }, [region, path.join('/')]);
+  const offer = offers.data?.rows[0];
+  const maximum = offer?.content.offerAutopilotSettings?.maxThroughput;
+  return (
+    <Card
+      title="Throughput"
+      actions={offer && <Button onClick={() => askForThroughput(region, offer)}>Change throughput</Button>}
+    >
+      <Loaded from={offers}>
+        {() =>
+          offer ? (
+            <p class="figure">
+              {maximum && 'Autoscale up to '}
+              {formatNumber(maximum ?? offer.content.offerThroughput, 'RU/s')}
+            </p>
+          ) : (
+            <p class="muted">No throughput is provisioned at this level.</p>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}

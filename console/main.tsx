@@ -1,0 +1,138 @@
+/** The console's frame: navigation, theme and sign-in. */
+import { render } from 'preact';
+import { useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
+import { manage, signIn } from './api/http.ts';
+import type { Overview, Topology } from './api/types.ts';
+import { ConflictsPage } from './conflicts/conflicts-page.tsx';
+import { ConnectPage } from './connect/connect-page.tsx';
+import { startTour, Tour } from './connect/tour.tsx';
+import { ExplorerPage } from './explorer/explorer-page.tsx';
+import { MapPage } from './map/map-page.tsx';
+import { MetricsPage } from './metrics/metrics-page.tsx';
+import { Dialog } from './ui/dialog.tsx';
+import { Badge, Button, Empty, Heading, Loaded, Problem } from './ui/parts.tsx';
+import { href, refresh, route, useLoad, useStore } from './ui/state.ts';
+import { Tasks } from './ui/tasks.tsx';
+import { theme, toggleTheme } from './ui/theme.ts';
+
+const POLL_MS = 2000;
+const PAGES = [
+  { name: 'map', title: 'Map', View: MapPage },
+  { name: 'data', title: 'Data', View: ExplorerPage },
+  { name: 'conflicts', title: 'Conflicts', View: ConflictsPage },
+  { name: 'metrics', title: 'Metrics', View: MetricsPage },
+  { name: 'connect', title: 'Connect', View: ConnectPage },
+];
+
+let catalog: { revision: number; overview: Overview } | undefined;
+
+/** The containers are listed again only when the account has changed. */
+async function loadAccount(): Promise<{ topology: Topology; overview: Overview }> {
+  const topology = await manage<Topology>('GET', 'topology');
+  const { revision } = topology;
+  if (catalog?.revision !== revision) catalog = { revision, overview: await manage('GET', 'overview') };
+  return { topology, overview: catalog.overview };
+}
+
+function Console() {
+  const { page } = useStore(route);
+  const account = useLoad(loadAccount, [], POLL_MS);
+  const shown = PAGES.find(({ name }) => name === page);
+  const [crash, recover] = useErrorBoundary(reportError);
+  useLayoutEffect(() => {
+    document.title = `${shown?.title ?? 'Not found'} · Orrery`;
+    scrollTo(0, 0);
+    recover();
+  }, [page]);
+  return (
+    <>
+      <header class="top row">
+        <a class="brand row" href={href('map')}>
+          <img alt="" src={document.querySelector<HTMLLinkElement>('link[rel=icon]')?.href} />
+          Orrery
+        </a>
+        <nav class="tabs grow" aria-label="Pages">
+          {PAGES.map(({ name, title }) => (
+            <a key={name} href={href(name)} aria-current={name === page}>
+              {title}
+            </a>
+          ))}
+        </nav>
+        {account.error ? (
+          <Badge tone="bad">Disconnected</Badge>
+        ) : (
+          account.data && <Health topology={account.data.topology} />
+        )}
+        <Button kind="quiet" onClick={startTour}>
+          Tour
+        </Button>
+        <Button kind="quiet" onClick={toggleTheme}>
+          {useStore(theme) === 'dark' ? 'Light theme' : 'Dark theme'}
+        </Button>
+      </header>
+      <main class="stack">
+        {crash ? (
+          <Problem error={crash} />
+        ) : (
+          <Loaded from={account}>
+            {(data) => (
+              <>
+                <Tour topology={data.topology} />
+                {shown ? <shown.View {...data} /> : <Empty title="There is no such page" />}
+              </>
+            )}
+          </Loaded>
+        )}
+      </main>
+      <Dialog />
+      <Tasks />
+    </>
+  );
+}
+
+function Health({ topology: { account, regions } }: { topology: Topology }) {
+  const online = regions.filter(({ isRunning, status }) => isRunning && status === 'online').length;
+  return (
+    <Badge tone={online === regions.length ? 'good' : 'warn'}>
+      {account.id}: {online} of {regions.length} online
+    </Badge>
+  );
+}
+
+function App() {
+  const { isNeeded, key: refusedKey } = useStore(signIn);
+  const [key, setKey] = useState('');
+  if (!isNeeded) return <Console />;
+  const submit = (event: Event) => {
+    event.preventDefault();
+    signIn.set({ key: key.trim() });
+    refresh();
+  };
+  return (
+    <main>
+      <form class="card stack sign-in" onSubmit={submit}>
+        <Heading
+          title="Sign in to Orrery"
+          text="Enter the account's primary or secondary key. It stays in this tab's memory."
+        />
+        <label class="field">
+          Key
+          <input
+            type="password"
+            required
+            pattern="\s*[A-Za-z0-9+\/=]+\s*"
+            title="A Base64 key"
+            value={key}
+            onInput={(event) => setKey(event.currentTarget.value)}
+          />
+        </label>
+        {refusedKey && <Problem error={new Error('The server did not accept that key.')} />}
+        <button type="submit" class="primary">
+          Sign in
+        </button>
+      </form>
+    </main>
+  );
+}
+
+render(<App />, document.getElementById('console') ?? document.body);

@@ -1,0 +1,178 @@
+/** What the user can do to regions and links. The map and the tables share these buttons. */
+import { manage } from '../api/http.ts';
+import type { Place, Region, Topology } from '../api/types.ts';
+import { ask } from '../ui/dialog.tsx';
+import { Button, type Option } from '../ui/parts.tsx';
+import { perform } from '../ui/tasks.tsx';
+import type { Link } from './health.ts';
+
+export function placeLabel({ name, deniedBy }: Place): string {
+  return deniedBy ? `${name}: fenced off by the policy ${deniedBy}` : name;
+}
+
+export function askToAddRegion(places: Place[], chosen = places.find(({ deniedBy }) => !deniedBy)): void {
+  const options = places.map((place): Option => [place.name, placeLabel(place), Boolean(place.deniedBy)]);
+  ask({
+    title: 'Add a region',
+    text: 'The region copies all data, and serves clients once it has caught up.',
+    action: 'Add',
+    initial: { region: chosen?.name ?? '' },
+    fields: () => [{ name: 'region', label: 'Region', options: options.length > 0 ? options : undefined }],
+    run: (body) => manage('POST', 'regions/add', body),
+  });
+}
+
+export function RegionActions({
+  region,
+  topology: { account, faults },
+}: {
+  region: Region;
+  topology: Topology;
+}) {
+  const { name, status, isRunning } = region;
+  const priority = account.regions.indexOf(name);
+  const hasOthers = account.regions.some((other) => other !== name);
+  const button = (action: string, title: string, path: string, warning?: string) => {
+    const run = () => manage('POST', path, { region: name });
+    const click = () =>
+      warning
+        ? ask({ title: `${title}?`, text: warning, action, isDestructive: true, run })
+        : perform(title, run);
+    return (
+      <Button label={title} onClick={click}>
+        {action}
+      </Button>
+    );
+  };
+  return (
+    <div class="row compact">
+      {faults &&
+        (isRunning
+          ? button(
+              'Kill',
+              `Kill ${name}`,
+              'faults/kill',
+              'The region crashes. Acknowledged writes survive on its disk.',
+            )
+          : button('Start', `Start ${name}`, 'faults/start'))}
+      {status === 'offline' && button('Bring online', `Bring ${name} online`, 'regions/online')}
+      {status === 'online' &&
+        hasOthers &&
+        button(
+          'Take offline',
+          `Take ${name} offline`,
+          'regions/offline',
+          'This forces a failover. Unreplicated writes are unavailable until the region returns.',
+        )}
+      {hasOthers &&
+        button(
+          'Remove',
+          `Remove ${name}`,
+          'regions/remove',
+          'The region hands over its last writes, then its copy of the data is deleted.',
+        )}
+      {priority > 0 &&
+        !account.multipleWriteRegions &&
+        button(
+          'Fail over',
+          `Fail over to ${name}`,
+          'regions/failover',
+          `${name} becomes the write region. Writes pause briefly, and none is lost.`,
+        )}
+    </div>
+  );
+}
+
+/** A region's failover priority, with buttons that swap it with a neighbour's. */
+export function Priority({ name, topology: { account } }: { name: string; topology: Topology }) {
+  const priority = account.regions.indexOf(name);
+  if (priority < 0) return <>–</>;
+  // A single write region leaves the first place only by a failover.
+  const firstMovable = account.multipleWriteRegions ? 0 : 1;
+  const swap = (verb: string, arrow: string, place: number) => {
+    const other = account.regions[place] ?? '';
+    const title = `${verb} the priority of ${name}`;
+    const run = () =>
+      manage('PATCH', 'account', { regions: account.regions.with(place, name).with(priority, other) });
+    return (
+      <Button
+        kind="quiet"
+        label={title}
+        disabled={!other || Math.min(place, priority) < firstMovable}
+        onClick={() => perform(title, run)}
+      >
+        {arrow}
+      </Button>
+    );
+  };
+  return (
+    <div class="row compact">
+      {priority}
+      {swap('Raise', '↑', priority - 1)}
+      {swap('Lower', '↓', priority + 1)}
+    </div>
+  );
+}
+
+export function LinkActions({
+  link: { name, from, to, faults, health },
+  topology,
+}: {
+  link: Link;
+  topology: Topology;
+}) {
+  if (topology.faults === null) return <span class="muted">Fault injection is off</span>;
+  const cut = () =>
+    ask({
+      title: `Cut ${name}?`,
+      action: 'Cut',
+      isDestructive: true,
+      text: 'Other regions may still relay writes between the two. Isolate a region to stop that as well.',
+      initial: { region: '' },
+      fields: () => [
+        {
+          name: 'region',
+          label: 'Extent',
+          options: [
+            ['', 'This link only'],
+            [from, `Isolate ${from}`],
+            [to, `Isolate ${to}`],
+          ],
+        },
+      ],
+      run: ({ region }) =>
+        manage('POST', 'faults', region ? { kind: 'isolate', region } : { kind: 'cut', from, to }),
+    });
+  const delay = () =>
+    ask({
+      title: `Delay ${name}`,
+      action: 'Delay',
+      initial: { ms: '500' },
+      fields: () => [{ name: 'ms', label: 'Milliseconds in each direction', type: 'number' }],
+      async run({ ms }) {
+        for (const ends of [
+          { from, to },
+          { from: to, to: from },
+        ])
+          await manage('POST', 'faults', { kind: 'delay', ...ends, ms: Number(ms) });
+      },
+    });
+  const heal = () => Promise.all(faults.map(({ id }) => manage('DELETE', `faults/${id}`)));
+  return (
+    <div class="row compact">
+      <Button label={`Cut ${name}`} disabled={health.tone === 'bad'} onClick={cut}>
+        Cut
+      </Button>
+      <Button label={`Delay ${name}`} disabled={faults.length > 0} onClick={delay}>
+        Delay
+      </Button>
+      <Button
+        label={`Heal ${name}`}
+        disabled={faults.length === 0}
+        onClick={() => perform(`Heal ${name}`, heal)}
+      >
+        Heal
+      </Button>
+    </div>
+  );
+}

@@ -1,0 +1,72 @@
+/** The state of regions and links, as the map and its tables show it. */
+import type { Fault, Region, Topology } from '../api/types.ts';
+import { formatMs } from '../ui/format.ts';
+import type { Tone } from '../ui/parts.tsx';
+
+export interface Health {
+  tone: Tone;
+  text: string;
+}
+
+export interface Link {
+  name: string;
+  from: string;
+  to: string;
+  health: Health;
+  /** The larger lag of the two directions. Unknown while the link is down. */
+  lagMs?: number;
+  roundTripMs?: number;
+  faults: Fault[];
+}
+
+const LAGGING_MS = 1000;
+const PHASES = { joining: 'Joining', leaving: 'Leaving', offline: 'Offline' };
+
+export function regionHealth({ status, isRunning, peers }: Region): Health {
+  if (status !== 'online') return { tone: status === 'offline' ? 'bad' : 'warn', text: PHASES[status] };
+  if (!isRunning) return { tone: 'bad', text: 'Down' };
+  const isIsolated = peers.length > 0 && !peers.some(({ isConnected }) => isConnected);
+  return isIsolated ? { tone: 'warn', text: 'Isolated' } : { tone: 'good', text: 'Healthy' };
+}
+
+export function roleOf({ role }: Region): string {
+  return role === 'readWrite' ? 'Read and write' : 'Read only';
+}
+
+function linkHealth(faults: Fault[], lagMs: number | undefined): Health {
+  if (faults.some(({ kind }) => kind === 'cut' || kind === 'isolate')) return { tone: 'bad', text: 'Cut' };
+  if (lagMs === undefined) return { tone: 'plain', text: 'Not connected' };
+  const delay = faults.find(({ kind }) => kind === 'delay');
+  if (delay) return { tone: 'warn', text: `Delayed ${formatMs(delay.ms)}` };
+  if (faults.length > 0) return { tone: 'warn', text: 'Degraded' };
+  return lagMs > LAGGING_MS ? { tone: 'warn', text: 'Lagging' } : { tone: 'good', text: 'Connected' };
+}
+
+function linkBetween(one: Region, other: Region, all: Fault[]): Link {
+  const isEnd = (name?: string) => name === one.name || name === other.name;
+  const faults = all.filter(({ kind, region, from, to }) =>
+    kind === 'isolate' ? isEnd(region) : isEnd(from) && isEnd(to),
+  );
+  const peers = [...one.peers, ...other.peers].filter(
+    ({ region, isConnected }) => isConnected && isEnd(region),
+  );
+  const lagMs = peers.length === 0 ? undefined : Math.max(...peers.map(({ lag }) => lag.ms));
+  const roundTripMs = peers[0]?.roundTripMs ?? peers[1]?.roundTripMs ?? undefined;
+  return {
+    name: `${one.name} – ${other.name}`,
+    from: one.name,
+    to: other.name,
+    health: linkHealth(faults, lagMs),
+    lagMs,
+    roundTripMs,
+    faults,
+  };
+}
+
+/** One link for each pair of regions. */
+export function linksOf({ regions, faults }: Topology): Link[] {
+  const sorted = regions.toSorted((a, b) => a.name.localeCompare(b.name));
+  return sorted.flatMap((one, index) =>
+    sorted.slice(index + 1).map((other) => linkBetween(one, other, faults ?? [])),
+  );
+}

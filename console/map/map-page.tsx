@@ -1,0 +1,145 @@
+import { manage } from '../api/http.ts';
+import { provider } from '../api/provider.ts';
+import type { Overview, Place, Topology } from '../api/types.ts';
+import { Welcome } from '../connect/welcome.tsx';
+import { formatMs } from '../ui/format.ts';
+import { Badge, Button, Card, Heading, Select, Table } from '../ui/parts.tsx';
+import { route, setParams, useLoad, useStore } from '../ui/state.ts';
+import { perform } from '../ui/tasks.tsx';
+import { AccountSettings } from './account-settings.tsx';
+import { askToAddRegion, LinkActions, Priority, placeLabel, RegionActions } from './actions.tsx';
+import { ClusterNodes } from './cluster-nodes.tsx';
+import { type Health, type Link, linksOf, regionHealth, roleOf } from './health.ts';
+import { WorldMap } from './world-map.tsx';
+
+/** Beyond this many regions, the page shows one region's links and those with faults. */
+const FULL_MESH_MAX = 5;
+
+const badge = ({ tone, text }: Health) => <Badge tone={tone}>{text}</Badge>;
+
+export function MapPage({ topology, overview }: { topology: Topology; overview: Overview }) {
+  const { select = '' } = useStore(route).params;
+  const { regions, faults, account } = topology;
+  const names = regions.map(({ name }) => name);
+  const known = useLoad(() => provider<{ value: Place[] }>('GET', '/availableLocations'), []);
+  const places = known.data?.value.filter(({ name }) => !names.includes(name)) ?? [];
+  const focus = names.includes(select) ? select : (names[0] ?? '');
+  const showsAll = regions.length <= FULL_MESH_MAX;
+  const links = linksOf(topology).filter(
+    (link) =>
+      showsAll || link.faults.length > 0 || link.name === select || [link.from, link.to].includes(focus),
+  );
+  return (
+    <>
+      <Welcome topology={topology} overview={overview} />
+      <Heading
+        title="Global distribution"
+        text="Every region holds all data. Select a region or a link to change it, or to break it."
+      >
+        {Boolean(faults?.length) && (
+          <Button onClick={() => perform('Heal all faults', () => manage('DELETE', 'faults'))}>
+            Heal all faults
+          </Button>
+        )}
+        <Button kind="primary" onClick={() => askToAddRegion(places)}>
+          Add region
+        </Button>
+      </Heading>
+      <section class="card map" aria-label="World map">
+        <div class="row selection">
+          <Selection topology={topology} links={links} places={places} selected={select} />
+        </div>
+        <WorldMap regions={regions} links={links} places={places} selected={select} />
+      </section>
+      <AccountSettings account={account} />
+      <Card title="Regions">
+        <Table
+          head={['Region', 'Health', 'Role', 'Failover priority', 'Actions']}
+          rows={regions.map((region) => [
+            <strong>{region.name}</strong>,
+            badge(regionHealth(region)),
+            roleOf(region),
+            <Priority name={region.name} topology={topology} />,
+            <RegionActions region={region} topology={topology} />,
+          ])}
+        />
+      </Card>
+      {links.length > 0 && (
+        <Card
+          title="Links"
+          actions={
+            !showsAll && (
+              <Select
+                label="Of region"
+                value={focus}
+                options={names}
+                onChange={(name) => setParams({ select: name })}
+              />
+            )
+          }
+        >
+          <Table
+            head={['Link', 'State', 'Replication lag', 'Round trip', 'Actions']}
+            rows={links.map((link) => [
+              link.name,
+              badge(link.health),
+              formatMs(link.lagMs),
+              formatMs(link.roundTripMs),
+              <LinkActions link={link} topology={topology} />,
+            ])}
+          />
+        </Card>
+      )}
+      <ClusterNodes />
+    </>
+  );
+}
+
+interface SelectionProps {
+  topology: Topology;
+  links: Link[];
+  places: Place[];
+  selected: string;
+}
+
+/** The actions of what is selected on the map, or else the legend. */
+function Selection({ topology, links, places, selected }: SelectionProps) {
+  const isSelected = ({ name }: { name: string }) => name === selected;
+  const region = topology.regions.find(isSelected);
+  const link = links.find(isSelected);
+  const place = places.find(isSelected);
+  if (region)
+    return (
+      <>
+        <h2>{selected}</h2>
+        {badge(regionHealth(region))}
+        <RegionActions region={region} topology={topology} />
+      </>
+    );
+  if (link)
+    return (
+      <>
+        <h2>{selected}</h2>
+        {badge(link.health)}
+        <LinkActions link={link} topology={topology} />
+      </>
+    );
+  if (place)
+    return (
+      <>
+        <h2>{placeLabel(place)}</h2>
+        <Button disabled={Boolean(place.deniedBy)} onClick={() => askToAddRegion(places, place)}>
+          Add this region
+        </Button>
+      </>
+    );
+  return (
+    <small class="row muted legend">
+      <i class="marker good readWrite">W</i>Reads and writes<i class="marker good">R</i>Reads only
+      <i class="place" />
+      Available
+      <i class="place fenced" />
+      Fenced off
+    </small>
+  );
+}

@@ -1,0 +1,88 @@
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import Plot from 'uplot';
+import { formatMs, formatNumber } from '../ui/format.ts';
+import { Empty } from '../ui/parts.tsx';
+import { useStore } from '../ui/state.ts';
+import { theme } from '../ui/theme.ts';
+
+export interface Line {
+  label: string;
+  values: (number | null)[] /** Drawn dashed. */;
+  isPromise?: boolean;
+}
+
+interface Props {
+  /** Unix times, or with `isDelay` durations on a logarithmic axis, in milliseconds. */ xs: number[];
+  lines: Line[];
+  unit: string;
+  isDelay?: boolean;
+}
+
+const HEIGHT = 180;
+const COLOURS = ['info', 'good', 'warn', 'muted'];
+
+function rangeOf(unit: string, low: number, high: number): [number, number] {
+  if (unit !== '%') return [0, high * 1.15 || 1];
+  const span = Math.max(100 - low, 0.01);
+  return [Math.max(0, 100 - span * 1.3), 100 + span * 0.08];
+}
+
+function optionsOf(host: HTMLElement, { lines, unit, isDelay }: Props): Plot.Options {
+  const colour = (name = 'info') => getComputedStyle(host).getPropertyValue(`--${name}`);
+  const axis = {
+    stroke: colour('muted'),
+    grid: { stroke: colour('line'), width: 1 },
+    ticks: { show: false },
+  };
+  const formatX = (ms: number) => (isDelay ? formatMs(ms) : new Date(ms).toLocaleTimeString('en-GB'));
+  const formatY = (value: number) => formatNumber(value, unit, 3);
+  return {
+    width: host.clientWidth,
+    height: HEIGHT,
+    ms: 1,
+    cursor: { drag: { x: false }, y: false },
+    scales: {
+      x: isDelay ? { time: false, distr: 3 } : {},
+      y: { range: (_plot, low, high) => rangeOf(unit, low, high) },
+    },
+    axes: [
+      {
+        ...axis,
+        size: 28,
+        space: 90,
+        grid: { show: false },
+        values: (_plot, ticks) => ticks.map((tick) => tick && formatX(tick)),
+      },
+      { ...axis, size: 74, values: (_plot, ticks) => ticks.map(formatY) },
+    ],
+    series: [
+      { label: isDelay ? 'After' : 'Time', value: (_plot, ms) => (ms === null ? '' : formatX(ms)) },
+      ...lines.map(
+        ({ label, isPromise }, index): Plot.Series => ({
+          label,
+          value: (_plot, value) => (value === null ? '' : formatY(value)),
+          ...(isPromise
+            ? { stroke: colour('bad'), dash: [6, 5], points: { show: false } }
+            : { stroke: colour(COLOURS[index % COLOURS.length]), width: 2, points: { show: true, size: 4 } }),
+        }),
+      ),
+    ],
+  };
+}
+
+export function Chart(props: Props) {
+  const ref = useRef<HTMLDivElement>(null);
+  const { xs, lines } = props;
+  useLayoutEffect(() => {
+    const host = ref.current;
+    if (host === null) return undefined;
+    const plot = new Plot(optionsOf(host, props), [xs, ...lines.map(({ values }) => values)], host);
+    const observer = new ResizeObserver(() => plot.setSize({ width: host.clientWidth, height: HEIGHT }));
+    observer.observe(document.body);
+    return () => {
+      observer.disconnect();
+      plot.destroy();
+    };
+  }, [JSON.stringify(props), useStore(theme)]);
+  return xs.length === 0 ? <Empty title="No measurements yet" /> : <div ref={ref} class="chart" />;
+}

@@ -1,0 +1,67 @@
+import { formatCount, formatMs } from '../ui/format.ts';
+
+interface PlanNode {
+  operator: string;
+  path?: string;
+  values?: string;
+  read?: { entries: number };
+  terms?: PlanNode[];
+  further?: number;
+}
+
+/** The header `x-orrery-explain`; see docs/indexing.md. */
+interface Explanation {
+  totalMs: number;
+  retrievedCount: number;
+  operators?: { operator: string; rows: number; ms: number }[];
+  plan?: PlanNode;
+  missingIndexes?: string[];
+}
+
+/** The operators from the page down to the indexes. */
+export function Plan({ explanation }: { explanation: Explanation }) {
+  const { totalMs, retrievedCount, operators = [], plan, missingIndexes = [] } = explanation;
+  const tree = operators.reduceRight(
+    (below, { operator, rows, ms }) => (
+      <li>
+        <strong>{operator}</strong>{' '}
+        <span class="muted">
+          {formatCount(rows, 'row')} · {formatMs(ms)}
+        </span>
+        {below && <ul>{below}</ul>}
+      </li>
+    ),
+    plan && <Access node={plan} />,
+  );
+  return (
+    <>
+      <p class="muted">
+        Read {formatCount(retrievedCount, 'item')} in {formatMs(totalMs)}.
+      </p>
+      <ul class="plan">{tree}</ul>
+      {missingIndexes.length > 0 && (
+        <p class="notice warn">An index would help on {missingIndexes.join(', ')}.</p>
+      )}
+    </>
+  );
+}
+
+function Access({ node: { operator, path, values, read, terms, further } }: { node: PlanNode }) {
+  return (
+    <li>
+      <strong>{operator}</strong>{' '}
+      <code>
+        {path} {values}
+      </code>{' '}
+      {read && <span class="muted">entries read: {read.entries}</span>}
+      {terms && (
+        <ul>
+          {terms.map((term, index) => (
+            <Access key={index} node={term} />
+          ))}
+          {further && <li>and {further} more</li>}
+        </ul>
+      )}
+    </li>
+  );
+}

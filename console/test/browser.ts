@@ -1,0 +1,62 @@
+/** Chromium, and what every console test checks. */
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import axe from 'axe-core';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import { expect } from 'vitest';
+
+const OFFLINE_ARGUMENTS = [
+  '--disable-background-networking',
+  '--disable-component-update',
+  '--disable-sync',
+  '--disable-quic',
+  '--disable-gpu',
+  '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+];
+
+export function launchBrowser(): Promise<Browser> {
+  const executablePath = (process.env.PATH ?? '')
+    .split(delimiter)
+    .flatMap((folder) => ['chromium', 'chromium-browser'].map((name) => join(folder, name)))
+    .find(existsSync);
+  if (!executablePath) throw new Error('chromium is not on PATH; install it with: apt-get install chromium');
+  return chromium.launch({ executablePath, args: OFFLINE_ARGUMENTS });
+}
+
+/** A page at the smallest supported width. `problems` gets its errors and policy violations. */
+export async function openPage(browser: Browser, problems: string[]): Promise<Page> {
+  const page = await browser.newPage({
+    viewport: { width: 1024, height: 720 },
+    reducedMotion: 'reduce',
+    permissions: ['clipboard-read', 'clipboard-write'],
+  });
+  page.setDefaultTimeout(Number(process.env.ORRERY_BROWSER_TIMEOUT_MS ?? 60_000));
+  page.on('pageerror', (error) => problems.push(String(error.stack)));
+  page.on('console', (message) => {
+    const isErrorStatus = message.text().includes('the server responded with a status');
+    if (message.type() === 'error' && !isErrorStatus) problems.push(message.text());
+  });
+  return page;
+}
+
+/** Saves a screenshot if ORRERY_SCREENSHOTS names a folder. */
+export async function screenshot(page: Page, name: string): Promise<void> {
+  const folder = process.env.ORRERY_SCREENSHOTS;
+  if (folder) await page.screenshot({ path: join(folder, `${name}.png`), fullPage: true });
+}
+
+/** Checks the screen for accessibility, horizontal overflow and injected markup. */
+export async function inspect(page: Page, name: string): Promise<void> {
+  await screenshot(page, name);
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source);
+  const findings = await page.evaluate(async () => {
+    const { violations } = await window.axe.run({ resultTypes: ['violations'], preload: false });
+    const found = violations
+      .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+      .map(({ id, nodes }) => `${id}: ${nodes[0].html}`);
+    if (document.documentElement.scrollWidth > innerWidth) found.push('the page overflows');
+    if (document.querySelector('img[onerror]')) found.push('text became markup');
+    return found;
+  });
+  expect.soft(findings, name).toEqual([]);
+}
