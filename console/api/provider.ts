@@ -7,7 +7,8 @@ const WELL_KNOWN_KEY =
   'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
 const POLL_MS = 400;
 
-async function resourceId(): Promise<string | undefined> {
+/** Undefined if the deployment has no resource-provider API. */
+export async function resourceId(): Promise<string | undefined> {
   return (await manage<Endpoints>('GET', 'apis')).resourceId;
 }
 

@@ -1,7 +1,7 @@
 /** Creates and deletes databases and containers, each through its own API. */
 import { tolerate } from '../api/http.ts';
 import type { Scope } from '../api/items.ts';
-import { provider } from '../api/provider.ts';
+import { provider, resourceId } from '../api/provider.ts';
 import { type HeaderMap, pathOf, runStatement, sql } from '../api/sql.ts';
 import { API_NAMES, type Api } from '../api/types.ts';
 import { ask, askToDelete, type Field } from '../ui/dialog.tsx';
@@ -21,7 +21,15 @@ const DEFAULTS = {
 };
 type Form = typeof DEFAULTS;
 
-const TABLE_DATABASE = 'TablesDB';
+export const TABLE_DATABASE = 'TablesDB';
+/** See docs/table.md. */
+const TABLE_DEFINITION = {
+  partitionKey: { paths: ['/$pk'], kind: 'Hash', version: 2 },
+  indexingPolicy: {
+    includedPaths: [{ path: '/*' }],
+    compositeIndexes: [[{ path: '/"$pk"' }, { path: '/id' }]],
+  },
+};
 const CONFLICT_MODES = {
   discard: 'Last writer wins, losers are discarded',
   keep: 'Last writer wins, losers are kept for a time',
@@ -71,11 +79,17 @@ const CREATORS: Record<Api, (region: string, form: Form) => Promise<unknown>> = 
     await run(`CREATE KEYSPACE IF NOT EXISTS ${cqlName(database)} WITH replication = ${replication}`);
     await run(`CREATE TABLE ${cqlName(database)}.${cqlName(container)} (${columns})`);
   },
-  async gremlin(_region, form) {
+  async gremlin(region, form) {
+    // Any SQL container can serve as a graph.
+    if ((await resourceId()) === undefined) return CREATORS.sql(region, form);
     const database = await provideIfMissing('/gremlinDatabases', form.database);
-    await provideIfMissing(`${database}/graphs`, form.container, { partitionKey: partitionKeyOf(form) });
+    return provideIfMissing(`${database}/graphs`, form.container, { partitionKey: partitionKeyOf(form) });
   },
-  table: (_region, { container }) => provideIfMissing('/tables', container),
+  async table(region, { container }) {
+    if ((await resourceId()) !== undefined) return provideIfMissing('/tables', container);
+    await sql(region, 'POST', ['dbs'], { id: TABLE_DATABASE }).catch(tolerate(409));
+    return sql(region, 'POST', ['dbs', TABLE_DATABASE, 'colls'], { id: container, ...TABLE_DEFINITION });
+  },
 };
 
 /** Also creates the database, if it is missing. */

@@ -3,7 +3,7 @@ import type { ApiError } from '../api/http.ts';
 import type { Scope } from '../api/items.ts';
 import { type Page, pathOf, readPage, runStatement } from '../api/sql.ts';
 import type { Api } from '../api/types.ts';
-import { cqlName } from '../explorer/catalog-actions.ts';
+import { cqlName, TABLE_DATABASE } from '../explorer/catalog-actions.ts';
 import { Editor } from '../ui/editor.tsx';
 import { Button, Empty, type Option, Problem, Progress, Select } from '../ui/parts.tsx';
 import { route, setParams } from '../ui/state.ts';
@@ -63,7 +63,10 @@ function describePosition(text: string, position: number): string {
 
 export function QueryTab({ scope }: { scope: Scope }) {
   const { params } = route.value;
-  const languages: Api[] = scope.api === 'sql' ? ['sql', 'gremlin'] : [scope.api, 'sql'];
+  const languages: Api[] =
+    scope.api === 'sql'
+      ? ['sql', scope.database === TABLE_DATABASE ? 'table' : 'gremlin']
+      : [scope.api, 'sql'];
   const first = languages.find((name) => name === params.language) ?? scope.api;
   const [{ language, text }, setDraft] = useState({
     language: first,

@@ -17,6 +17,7 @@ import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import type { Member, Members } from './members.ts';
 import type { NodeHandlers, Peers } from './peers.ts';
+import { consoleOptions } from './setup/console-backend.ts';
 
 /** Long enough for commits across continents, short enough for an election within the write lease. */
 export const COORDINATOR_LEASE_MS = 3_000;
@@ -118,7 +119,13 @@ export class Coordinator {
       keys: this.#options.keys,
       serve: (request) => serveBackup({ runtime, deployment, accountLog: log }, request),
     };
-    const manage = createManagementApi({ runtime, deployment, allowFaults: false, backup });
+    const manage = createManagementApi({
+      runtime,
+      deployment,
+      allowFaults: false,
+      ...consoleOptions(this.#options, directory),
+      backup,
+    });
     const listener = await network.listen(`${address}/${DIRECTORY_SERVICE}`, (channel) => {
       serveDirectory(directory, channel, (before) => this.#spread(before, directory.state));
     });
