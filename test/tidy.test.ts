@@ -11,7 +11,8 @@ import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
 
 /** Top to bottom: imports point downward only. */
 const ORDER = [
-  ...['cli', 'server', 'config', 'api', 'engine', 'account', 'replication', 'partition', 'merge', 'sql'],
+  ...['cli', 'server', 'config', 'api', 'monitor'],
+  ...['engine', 'account', 'replication', 'partition', 'merge', 'sql'],
   ...['scan', 'index', 'script', 'resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
 ];
 
@@ -22,7 +23,19 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   cli: ['server', 'config'],
   server: ORDER.slice(ORDER.indexOf('server') + 1),
   config: ['account'],
-  api: ['engine', 'account', 'replication', 'sql', 'scan', 'index', 'resource', 'causality', 'runtime'],
+  api: [
+    'monitor',
+    'engine',
+    'account',
+    'replication',
+    'sql',
+    'scan',
+    'index',
+    'resource',
+    'causality',
+    'runtime',
+  ],
+  monitor: ['engine', 'account', 'runtime'],
   engine: [
     'account',
     'partition',

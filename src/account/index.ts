@@ -6,7 +6,7 @@ export { accessOf } from './commands/access.ts';
 export { applyCommand } from './commands/apply-command.ts';
 export type { Command, CommandResult, RangePosition } from './commands/command.ts';
 export { mustTakeOver } from './commands/fencing.ts';
-export { dueReport } from './commands/merges.ts';
+export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
 export {
   isStronger,
   STALENESS_MAX,
@@ -24,6 +24,7 @@ export { DirectoryReplica, logAccount, loggedAccount } from './directory/directo
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
+export { PROBE_CONTAINER_RID, PROBE_DATABASE_RID, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
   changeOf,
   formerRangesOf,
@@ -34,6 +35,7 @@ export {
   rangeIdOf,
   rangesOf,
 } from './ranges.ts';
+export { isRateLimited } from './rate-limit.ts';
 export type {
   AccessRecord,
   AccountState,

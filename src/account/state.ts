@@ -211,6 +211,10 @@ export interface AccountState {
   readonly fencing: Fencing;
   /** Whether a lost write region is replaced without operator action. */
   readonly automaticFailover: boolean;
+  /** Whether provisioned throughput is enforced; undefined leaves that to `--rate-limit`. */
+  readonly rateLimit?: boolean;
+  /** Whether a range may spend throughput that it left unused. */
+  readonly burstCapacity?: boolean;
   /** Origins no longer in use. Their writes remain in the logs of other regions. */
   readonly retiredOrigins: readonly Origin[];
   /** The next unused database, partition, offer, origin and script numbers. */

@@ -2,6 +2,10 @@
 export interface Settings {
   /** Refuse what Orrery can do and the hosted service refuses. */
   readonly strict: boolean;
+  /** Enforce provisioned throughput, unless the account has a setting of its own. */
+  readonly rateLimit?: boolean | undefined;
+  /** The interval of the consistency prober; absent or 0 turns it off. */
+  readonly probeSeconds?: number | undefined;
   /** The least growth of a region's log between two rounds of checkpoints, if not the default. */
   readonly checkpointBytes?: number | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */

@@ -150,6 +150,19 @@ export const OPTIONS = {
     default: undefined,
     help: 'Open the fault interface; on with the embedded directory, off otherwise.',
   },
+  rateLimit: {
+    type: 'switch',
+    default: undefined,
+    help: 'Answer 429 beyond provisioned throughput; off, except in a cluster.',
+  },
+  probeSeconds: {
+    type: 'integer',
+    placeholder: 'N',
+    default: 10,
+    min: 0,
+    max: 3600,
+    help: 'Interval of the consistency prober; 0 turns it off.',
+  },
   strict: {
     type: 'switch',
     default: false,

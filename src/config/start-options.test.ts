@@ -24,7 +24,7 @@ describe('what is given', () => {
       singleEndpoint: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
-      settings: { strict: false, cors: [] },
+      settings: { strict: false, probeSeconds: 10, cors: [] },
       logLevel: 'info',
       topology: { kind: 'auto' },
       automaticFailover: false,

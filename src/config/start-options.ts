@@ -96,6 +96,8 @@ export function readOptions(
   const topology = readTopology(values.topology, regions, problems);
   const settings: Settings = {
     strict: values.strict,
+    rateLimit: values.rateLimit,
+    probeSeconds: values.probeSeconds,
     checkpointBytes: values.checkpointBytes,
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };

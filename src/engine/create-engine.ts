@@ -1,4 +1,4 @@
-import type { ContainerRecord, Directory } from '../account/index.ts';
+import type { ContainerRecord, Directory, ListedRange } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Partition, PartitionHost } from '../partition/index.ts';
@@ -19,6 +19,7 @@ import { ConflictRetention } from './conflicts/conflict-retention.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import { LevelItems } from './consistency/level-items.ts';
+import { Prober } from './consistency/prober.ts';
 import type { Engine, Items } from './engine.ts';
 import { Feeds } from './feeds/feeds.ts';
 import { runBatch } from './items/item-batch.ts';
@@ -29,10 +30,12 @@ import { modify, transact } from './models/model-writes.ts';
 import { Deadlines } from './requests/deadlines.ts';
 import { MergedRanges } from './requests/merged-ranges.ts';
 import { Meter } from './requests/meter.ts';
-import { TimedItems, timedConflicts } from './requests/timed-items.ts';
+import { TimedItems, type TimedItemsOptions, timedConflicts } from './requests/timed-items.ts';
 import { TokenSeal } from './requests/token-seal.ts';
 import { ScriptOperations } from './scripts/script-operations.ts';
 import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
+import { Governor } from './throughput/governor.ts';
+import type { RegionUsage } from './throughput/usage.ts';
 
 export interface EngineOptions {
   /** Absent: every setting is off. */
@@ -73,6 +76,9 @@ export interface EngineParts {
   readonly localItems: Items;
   /** What operations of clients came to; those that other regions forwarded are counted there. */
   readonly meter: Meter;
+  usage(): RegionUsage;
+  /** Runs a round of the consistency prober if one is due. */
+  probe(): Promise<void>;
   /** Looks for conflicts to decide, as it does by itself when something is written. */
   decideConflicts(): void;
   /** Whether conflicts are being decided here, or are about to be. */
@@ -101,13 +107,11 @@ export function createEngine(given: EngineOptions): EngineParts {
   const now = ({ rid }: ContainerRecord) => directory.state.containers[rid];
   const partitions = new RegionPartitions(host, options.origin, now);
   const containers = new Containers(directory, partitions, options.settings?.strict);
-  const meter = new Meter();
   const deadlines = new Deadlines(options.runtime, options.operationTimeoutMs);
   const scripts = createScriptOperations(options, containers, options.forwarder);
   const news = new RangeBarrier({ ...options, timeoutMs: options.sessionTimeoutMs });
   const items = createItems({ ...options, news }, containers, scripts, options.forwarder);
-  const ranges = new MergedRanges(options);
-  const timed = new TimedItems(items, { ...options, deadlines, meter, news, ranges });
+  const { timed, meter, governor, prober } = measure(items, { ...options, deadlines, news });
   const hub = new ConflictHub({ ...options, containers, openSource: openSourceOf(host) });
   const retention = new ConflictRetention(options);
   const engine: Engine = {
@@ -136,6 +140,8 @@ export function createEngine(given: EngineOptions): EngineParts {
       undefined,
     ),
     meter,
+    usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
+    probe: () => prober.tick(),
     decideConflicts: () => hub.lookAgain(),
     isDeciding: () => !hub.isIdle,
     stop() {
@@ -153,10 +159,33 @@ export function createEngine(given: EngineOptions): EngineParts {
     prepareSplits: (record) => partitions.prepareSplits(record, containers.policiesNow(record).indexer),
     async drop(record) {
       hub.forget(record);
+      governor.forget(record);
       containers.forget(record);
       await partitions.dropAll(record);
     },
   };
+}
+
+/** Adds deadlines, counting and rate limiting for clients. The prober's operations get only deadlines. */
+function measure(items: Items, options: SealedOptions & Pick<TimedItemsOptions, 'deadlines' | 'news'>) {
+  const shared = { ...options, ranges: new MergedRanges(options) };
+  const meter = new Meter();
+  const sizeOf = ({ partitions }: ListedRange) => {
+    const size = { bytes: 0, items: 0 };
+    for (const { number } of partitions) {
+      const applied = options.host.get(number)?.applied;
+      size.bytes += applied?.itemBytes ?? 0;
+      size.items += applied?.itemCount ?? 0;
+    }
+    return size;
+  };
+  const governor = new Governor({ ...options, sizeOf });
+  const prober = new Prober({
+    ...options,
+    items: new TimedItems(items, { ...shared, meter: new Meter() }),
+    intervalMs: (options.settings?.probeSeconds ?? 0) * 1000,
+  });
+  return { timed: new TimedItems(items, { ...shared, meter, governor }), meter, governor, prober };
 }
 
 function createScriptOperations(

@@ -26,6 +26,8 @@ export interface RequestContext {
   readonly sessionToken?: string;
   /** Must not be stronger than the account's level. */
   readonly consistency?: ConsistencyLevel;
+  /** Low-priority requests are rate limited first. */
+  readonly priority?: 'Low';
   /** Forwards a `scan` or `readMany` to the named region. Other operations are not affected. */
   readonly servedBy?: string | undefined;
   /** When it differs from the container's rid the request is refused (400/1024). */

@@ -58,4 +58,5 @@ export type {
   ScanRequest,
   ScanResult,
 } from './model-operations.ts';
-export type { OperationCounts } from './requests/meter.ts';
+export { isReadOperation, type OperationCounts } from './requests/meter.ts';
+export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';

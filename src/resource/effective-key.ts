@@ -153,7 +153,7 @@ export function initialRanges(
   definition: PartitionKeyDefinition,
   throughput: Throughput | undefined,
 ): EpkRange[] {
-  const count = initialCount(throughput);
+  const count = initialRangeCount(throughput);
   const bounds = [
     '',
     ...Array.from({ length: count - 1 }, (_, index) => bound(definition, index + 1, count)),
@@ -165,7 +165,8 @@ export function initialRanges(
   }));
 }
 
-function initialCount(throughput: Throughput | undefined): number {
+/** The number of ranges that a new container gets. */
+export function initialRangeCount(throughput: Throughput | undefined): number {
   if (throughput === undefined) return 1;
   if (throughput.kind === 'autoscale')
     return Math.max(1, Math.ceil(throughput.maxThroughput / RATE_PER_RANGE_MAX));

@@ -36,6 +36,7 @@ export {
 export { historyMinutes } from './container-policies.ts';
 export {
   effectivePartitionKey,
+  initialRangeCount,
   initialRanges,
   middleOf,
   partitionKeyRange,

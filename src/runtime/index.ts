@@ -6,6 +6,7 @@ export type { Disk, DiskFile, Readers } from './disk/disk.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
 export { createHardLink, createNodeDisk } from './disk/node-disk.ts';
+export { readWholeFile, replaceFile } from './disk/whole-files.ts';
 export type {
   HttpHandler,
   HttpListener,
@@ -17,6 +18,7 @@ export type {
 export { HttpProxy, unproxied } from './http/http-proxy.ts';
 export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
+export { type PostWebhook, postWebhook } from './http/webhook.ts';
 export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
 export { listenConnections } from './net/connection-listener.ts';

@@ -8,6 +8,7 @@ import { awaitConvergence, createManagementApi, type Deployment } from '../api/m
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import type { Log } from '../log/index.ts';
+import { type Monitor, openMonitor } from '../monitor/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -127,6 +128,7 @@ class Server {
       await seed(this.#url(globalPort));
       await awaitConvergence({ runtime, deployment });
     }
+    const monitor = await this.#openMonitor(deployment);
     const backup: BackupEndpoint = {
       keys: () => [this.#options.key],
       serve: (request) => serveBackup({ runtime, deployment, accountLog }, request),
@@ -135,7 +137,16 @@ class Server {
     const management = await this.#listen(
       port === 0 ? 0 : port + MANAGEMENT_OFFSET,
       tls,
-      createManagementApi({ runtime, deployment, allowFaults, globalPort, endpoints, backup, webConsole }),
+      createManagementApi({
+        runtime,
+        deployment,
+        allowFaults,
+        globalPort,
+        endpoints,
+        backup,
+        webConsole,
+        monitor,
+      }),
     );
     this.#managementPort = management.port;
     this.#isReady = true;
@@ -263,6 +274,22 @@ class Server {
       managementPort: () => this.#managementPort,
       isReady: () => this.#isReady,
     });
+  }
+
+  async #openMonitor(deployment: Deployment): Promise<Monitor> {
+    const { runtime, disk, data, terminal } = this.#around;
+    const { settings } = this.#options;
+    const folder = `${data.path}/monitor`;
+    const monitor = await openMonitor({
+      runtime,
+      disk,
+      folder,
+      deployment,
+      settings,
+      logger: terminal.logger,
+    });
+    this.#closers.push(() => monitor.close());
+    return monitor;
   }
 
   #portOf(region: string): number {

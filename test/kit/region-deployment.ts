@@ -6,8 +6,7 @@ import {
   openEmbeddedDirectory,
 } from '../../src/account/index.ts';
 import type { RegionStatus } from '../../src/api/management/index.ts';
-import type { JsonObject } from '../../src/base/index.ts';
-import { loggerOf } from '../../src/base/index.ts';
+import { type JsonObject, loggerOf, type Settings } from '../../src/base/index.ts';
 import type { Origin } from '../../src/causality/index.ts';
 import type { Items } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
@@ -70,6 +69,7 @@ function impatientRunner(machine: SimulatedMachine, options: RegionDeploymentOpt
 
 export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>> {
   readonly seed?: number;
+  readonly settings?: Settings;
   readonly link?: Partial<LinkQuality>;
   readonly operationTimeoutMs?: number;
   /** See RegionOptions. */
@@ -293,6 +293,7 @@ export class RegionDeployment {
     const network = this.network.forRegion(machine);
     const own = { log, directory: reachedFrom(machine, this.directory) };
     const opening = openRegion({
+      settings: this.#options.settings,
       ...(this.#options.interpose?.(own, name, machine) ?? own),
       runtime: machine,
       network: {

@@ -20,6 +20,7 @@ import {
 import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
+import { createProbeContainer } from '../probe-container.ts';
 import type {
   AccountState,
   ContainerRecord,
@@ -64,6 +65,13 @@ function decideAny(view: AccountView, command: Command): Decision {
       return replaceContainer(view.state, command);
     case 'deleteContainer':
       return deleteContainer(view, command);
+    case 'createProbeContainer':
+      return createProbeContainer(view.state, command);
+    case 'changeRateLimiting':
+      return {
+        change: { ...step(view.state), fields: { [command.setting]: command.isOn } },
+        result: undefined,
+      };
     case 'replaceOffer':
       return replaceOffer(view, command);
     case 'createScript':

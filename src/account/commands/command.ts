@@ -150,6 +150,12 @@ export type Command =
       readonly containerRid: string;
       readonly rangeId: string;
     }
+  | { readonly kind: 'createProbeContainer'; readonly timeMs: number }
+  | {
+      readonly kind: 'changeRateLimiting';
+      readonly setting: 'rateLimit' | 'burstCapacity';
+      readonly isOn: boolean;
+    }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
   | AccessCommand
   | RegionCommand;
@@ -226,6 +232,8 @@ export function storesModel(command: Command): boolean {
 
 export interface CommandResults {
   readonly createDatabase: DatabaseRecord;
+  readonly createProbeContainer: undefined;
+  readonly changeRateLimiting: undefined;
   readonly replaceDatabase: DatabaseRecord;
   readonly deleteDatabase: undefined;
   readonly createContainer: ContainerRecord;

@@ -16,7 +16,7 @@ import { demandAtRest, listedAs, nextRangeId, rangeById, rangeIdOf, rangesOf } f
 import type { AccountState, ContainerRecord, MergeRecord, Positions } from '../state.ts';
 
 /** Each has its positions in every session token of the range. */
-const PARTITIONS_MAX = 16;
+export const MERGED_PARTITIONS_MAX = 16;
 
 const NEXT_ROUND = { heard: 'told', told: 'reached', reached: undefined } as const;
 
@@ -48,8 +48,8 @@ export function beginMerge(
   demandAtRest(container, upper);
   if (ranges.length - merges.length <= rangesMin)
     throw refusal(rangeId, `the container's throughput calls for ${rangesMin} ranges`);
-  if (lower.partitions.length + upper.partitions.length > PARTITIONS_MAX)
-    throw refusal(rangeId, `no range is made of more than ${PARTITIONS_MAX}`);
+  if (lower.partitions.length + upper.partitions.length > MERGED_PARTITIONS_MAX)
+    throw refusal(rangeId, `no range is made of more than ${MERGED_PARTITIONS_MAX}`);
   const id = String(nextRangeId(container));
   const merge: MergeRecord = {
     id,

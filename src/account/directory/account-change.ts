@@ -34,6 +34,8 @@ export interface AccountChange {
       | 'quorum'
       | 'consistency'
       | 'topology'
+      | 'rateLimit'
+      | 'burstCapacity'
       | 'handover'
       | 'fencing'
       | 'automaticFailover'

@@ -9,6 +9,8 @@ import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 
+const RATE_SETTINGS = ['rateLimit', 'burstCapacity'] as const;
+
 /** What `GET /account` shows: decided once for all regions. */
 export function accountBody(state: AccountState): JsonObject {
   const { id, epoch, multipleWriteRegions, automaticFailover, consistency, quorum, topology } = state;
@@ -21,6 +23,8 @@ export function accountBody(state: AccountState): JsonObject {
     consistency: { ...consistency },
     quorum: { epoch: quorum.epoch, regions: quorum.origins.map((origin) => nameOfOrigin(state, origin)) },
     topology: { ...topology },
+    ...(state.rateLimit !== undefined && { rateLimit: state.rateLimit }),
+    ...(state.burstCapacity !== undefined && { burstCapacity: state.burstCapacity }),
   };
 }
 
@@ -36,11 +40,12 @@ export function nameOfOrigin({ regions }: AccountState, origin: Origin): string 
 export function accountCommands(body: Json | undefined, state: AccountState): Command[] {
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'The body must be a JSON object.');
   const { consistency, topology, regions, automaticFailover, unsafeBounds, ...unknown } = body;
-  const [stranger] = Object.keys(unknown);
+  const [stranger] = Object.keys(unknown).filter((key) => !RATE_SETTINGS.some((name) => name === key));
   if (stranger !== undefined) {
     throw new DatabaseError(
       'BadRequest',
-      `'${stranger}' cannot be changed; consistency, topology, the order of regions, automaticFailover can.`,
+      `'${stranger}' cannot be changed; consistency, topology, the order of regions, automaticFailover, ` +
+        'rateLimit and burstCapacity can.',
     );
   }
   const commands: Command[] = [];
@@ -53,6 +58,12 @@ export function accountCommands(body: Json | undefined, state: AccountState): Co
       throw new DatabaseError('BadRequest', 'automaticFailover must be true or false.');
     }
     commands.push({ kind: 'changeAutomaticFailover', isOn: automaticFailover });
+  }
+  for (const setting of RATE_SETTINGS) {
+    const isOn = body[setting];
+    if (isOn === undefined) continue;
+    if (typeof isOn !== 'boolean') throw new DatabaseError('BadRequest', `${setting} must be true or false.`);
+    commands.push({ kind: 'changeRateLimiting', setting, isOn });
   }
   if (consistency !== undefined) {
     const isUnsafe = unsafeBounds === true;

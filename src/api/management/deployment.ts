@@ -1,7 +1,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
-import type { OperationCounts } from '../../engine/index.ts';
+import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 
@@ -115,6 +115,7 @@ export interface PartitionStatus {
 export interface RegionMetrics {
   readonly region: string;
   readonly operations: readonly OperationCounts[];
+  readonly usage: RegionUsage;
   readonly peers: readonly PeerMetrics[];
   /** The read lease; undefined at consistency levels that need none. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number } | undefined;

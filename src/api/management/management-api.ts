@@ -1,8 +1,15 @@
 /** The management listener: health, replication status, and (when allowed) the fault interface. */
 
-import { applyCommand, hubOf, servingRegions } from '../../account/index.ts';
+import {
+  applyCommand,
+  hubOf,
+  PROBE_CONTAINER_RID,
+  servingRegions,
+  userContainers,
+} from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { type Monitor, oneOf } from '../../monitor/index.ts';
 import {
   type HttpHandler,
   type HttpRequest,
@@ -16,6 +23,14 @@ import { type ConsoleBackend, consoleFile, regionalRequest, topologyBody } from 
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
 import { metricsText } from './metrics-text.ts';
+import {
+  deleteAlert,
+  listAlerts,
+  type MonitorCall,
+  putAlert,
+  showAlert,
+  showSlas,
+} from './monitor-routes.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, splitRange } from './range-routes.ts';
 import { changeRegion, regionRows } from './region-routes.ts';
@@ -25,6 +40,7 @@ export interface ManagementOptions {
   readonly deployment: Deployment;
   readonly allowFaults: boolean;
   readonly webConsole?: ConsoleBackend;
+  readonly monitor?: Monitor;
   readonly backup?: BackupEndpoint;
   /** The port of the SQL API's global endpoint on the same host. */
   readonly globalPort?: number;
@@ -72,6 +88,11 @@ const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/storage$/, isFault: false, run: storage },
   { method: 'POST', pattern: /^\/backup$/, isFault: false, run: backup },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
+  monitored('GET', /^\/slas$/, showSlas),
+  monitored('GET', /^\/alerts$/, listAlerts),
+  monitored('GET', /^\/alerts\/([^/]+)$/, showAlert),
+  monitored('PUT', /^\/alerts\/([^/]+)$/, putAlert),
+  monitored('DELETE', /^\/alerts\/([^/]+)$/, deleteAlert),
   { method: 'GET', pattern: /^\/replication$/, isFault: false, run: replication },
   { method: 'GET', pattern: /^\/faults$/, isFault: true, run: listFaults },
   { method: 'POST', pattern: /^\/faults$/, isFault: true, run: addFault },
@@ -198,7 +219,7 @@ async function showAccount({ deployment }: ManagementOptions): Promise<HttpRespo
 async function overview({ deployment, globalPort }: ManagementOptions): Promise<HttpResponse> {
   const { state } = deployment.directory;
   const databases = new Map(Object.values(state.databases).map(({ rid, id }) => [rid, id]));
-  const containers = Object.values(state.containers).map(({ rid, databaseRid, definition, partitions }) => ({
+  const containers = userContainers(state).map(({ rid, databaseRid, definition, partitions }) => ({
     database: databases.get(databaseRid) ?? '',
     container: definition.id,
     partitionKey: [...definition.partitionKey.paths],
@@ -238,11 +259,32 @@ async function actOnRegion(
   return json(200, await changeRegion(deployment, action, bodyOf(request)));
 }
 
-async function metrics({ deployment }: ManagementOptions): Promise<HttpResponse> {
-  const found = await Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
+function monitored(method: string, pattern: RegExp, answer: (call: MonitorCall) => Promise<object>): Route {
+  const run: Route['run'] = async ({ monitor }, request, name) => {
+    if (monitor === undefined) throw new DatabaseError('NotFound', 'This server keeps no metrics history.');
+    return json(
+      200,
+      (await answer({ monitor, name, query: queryOf(request), body: bodyOf(request) })) as Json,
+    );
+  };
+  return { method, pattern, isFault: false, run };
+}
+
+function queryOf({ target }: HttpRequest): URLSearchParams {
+  return new URLSearchParams(target.split('?')[1]);
+}
+
+async function metrics(
+  { deployment, monitor }: ManagementOptions,
+  request: HttpRequest,
+): Promise<HttpResponse> {
+  const names = oneOf(['classic', 'standard'], queryOf(request).get('names') ?? 'classic', 'naming');
+  const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
+  const [found] = await Promise.all([reading, monitor?.refresh()]);
   const body = metricsText(
     deployment.regions,
     found.filter((one) => one !== undefined),
+    { monitor, hasStandardNames: names === 'standard' },
   );
   return { status: 200, headers: ['content-type', 'text/plain; version=0.0.4; charset=utf-8'], body };
 }
@@ -275,7 +317,12 @@ function replicationRow(
 
 async function statuses(deployment: Deployment): Promise<RegionStatus[]> {
   const found = await Promise.all(deployment.regions.map((region) => deployment.status(region)));
-  return found.filter((status) => status !== undefined);
+  return found
+    .filter((status) => status !== undefined)
+    .map((status) => ({
+      ...status,
+      partitions: status.partitions.filter(({ container }) => container !== PROBE_CONTAINER_RID),
+    }));
 }
 
 async function listFaults({ deployment }: ManagementOptions): Promise<HttpResponse> {
@@ -320,7 +367,7 @@ async function regionAction(
 
 /** Which region decides conflicts that need one order; `container`: rid, id or `dbs/…/colls/…`. */
 async function showHub({ deployment }: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  const asked = new URLSearchParams(request.target.split('?')[1] ?? '').get('container');
+  const asked = queryOf(request).get('container');
   if (asked === null) throw new DatabaseError('BadRequest', 'container must name a container');
   const { rid } = containerNamed(deployment.directory.state, asked);
   const { region, epoch } = hubOf(deployment.directory.state);

@@ -1,5 +1,7 @@
 /** What the regions count, in the text format that Prometheus scrapes. */
 import type { HistogramSnapshot } from '../../base/index.ts';
+import { isReadOperation } from '../../engine/index.ts';
+import { aggregate, METRICS, type MetricName, type Monitor } from '../../monitor/index.ts';
 import type { PeerMetrics, RegionMetrics } from './deployment.ts';
 
 /** For which times after its acknowledgement the chance is published that a write can be read elsewhere. */
@@ -10,17 +12,34 @@ const PUBLISHED_MS = [0, 10, 50, 100, 500, 1_000, 5_000];
  */
 const IN_REGION_CHANCE = 1;
 
-/** Operations that change nothing; see Meter. */
-const READS: ReadonlySet<string> = new Set([
-  ...['read', 'list', 'query', 'changes', 'scan', 'readMany'],
-  ...['listConflicts', 'readConflict'],
-]);
+const SLA_WINDOW_MS = 300_000;
+const SLA_FAMILIES: readonly (readonly [string, MetricName])[] = [
+  ['orrery_sla_availability_ratio', 'ServiceAvailability'],
+  ['orrery_sla_latency_p99_seconds', 'LatencyP99'],
+  ['orrery_sla_throughput_ratio', 'ThroughputCompliance'],
+  ['orrery_sla_consistency_ratio', 'ConsistencyCompliance'],
+  ['orrery_replication_p99_seconds', 'ReplicationLatency'],
+  ['orrery_throughput_utilization_ratio', 'NormalizedRUConsumption'],
+];
+const LABEL_OF_DIMENSION: Readonly<Record<string, string>> = {
+  Region: 'region',
+  OperationKind: 'kind',
+  SourceRegion: 'from',
+  TargetRegion: 'to',
+  DatabaseName: 'database',
+  CollectionName: 'container',
+  PartitionKeyRangeId: 'range',
+};
 
 type Labels = Readonly<Record<string, string | number>>;
 
 /** `regions`: all of the account; those without metrics are down. */
-export function metricsText(regions: readonly string[], found: readonly RegionMetrics[]): string {
-  const page = new Page();
+export function metricsText(
+  regions: readonly string[],
+  found: readonly RegionMetrics[],
+  { monitor, hasStandardNames = false }: { monitor?: Monitor | undefined; hasStandardNames?: boolean } = {},
+): string {
+  const page = new Page(hasStandardNames);
   page.family('orrery_region_up', 'gauge', 'Whether the region runs and answers.');
   for (const region of regions) {
     page.sample({ region }, found.some((metrics) => metrics.region === region) ? 1 : 0);
@@ -31,7 +50,23 @@ export function metricsText(regions: readonly string[], found: readonly RegionMe
   addLevels(page, found);
   addLogs(page, found);
   addMemory(page, found);
+  if (monitor !== undefined) addSlas(page, monitor);
   return page.text();
+}
+
+function addSlas(page: Page, { history, alerts }: Monitor): void {
+  for (const [family, metric] of SLA_FAMILIES) {
+    const { dimensions, description, unit } = METRICS[metric];
+    page.family(family, 'gauge', `${description} Over the last five minutes.`);
+    const series = history.query(metric, { ...history.last(SLA_WINDOW_MS), splitBy: dimensions });
+    for (const { labels, whole } of series) {
+      const named = dimensions.map((dimension, index) => [LABEL_OF_DIMENSION[dimension], labels[index]]);
+      const value = aggregate(metric, whole) ?? Number.NaN;
+      page.sample(Object.fromEntries(named), value / (unit === 'Percent' ? 100 : 1000));
+    }
+  }
+  page.family('orrery_alert_firing', 'gauge', 'Whether the alert rule is firing.');
+  for (const { name, state } of alerts.rules) page.sample({ rule: name }, state === 'firing' ? 1 : 0);
 }
 
 function addOperations(page: Page, found: readonly RegionMetrics[]): void {
@@ -46,7 +81,7 @@ function addOperations(page: Page, found: readonly RegionMetrics[]): void {
   page.family('orrery_availability', 'gauge', 'Share of operations that neither timed out nor failed.');
   page.each(found, ({ region, operations }) => {
     for (const kind of ['read', 'write']) {
-      const ofKind = operations.filter(({ operation }) => READS.has(operation) === (kind === 'read'));
+      const ofKind = operations.filter(({ operation }) => isReadOperation(operation) === (kind === 'read'));
       page.sample({ region, kind }, availability(ofKind));
     }
   });
@@ -168,9 +203,21 @@ function addMemory(page: Page, found: readonly RegionMetrics[]): void {
 /** A page in the making: families, each with its samples. */
 class Page {
   readonly #lines: string[] = [];
+  readonly #hasStandardNames: boolean;
   #name = '';
+  /** Converts the current family's values to the unit in its name. */
+  #divisor = 1;
 
-  family(name: string, type: 'counter' | 'gauge' | 'histogram', help: string): void {
+  /** Standard names follow Prometheus's conventions: seconds, and `_total` on every counter. */
+  constructor(hasStandardNames: boolean) {
+    this.#hasStandardNames = hasStandardNames;
+  }
+
+  family(classic: string, type: 'counter' | 'gauge' | 'histogram', help: string): void {
+    const standard =
+      type === 'counter' ? classic.replace(/(_total)?$/, '_total') : classic.replace(/_ms$/, '_seconds');
+    const name = this.#hasStandardNames ? standard : classic;
+    this.#divisor = this.#hasStandardNames && classic.endsWith('_ms') ? 1000 : 1;
     this.#name = name;
     this.#lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`);
   }
@@ -190,14 +237,16 @@ class Page {
 
   sample(labels: Labels, value: number, suffix = ''): void {
     const pairs = Object.entries(labels).map(([name, label]) => `${name}="${escaped(String(label))}"`);
-    this.#lines.push(`${this.#name}${suffix}{${pairs.join(',')}} ${value}`);
+    const isCount = suffix === '_bucket' || suffix === '_count';
+    this.#lines.push(`${this.#name}${suffix}{${pairs.join(',')}} ${isCount ? value : value / this.#divisor}`);
   }
 
   histogram(labels: Labels, { bounds, counts, sum }: HistogramSnapshot): void {
     let below = 0;
     for (const [place, count] of counts.entries()) {
       below += count;
-      this.sample({ ...labels, le: bounds[place] ?? '+Inf' }, below, '_bucket');
+      const bound = bounds[place];
+      this.sample({ ...labels, le: bound === undefined ? '+Inf' : bound / this.#divisor }, below, '_bucket');
     }
     this.sample(labels, sum, '_sum');
     this.sample(labels, below, '_count');

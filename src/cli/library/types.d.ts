@@ -9,6 +9,8 @@ export interface StartOptions {
   /** A file or folder of databases, containers and items. */
   seed?: string;
   strict?: boolean;
+  rateLimit?: boolean;
+  probeSeconds?: number;
   data?: string;
   port?: number;
   host?: string;

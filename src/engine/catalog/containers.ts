@@ -1,4 +1,10 @@
-import type { ContainerRecord, DatabaseRecord, Directory, PartitionRecord } from '../../account/index.ts';
+import {
+  type ContainerRecord,
+  type DatabaseRecord,
+  type Directory,
+  type PartitionRecord,
+  PROBE_DATABASE_RID,
+} from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Partition } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
@@ -23,7 +29,7 @@ export class Containers {
   /** @throws DatabaseError `NotFound` */
   database(reference: string): DatabaseRecord {
     const database = this.#directory.findDatabase(reference);
-    if (database === undefined) {
+    if (database === undefined || database.rid === PROBE_DATABASE_RID) {
       throw new DatabaseError('NotFound', 'Owner resource does not exist');
     }
     return database;

@@ -10,6 +10,7 @@ import {
   type Directory,
   demandWriteRole,
   type OfferRecord,
+  PROBE_DATABASE_RID,
   rangeById,
   rangesOf,
 } from '../../account/index.ts';
@@ -79,7 +80,9 @@ class AccountResources implements Resources {
   // --- databases ---------------------------------------------------------------------------------------
 
   listDatabases(): JsonObject[] {
-    return Object.values(this.#state.databases).map(databaseBody);
+    return Object.values(this.#state.databases)
+      .filter(({ rid }) => rid !== PROBE_DATABASE_RID)
+      .map(databaseBody);
   }
 
   readDatabase(database: string): JsonObject {
@@ -240,7 +243,7 @@ class AccountResources implements Resources {
 
   #owner(database: string): DatabaseRecord {
     const record = this.#directory.findDatabase(database);
-    if (record === undefined) throw ownerNotFound();
+    if (record === undefined || record.rid === PROBE_DATABASE_RID) throw ownerNotFound();
     return record;
   }
 

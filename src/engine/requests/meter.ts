@@ -2,9 +2,19 @@ import { Histogram, type HistogramSnapshot } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 
 /** Upper bounds in milliseconds. */
-const LATENCY_BOUNDS_MS = [
+export const LATENCY_BOUNDS_MS = [
   0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000,
 ] as const;
+
+const READS: ReadonlySet<string> = new Set([
+  ...['read', 'list', 'query', 'changes', 'scan', 'readMany'],
+  ...['listConflicts', 'readConflict'],
+]);
+
+/** Whether the operation changes nothing. */
+export function isReadOperation(operation: string): boolean {
+  return READS.has(operation);
+}
 
 /**
  * How an operation ended: `refused` is the caller's doing, a script that runs too long included,

@@ -29,22 +29,42 @@ import type {
   ScanRequest,
   ScanResult,
 } from '../model-operations.ts';
+import type { ChargedRequest } from '../throughput/container-budgets.ts';
+import {
+  type ChargedResult,
+  type Governor,
+  settle,
+  settleFailure,
+  type Ticket,
+} from '../throughput/governor.ts';
 import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 
 export interface TimedItemsOptions {
-  readonly runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
   readonly directory: Pick<Directory, 'state'>;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
+  /** Absent: operations are not charged to any budget. */
+  readonly governor?: Governor;
   readonly news: Pick<RangeBarrier, 'awaited'>;
   readonly ranges: Pick<MergedRanges, 'inward' | 'outward' | 'outwardFailure'>;
 }
 
+/** Node.js timers can fire a little early by the monotonic clock. */
+const TIMER_SLACK_MS = 2;
+
+/** An operation in progress, and where its end is counted. */
+interface Running {
+  readonly meter: OperationMeter;
+  readonly startMs: number;
+  ticket: Ticket | undefined;
+}
+
 /** What every operation on items is asked with. */
-type Request = Parameters<RangeBarrier['awaited']>[0];
+type Request = Parameters<RangeBarrier['awaited']>[0] & ChargedRequest;
 
 /**
  * Items with a clock beside them: every operation ends in time, if only with `RequestTimeout`, which says
@@ -64,24 +84,26 @@ export class TimedItems implements Items {
 
   /** As synchronous as what it reads from: what is at hand needs no deadline. */
   read(asked: ItemTarget): ItemResult | Promise<ItemResult> {
-    const { runtime, directory, ranges } = this.#options;
+    const { runtime, directory, ranges, governor } = this.#options;
     const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
+    const running: Running = { meter: this.#reads, startMs, ticket: undefined };
     let answer: ItemResult | Promise<ItemResult>;
     try {
       if (this.#isOver(target)) throw tooLateToBegin(this.#options.deadlines.lengthMs);
       const served = atItsLevel(directory.state, target);
+      running.ticket = governor?.admit('read', asked, startMs);
       const news = this.#options.news.awaited(served);
       answer =
         news === undefined
           ? this.#inner.read(served)
           : news.then(() => this.#inner.read({ ...served, requestedAtMs: startMs }));
     } catch (error) {
-      this.#reads.failed(runtime.monotonicMs() - startMs, error);
+      this.#failed(running, error);
       throw ranges.outwardFailure(error, target);
     }
-    if (answer instanceof Promise) return this.#inTime(this.#reads, startMs, answer, target);
-    this.#reads.succeeded(runtime.monotonicMs() - startMs, answer.charge);
+    if (answer instanceof Promise) return this.#inTime(running, answer, target);
+    this.#succeeded(running, answer);
     return ranges.outward(answer, target);
   }
 
@@ -97,8 +119,13 @@ export class TimedItems implements Items {
     return this.run('changes', this.dated(request), (inward) => this.#inner.changes(inward), true);
   }
 
+  /** A later page waits for its budget: otherwise a scan that costs more than the budget could never end. */
   scan(request: ScanRequest): Promise<ScanResult> {
-    return this.run('scan', this.dated(request), (inward) => this.#inner.scan(inward), true);
+    const { governor, runtime, deadlines } = this.#options;
+    const begin = () => this.run('scan', this.dated(request), (inward) => this.#inner.scan(inward), true);
+    const waitMs = request.continuation === undefined ? 0 : (governor?.waitMs(request) ?? 0);
+    if (waitMs === 0 || waitMs > deadlines.lengthMs / 2) return begin();
+    return new Promise<void>((resolve) => runtime.after(waitMs + TIMER_SLACK_MS, resolve)).then(begin);
   }
 
   readMany(request: ReadManyRequest): Promise<ReadManyResult> {
@@ -163,23 +190,29 @@ export class TimedItems implements Items {
     begin: (request: R) => Promise<A>,
     isRead = false,
   ): Promise<A> {
-    const { runtime, directory, deadlines, meter, news, ranges } = this.#options;
+    const { runtime, directory, deadlines, meter, news, ranges, governor } = this.#options;
     const request = ranges.inward(asked);
     // The answer's token is made with the request's in any case: see MergedRanges.
     const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
-    const answering = this.#isOver(request)
-      ? Promise.reject(tooLateToBegin(deadlines.lengthMs))
-      : (news.awaited(served)?.then(() => begin({ ...served, requestedAtMs: startMs })) ?? begin(served));
-    return this.#inTime(meter.of(operation), startMs, answering, request);
+    const running: Running = { meter: meter.of(operation), startMs, ticket: undefined };
+    try {
+      if (this.#isOver(request)) throw tooLateToBegin(deadlines.lengthMs);
+      running.ticket = governor?.admit(operation, asked, runtime.monotonicMs());
+    } catch (error) {
+      return this.#inTime(running, Promise.reject(error), request);
+    }
+    const answering =
+      news.awaited(served)?.then(() => begin({ ...served, requestedAtMs: startMs })) ?? begin(served);
+    return this.#inTime(running, answering, request);
   }
 
   /** The same for what has neither a session nor a charge that anybody counts. */
   async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
     const { runtime, meter } = this.#options;
-    const startMs = runtime.monotonicMs();
+    const running = { meter: meter.of(operation), startMs: runtime.monotonicMs(), ticket: undefined };
     const ending = async () => ({ answer: await begin(), charge: 0 });
-    return (await this.#inTime(meter.of(operation), startMs, ending(), {})).answer;
+    return (await this.#inTime(running, ending(), {})).answer;
   }
 
   /** Whether the request of which this is an operation has had its time. */
@@ -189,23 +222,34 @@ export class TimedItems implements Items {
     return runtime.monotonicMs() - requestedAtMs >= deadlines.lengthMs;
   }
 
+  #succeeded({ meter, startMs, ticket }: Running, result: ChargedResult): void {
+    const nowMs = this.#options.runtime.monotonicMs();
+    meter.succeeded(nowMs - startMs, result.charge);
+    if (ticket !== undefined) settle(ticket, result, nowMs, nowMs - startMs);
+  }
+
+  #failed({ meter, startMs, ticket }: Running, error: unknown): void {
+    const nowMs = this.#options.runtime.monotonicMs();
+    meter.failed(nowMs - startMs, error);
+    if (ticket !== undefined) settleFailure(ticket, error, nowMs);
+  }
+
   #inTime<A extends { readonly charge: number }>(
-    meter: OperationMeter,
-    startMs: number,
+    running: Running,
     answering: Promise<A>,
     request: RequestContext,
   ): Promise<A> {
-    const { runtime, deadlines, ranges } = this.#options;
+    const { deadlines, ranges } = this.#options;
     return new Promise((resolve, reject) => {
       const fail = (error: unknown) => {
-        meter.failed(runtime.monotonicMs() - startMs, error);
+        this.#failed(running, error);
         reject(ranges.outwardFailure(error, request));
       };
-      const deadline = deadlines.begin(startMs, () => fail(tooLate(deadlines.lengthMs)));
+      const deadline = deadlines.begin(running.startMs, () => fail(tooLate(deadlines.lengthMs)));
       answering.then(
         (answer) => {
           if (!deadline.end()) return;
-          meter.succeeded(runtime.monotonicMs() - startMs, answer.charge);
+          this.#succeeded(running, answer);
           resolve(hasHead(answer) ? ranges.outward(answer, request) : answer);
         },
         (error: unknown) => {

@@ -1,5 +1,5 @@
+import { SerialQueue } from '../../base/index.ts';
 import type { Log } from '../../log/index.ts';
-import { SerialQueue } from '../deployment/serial-queue.ts';
 
 /** Free in the logs that hold only an account. */
 const PARTITION = 2;

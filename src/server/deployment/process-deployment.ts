@@ -6,7 +6,7 @@
 import { type Directory, isGone, regionGone, serveDirectory, servingRegions } from '../../account/index.ts';
 import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
-import { assert, type Logger } from '../../base/index.ts';
+import { assert, type Logger, SerialQueue } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   Caller,
@@ -30,7 +30,6 @@ import { ask, type ControlRequest, type RegionLocation, type RegionProcessConfig
 import { FaultRegistry } from './fault-registry.ts';
 import { latencyOf } from './latency.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
-import { SerialQueue } from './serial-queue.ts';
 import { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
 
 export interface ProcessDeploymentOptions {

@@ -16,11 +16,10 @@ import {
   servingRegions,
 } from '../../account/index.ts';
 import type { RegionStatus } from '../../api/management/index.ts';
-import type { Logger } from '../../base/index.ts';
+import { type Logger, SerialQueue } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/catching-up.ts';
-import { SerialQueue } from './serial-queue.ts';
 
 /** How things are done to regions, wherever they run. */
 export interface RegionHosts {

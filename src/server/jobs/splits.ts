@@ -7,6 +7,7 @@ import {
   rangesOf,
   type SplitRecord,
 } from '../../account/index.ts';
+import type { Settings } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
@@ -18,8 +19,10 @@ import {
   throughputRate,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import { AutomaticMerges } from './automatic-merges.ts';
 
 export interface SplitsOptions {
+  readonly settings?: Settings | undefined;
   readonly runtime: Pick<Runtime, 'monotonicMs'>;
   readonly directory: Pick<Directory, 'state' | 'execute' | 'offerFor'>;
   readonly region: string;
@@ -82,10 +85,12 @@ export class Splits {
   readonly #news = new Map<string, News>();
   /** Until when partitions are left alone whose items all have one key. */
   readonly #wholeUntilMs = new Map<PartitionNumber, number>();
+  readonly #automaticMerges: AutomaticMerges;
   #isStopped = false;
 
   constructor(options: SplitsOptions) {
     this.#options = options;
+    this.#automaticMerges = new AutomaticMerges(options);
   }
 
   stop(): void {
@@ -128,6 +133,7 @@ export class Splits {
     for (const container of Object.values(directory.state.containers)) {
       for (const range of this.#overloaded(container)) await this.#begin(container, range);
     }
+    if (!this.#isStopped) await this.#automaticMerges.tick();
   }
 
   async #begin(container: ContainerRecord, overloaded: Overloaded): Promise<void> {

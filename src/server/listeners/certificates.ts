@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { Logger } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
-import { createDevelopmentCertificates, type Disk, type Readers } from '../../runtime/index.ts';
+import { createDevelopmentCertificates, type Disk, readWholeFile, replaceFile } from '../../runtime/index.ts';
 
 /** PEM texts for a listener. */
 export interface ServerCertificate {
@@ -77,11 +77,11 @@ export async function loadCertificate(
   }
   const canSign = authority !== undefined && isInForce(authority, nowMs);
   const made = await createDevelopmentCertificates({ hosts, nowMs, ...(canSign ? { authority } : {}) });
-  await writeText(disk, `${directory}/ca.pem`, made.authority.cert, 'all');
+  await replaceFile(disk, `${directory}/ca.pem`, made.authority.cert, 'all');
   // This key can sign for every name that the authority's constraints permit.
-  await writeText(disk, `${directory}/ca-key.pem`, made.authority.key, 'owner');
-  await writeText(disk, `${directory}/server.pem`, made.cert, 'all');
-  await writeText(disk, `${directory}/server-key.pem`, made.key, 'owner');
+  await replaceFile(disk, `${directory}/ca-key.pem`, made.authority.key, 'owner');
+  await replaceFile(disk, `${directory}/server.pem`, made.cert, 'all');
+  await replaceFile(disk, `${directory}/server-key.pem`, made.key, 'owner');
   await disk.syncDirectory(directory);
   return { key: made.key, cert: made.cert };
 }
@@ -129,21 +129,7 @@ function names(certificate: X509Certificate, host: string): boolean {
   return (isAddress ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
 }
 
-/** A whole file. Those of /proc report no size, so at least 64 KiB are asked for. */
+/** A small file as UTF-8. */
 export async function readText(disk: Disk, path: string): Promise<string> {
-  const file = await disk.open(path, 'read');
-  const text = (await file.read(0, Math.max(await file.size(), 1 << 16))).toString('utf8');
-  await file.close();
-  return text;
-}
-
-/** Whole or not at all: a start that is cut short must not leave half a key behind. */
-export async function writeText(disk: Disk, path: string, text: string, readers: Readers): Promise<void> {
-  const fresh = `${path}.new`;
-  await disk.remove(fresh);
-  const file = await disk.open(fresh, 'create', readers);
-  await file.write(0, [Buffer.from(text)]);
-  await file.sync();
-  await file.close();
-  await disk.rename(fresh, path);
+  return (await readWholeFile(disk, path)).toString('utf8');
 }

@@ -18,7 +18,7 @@ import {
   createSqlApi,
   type SqlApi,
 } from '../../api/sql/index.ts';
-import { AssertionError, type Logger, Slots } from '../../base/index.ts';
+import { AssertionError, type Logger, SerialQueue, Slots } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { LogDamagedError } from '../../log/index.ts';
@@ -42,7 +42,6 @@ import {
   StoreFailedError,
   scrubTables,
 } from '../../store/index.ts';
-import { SerialQueue } from '../deployment/serial-queue.ts';
 import { LogScrub } from '../jobs/log-scrub.ts';
 import { SeedsReadyError } from '../storage/seeder.ts';
 import { openRegion } from './region.ts';

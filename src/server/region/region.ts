@@ -91,6 +91,7 @@ class RegionNode implements Region {
   /** The round of collection under way. */
   #collecting: Promise<void> | undefined;
   #isAdmitted: boolean;
+  #isPaused = false;
   #isStopped = false;
 
   constructor(options: RegionOptions, storage: RegionStorage | undefined) {
@@ -192,6 +193,7 @@ class RegionNode implements Region {
   #createSplits(): Splits {
     const { directory, region, rangeBytesMax, onFailed } = this.#options;
     return new Splits({
+      settings: this.#options.settings,
       runtime: this.runtime,
       directory,
       region,
@@ -388,6 +390,7 @@ class RegionNode implements Region {
       this.#parts.decideConflicts();
       void this.#attempt(this.#splits.tick());
       void this.#attempt(this.#merges.look());
+      if (this.#isAdmitted && !this.#isPaused) void this.#attempt(this.#parts.probe());
       // A round may take a while when a region comes back: nothing else waits for its end.
       this.#collecting ??= this.#attempt(this.collect()).finally(() => {
         this.#collecting = undefined;
@@ -430,6 +433,7 @@ class RegionNode implements Region {
     return {
       region: this.name,
       operations: this.#parts.meter.snapshot(),
+      usage: this.#parts.usage(),
       peers: this.#replication?.status().peers ?? [],
       lease: this.#levels.needsLeases ? this.#levels.lease() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
@@ -447,10 +451,12 @@ class RegionNode implements Region {
   }
 
   pause(): void {
+    this.#isPaused = true;
     this.#replication?.pause();
   }
 
   resume(): void {
+    this.#isPaused = false;
     this.#replication?.resume();
   }
 

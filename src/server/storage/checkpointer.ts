@@ -1,6 +1,6 @@
+import { SerialQueue } from '../../base/index.ts';
 import { type Partition, writeCheckpoint } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
-import { SerialQueue } from '../deployment/serial-queue.ts';
 import type { StorageContext } from './storage-options.ts';
 
 /**

@@ -45,13 +45,15 @@ const LEVELS: ReadonlyMap<string, ConsistencyLevel> = new Map([
   ['eventual', 'Eventual'],
 ]);
 
-/** Adds session token, consistency level and intended container, where given. */
+/** Adds session token, consistency level, priority and intended container, where given. */
 export function addContext(request: HttpRequest, context: Mutable<RequestContext>): void {
   const { headers } = request;
   const token = headers['x-ms-session-token'];
   if (typeof token === 'string' && token !== '') context.sessionToken = token;
   const consistency = headers['x-ms-consistency-level'];
   if (typeof consistency === 'string') context.consistency = consistencyLevel(consistency);
+  const priority = headers['x-ms-cosmos-priority-level'];
+  if (typeof priority === 'string' && priority.toLowerCase() === 'low') context.priority = 'Low';
   const intended = headers['x-ms-cosmos-intended-collection-rid'];
   if (typeof intended === 'string' && intended !== '') context.intendedContainerRid = intended;
 }

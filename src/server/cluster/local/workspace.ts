@@ -6,10 +6,11 @@ import {
   createNodeRuntime,
   JsonClient,
   listenTcp,
+  replaceFile,
   type SystemUser,
   sleep,
 } from '../../../runtime/index.ts';
-import { readText, writeText } from '../../listeners/certificates.ts';
+import { readText } from '../../listeners/certificates.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { Supervised } from './supervised.ts';
 
@@ -71,7 +72,7 @@ export class Workspace {
     this.unlock = await disk.lock(`${path}/cluster.lock`);
     if (this.unlock === undefined) throw new ClusterError(`${path} is in use by another process`);
     await disk.makeDirectory(`${path}/logs`, 'owner');
-    await writeText(disk, `${path}/.gitignore`, '*\n', 'all');
+    await replaceFile(disk, `${path}/.gitignore`, '*\n', 'all');
     if (names.includes('cluster.json')) this.#kept = JSON.parse(await readText(disk, `${path}/cluster.json`));
   }
 
@@ -79,7 +80,7 @@ export class Workspace {
   async keep<T>(name: string, create: () => T | Promise<T>): Promise<T> {
     if (!(name in this.#kept)) {
       this.#kept[name] = await create();
-      await writeText(this.disk, `${this.path}/cluster.json`, JSON.stringify(this.#kept), 'owner');
+      await replaceFile(this.disk, `${this.path}/cluster.json`, JSON.stringify(this.#kept), 'owner');
     }
     return this.#kept[name] as T;
   }

@@ -14,9 +14,10 @@ import {
   createNodeRuntime,
   type MutualTls,
   NODE_TLS_NAME,
+  replaceFile,
 } from '../../../runtime/index.ts';
 import { slug } from '../../deployment/data-directory.ts';
-import { readText, writeText } from '../../listeners/certificates.ts';
+import { readText } from '../../listeners/certificates.ts';
 import { ClusterError } from '../cluster-error.ts';
 import type { Bindings } from '../coordinator.ts';
 
@@ -103,7 +104,7 @@ export async function writeCredentials(
   add(undefined, admin);
   await disk.makeDirectory(folder, 'owner');
   for (const [path, text] of files)
-    await writeText(disk, path, text, path.endsWith('.pem') ? 'all' : 'owner');
+    await replaceFile(disk, path, text, path.endsWith('.pem') ? 'all' : 'owner');
   await disk.syncDirectory(folder);
   return [...files.keys()];
 }

@@ -1,0 +1,60 @@
+/** `/slas` and `/alerts`. */
+import type { Json } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  METRIC_NAMES,
+  METRICS,
+  MINUTE_MS,
+  type Monitor,
+  parseAlertRule,
+  RETENTION_MS,
+  slaReport,
+} from '../../monitor/index.ts';
+
+export interface MonitorCall {
+  readonly monitor: Monitor;
+  readonly query: URLSearchParams;
+  /** The rule's name in the path. */
+  readonly name: string;
+  readonly body: Json | undefined;
+}
+
+const MINUTES_DEFAULT = 30;
+const MINUTES_MAX = RETENTION_MS / MINUTE_MS;
+
+export async function showSlas({ monitor, query }: MonitorCall): Promise<object> {
+  const minutes = Number(query.get('minutes') ?? MINUTES_DEFAULT);
+  if (!(minutes >= 1 && minutes <= MINUTES_MAX))
+    throw new DatabaseError('BadRequest', `minutes must be a number from 1 to ${MINUTES_MAX}`);
+  await monitor.refresh();
+  return slaReport(monitor, minutes * MINUTE_MS);
+}
+
+export async function listAlerts({ monitor }: MonitorCall): Promise<object> {
+  await monitor.refresh();
+  await monitor.alerts.evaluate();
+  const { rules, events } = monitor.alerts;
+  return { metrics: METRIC_NAMES.map((name) => ({ name, ...METRICS[name] })), rules, events };
+}
+
+export async function showAlert({ monitor, name }: MonitorCall): Promise<object> {
+  const rule = monitor.alerts.rules.find((one) => one.name === name);
+  if (rule === undefined) throw noSuchRule(name);
+  return rule;
+}
+
+export async function putAlert(call: MonitorCall): Promise<object> {
+  const rule = parseAlertRule(call.name, call.body);
+  await call.monitor.refresh();
+  await call.monitor.alerts.put(rule);
+  return showAlert(call);
+}
+
+export async function deleteAlert({ monitor, name }: MonitorCall): Promise<object> {
+  if (!(await monitor.alerts.delete(name))) throw noSuchRule(name);
+  return {};
+}
+
+function noSuchRule(name: string): DatabaseError {
+  return new DatabaseError('NotFound', `There is no alert rule '${name}'.`);
+}

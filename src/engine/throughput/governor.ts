@@ -1,0 +1,229 @@
+/** Resource governance of one region: admits operations against their budgets, and counts what they use. */
+import {
+  type AccountState,
+  type ContainerRecord,
+  type Directory,
+  isRateLimited,
+  type ListedRange,
+  PROBE_CONTAINER_RID,
+  rangesOf,
+  userContainers,
+} from '../../account/index.ts';
+import { Histogram, type Settings } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { DEFAULT_THROUGHPUT, throughputRate } from '../../resource/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { ownerNotFound } from '../catalog/region-partitions.ts';
+import { createCharge, LOOKUP_CHARGE } from '../requests/charge.ts';
+import { isReadOperation, LATENCY_BOUNDS_MS } from '../requests/meter.ts';
+import { ResultError } from '../requests/result-error.ts';
+import { Budget } from './budget.ts';
+import { budgetsFor, type ChargedRequest } from './container-budgets.ts';
+import type { RangeUsage, RegionUsage, RequestCounts } from './usage.ts';
+
+export interface GovernorOptions {
+  readonly settings?: Settings | undefined;
+  readonly runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
+  readonly directory: Pick<Directory, 'state' | 'findContainer' | 'offerFor'>;
+  readonly sizeOf: (range: ListedRange) => Pick<RangeUsage, 'bytes' | 'items'>;
+}
+
+/** An admitted operation, which has paid an estimate of its charge. */
+export interface Ticket {
+  readonly budgets: readonly Budget[];
+  readonly isLowPriority: boolean;
+  readonly estimate: number;
+  /** How many times the request's body should cost more than a small one. */
+  readonly weight: number;
+  readonly ledger: OperationLedger;
+}
+
+interface OperationLedger {
+  readonly operation: string;
+  readonly byStatus: Map<number, RequestCounts>;
+  readonly latencyMs: Histogram | undefined;
+  /** A moving average, for a request of weight 1. */
+  typicalCharge: number;
+}
+
+interface ContainerLedger {
+  /** The state from which `budgets` was derived. */
+  readonly state: AccountState;
+  readonly budgets: readonly Budget[];
+  readonly operations: Map<string, OperationLedger>;
+}
+
+/** The parts of an operation's result that are counted. */
+export interface ChargedResult {
+  readonly charge: number;
+  readonly status?: number;
+  readonly body?: Buffer | undefined;
+}
+
+const POINT_OPERATIONS = [
+  'read',
+  'readMany',
+  'create',
+  'upsert',
+  'replace',
+  'patch',
+  'delete',
+  'modify',
+  'transact',
+];
+/** The latency SLA covers items of 1 KB; this allows for their system properties. */
+const POINT_BYTES_MAX = 1280;
+/** Above the charge of replacing such an item. Excludes transactions over many items. */
+const POINT_CHARGE_MAX = 11;
+/** One expensive operation must not make the following cheap ones reserve a whole budget. */
+const ESTIMATE_MAX = 100;
+const SMOOTHING = 0.25;
+
+export class Governor {
+  readonly #options: GovernorOptions;
+  readonly #startedMs: number;
+  readonly #ledgers = new Map<string, ContainerLedger>();
+  /** By the rid of the container or database that has the throughput, then by range id. */
+  readonly #budgets = new Map<string, Map<string, Budget>>();
+  readonly #latencyMs = { read: new Histogram(LATENCY_BOUNDS_MS), write: new Histogram(LATENCY_BOUNDS_MS) };
+  #rateLimited = 0;
+
+  constructor(options: GovernorOptions) {
+    this.#options = options;
+    this.#startedMs = options.runtime.nowMs();
+  }
+
+  /** Undefined if the container does not exist. @throws DatabaseError `TooManyRequests` */
+  admit(operation: string, request: ChargedRequest, nowMs: number): Ticket | undefined {
+    const record = this.#options.directory.findContainer(request.path.database, request.path.container);
+    if (record === undefined) return undefined;
+    if (record.rid === PROBE_CONTAINER_RID) throw ownerNotFound();
+    const container = this.#ledgerOf(record, nowMs);
+    const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
+    const budgets = budgetsFor(request, record, container.budgets);
+    const isLowPriority = request.priority === 'Low';
+    for (const budget of budgets) {
+      const retryAfterMs = budget.waitMs(nowMs, isLowPriority);
+      if (retryAfterMs === 0) continue;
+      budget.throttled++;
+      this.#rateLimited++;
+      count(ledger, 429, 0);
+      const message = `Request rate is large: the budget of ${Math.round(budget.rate)} RU/s is used up.`;
+      throw new DatabaseError('TooManyRequests', message, { retryAfterMs });
+    }
+    const weight = request.body === undefined ? 1 : createCharge(request.body.length) / createCharge(0);
+    const ticket = { budgets, isLowPriority, estimate: weight * ledger.typicalCharge, weight, ledger };
+    spend(ticket, nowMs, ticket.estimate);
+    return ticket;
+  }
+
+  /** The time until the request's budgets have room; 0 if they have now. */
+  waitMs(request: ChargedRequest): number {
+    const { directory, runtime } = this.#options;
+    const record = directory.findContainer(request.path.database, request.path.container);
+    if (record === undefined) return 0;
+    const nowMs = runtime.monotonicMs();
+    const budgets = budgetsFor(request, record, this.#ledgerOf(record, nowMs).budgets);
+    return Math.max(...budgets.map((budget) => budget.waitMs(nowMs, false)));
+  }
+
+  /** Drops the counts and budgets of a deleted container. */
+  forget({ rid, databaseRid }: ContainerRecord): void {
+    this.#ledgers.delete(rid);
+    this.#budgets.delete(rid);
+    if (!(databaseRid in this.#options.directory.state.databases)) this.#budgets.delete(databaseRid);
+  }
+
+  snapshot(): Omit<RegionUsage, 'probes'> {
+    const { directory, runtime, sizeOf } = this.#options;
+    const nowMs = runtime.monotonicMs();
+    const containers = userContainers(directory.state).map((record) => {
+      const { budgets, operations } = this.#ledgerOf(record, nowMs);
+      const requests = [...operations.values()].flatMap(({ byStatus }) => [...byStatus.values()]);
+      const ranges = rangesOf(record).map((range, index) => {
+        const budget = (budgets[index] ?? budgets[0]) as Budget;
+        const { rate: provisioned, throttled } = budget;
+        return { id: range.id, provisioned, peak: budget.peak(nowMs), throttled, ...sizeOf(range) };
+      });
+      return { rid: record.rid, requests: requests.map((counts) => ({ ...counts })), ranges };
+    });
+    const pointLatencyMs = { read: this.#latencyMs.read.snapshot(), write: this.#latencyMs.write.snapshot() };
+    return { startedMs: this.#startedMs, containers, rateLimited: this.#rateLimited, pointLatencyMs };
+  }
+
+  #ledgerOf(record: ContainerRecord, nowMs: number): ContainerLedger {
+    const { state } = this.#options.directory;
+    const known = this.#ledgers.get(record.rid);
+    if (known?.state === state) return known;
+    const ledger = {
+      state,
+      budgets: this.#provision(record, nowMs),
+      operations: known?.operations ?? new Map(),
+    };
+    this.#ledgers.set(record.rid, ledger);
+    return ledger;
+  }
+
+  /** Applies the current offer and ranges. A budget that remains keeps its consumption. */
+  #provision(record: ContainerRecord, nowMs: number): Budget[] {
+    const { directory, settings } = this.#options;
+    const owner = directory.offerFor(record.rid) === undefined ? record.databaseRid : record.rid;
+    const rate = throughputRate(directory.offerFor(owner)?.throughput ?? DEFAULT_THROUGHPUT);
+    const ids = owner === record.rid ? rangesOf(record).map(({ id }) => id) : ['shared'];
+    const budgets = new Map(ids.map((id) => [id, this.#budgets.get(owner)?.get(id) ?? new Budget(nowMs)]));
+    for (const budget of budgets.values()) {
+      budget.provision(nowMs, {
+        rate: rate / ids.length,
+        isEnforced: isRateLimited(directory.state, settings),
+        allowsBurst: directory.state.burstCapacity === true,
+      });
+    }
+    this.#budgets.set(owner, budgets);
+    return [...budgets.values()];
+  }
+
+  #addOperation({ operations }: ContainerLedger, operation: string): OperationLedger {
+    const isRead = isReadOperation(operation);
+    const ledger = {
+      operation,
+      byStatus: new Map(),
+      latencyMs: POINT_OPERATIONS.includes(operation)
+        ? this.#latencyMs[isRead ? 'read' : 'write']
+        : undefined,
+      typicalCharge: isRead ? LOOKUP_CHARGE : createCharge(0),
+    };
+    operations.set(operation, ledger);
+    return ledger;
+  }
+}
+
+/** Replaces the estimate with the charge of an operation that succeeded after `elapsedMs`. */
+export function settle(ticket: Ticket, result: ChargedResult, nowMs: number, elapsedMs: number): void {
+  const { ledger, estimate, weight } = ticket;
+  const { charge, status = 200, body } = result;
+  if (charge !== estimate) spend(ticket, nowMs, charge - estimate);
+  ledger.typicalCharge += SMOOTHING * (Math.min(charge / weight, ESTIMATE_MAX) - ledger.typicalCharge);
+  count(ledger, status, charge);
+  if (charge <= POINT_CHARGE_MAX && (body?.length ?? 0) <= POINT_BYTES_MAX) ledger.latencyMs?.add(elapsedMs);
+}
+
+/** Like `settle`, for an operation that failed. */
+export function settleFailure(ticket: Ticket, error: unknown, nowMs: number): void {
+  const charge = error instanceof ResultError ? error.head.charge : 0;
+  spend(ticket, nowMs, charge - ticket.estimate);
+  count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, charge);
+}
+
+function spend({ budgets, isLowPriority }: Ticket, nowMs: number, units: number): void {
+  for (const budget of budgets) budget.spend(nowMs, units / budgets.length, isLowPriority);
+}
+
+function count({ operation, byStatus }: OperationLedger, status: number, charge: number): void {
+  const counts = byStatus.get(status);
+  if (counts === undefined) {
+    byStatus.set(status, { operation, status, count: 1, charge });
+    return;
+  }
+  counts.count++;
+  counts.charge += charge;
+}

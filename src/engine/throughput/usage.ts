@@ -1,0 +1,44 @@
+/** A region's consumption as plain data. Counts are cumulative since `startedMs`. */
+import type { HistogramSnapshot } from '../../base/index.ts';
+
+export interface RegionUsage {
+  /** Unix milliseconds. Another value means that the counts began again. */
+  readonly startedMs: number;
+  readonly containers: readonly ContainerConsumption[];
+  /** Operations refused by a budget. Every other 429 counts against the throughput SLA. */
+  readonly rateLimited: number;
+  /** Of successful point operations on small items. */
+  readonly pointLatencyMs: Readonly<Record<'read' | 'write', HistogramSnapshot>>;
+  readonly probes: readonly ProbeCounts[];
+}
+
+export interface ContainerConsumption {
+  readonly rid: string;
+  readonly requests: readonly RequestCounts[];
+  readonly ranges: readonly RangeUsage[];
+}
+
+export interface RequestCounts {
+  readonly operation: string;
+  readonly status: number;
+  count: number;
+  charge: number;
+}
+
+/** With shared throughput, `provisioned`, `peak` and `throttled` describe the database's budget. */
+export interface RangeUsage {
+  readonly id: string;
+  /** Request units per second; `peak` is the consumption of the busiest recent second. */
+  readonly provisioned: number;
+  readonly peak: number;
+  readonly throttled: number;
+  readonly bytes: number;
+  readonly items: number;
+}
+
+/** The outcomes of this region's probe reads in the region `target`. */
+export interface ProbeCounts {
+  readonly target: string;
+  reads: number;
+  violations: number;
+}

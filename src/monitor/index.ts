@@ -1,0 +1,26 @@
+/** An account's metrics history, SLA figures and alerts. */
+
+export { type AlertRule, parseAlertRule, parseWebhook } from './alert-rule.ts';
+export {
+  AGGREGATIONS,
+  type Aggregation,
+  METRIC_NAMES,
+  METRICS,
+  type MetricName,
+  oneOf,
+  primaryAggregation,
+} from './catalogue.ts';
+export {
+  DAY_MS,
+  type Dimensions,
+  HOUR_MS,
+  MINUTE_MS,
+  pointTimes,
+  RETENTION_MS,
+  type Series,
+  type TimeSpan,
+} from './history.ts';
+export { type Monitor, openMonitor } from './monitor.ts';
+export { namesOf } from './sampler.ts';
+export { containerUsages, slaReport } from './sla-report.ts';
+export { aggregate, percentile, type Summary } from './summary.ts';

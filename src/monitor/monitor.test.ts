@@ -1,0 +1,140 @@
+import { expect, test } from 'vitest';
+import { PATH, RegionDeployment } from '../../test/kit/region-deployment.ts';
+import { SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
+import { loggerOf } from '../base/index.ts';
+import { replaceFile } from '../runtime/index.ts';
+import { parseAlertRule } from './alert-rule.ts';
+import { Files } from './files.ts';
+import { DAY_MS, History, HOUR_MS } from './history.ts';
+import { openMonitor } from './monitor.ts';
+import { slaReport } from './sla-report.ts';
+import { summaryOf } from './summary.ts';
+
+async function open() {
+  const world = await RegionDeployment.open({
+    regions: ['A', 'B'],
+    settings: { rateLimit: true, probeSeconds: 5 },
+  });
+  const runtime = world.runtime.forRegion('monitor');
+  const hook = { failure: undefined, received: [] };
+  const lines = [];
+  const options = {
+    runtime,
+    disk: new SimulatedDisk({ random: () => 0.5 }).mount(runtime),
+    folder: 'monitor',
+    logger: loggerOf((line) => lines.push(line)),
+    deployment: {
+      regions: world.names,
+      directory: world.directory,
+      metrics: async (name) => (world.isUp(name) ? world.region(name).metrics() : undefined),
+    },
+    async post(_url, body) {
+      if (hook.failure === undefined) hook.received.push(JSON.parse(body).data.essentials);
+      return hook.failure;
+    },
+  };
+  let id = 0;
+  const create = () => {
+    const body = Buffer.from(JSON.stringify({ id: `${id++}`, pk: 'p' }));
+    return world.items('A').create({ path: PATH, partitionKey: ['p'], body });
+  };
+  const write = (length) => world.until(Promise.allSettled(Array.from({ length }, create)));
+  const start = () => world.until(openMonitor(options));
+  return { world, options, hook, lines, write, start, monitor: await start() };
+}
+
+const DOWN = {
+  metric: 'ServiceAvailability',
+  operator: 'LessThan',
+  threshold: 99.9,
+  dimensions: { region: ['*'] },
+};
+
+test('the report counts each request once, across restarts of a region and of the monitor', async () => {
+  const { world, write, start, monitor } = await open();
+  await write(100);
+  await world.run(20_000);
+  world.crash('A');
+  await world.start('A');
+  await write(3);
+  await world.until(monitor.close());
+  const { account, regions, storage } = slaReport(monitor, HOUR_MS);
+  expect(account.summary).toMatchObject({ requests: 103, throttled: 19, throughput: 100, consistency: 100 });
+  expect(account.summary.requestUnits).toBeCloseTo(84 * 4.95);
+  expect(regions[1].summary).toMatchObject({ requests: 0, availability: null, consistency: 100 });
+  expect(storage[0]).toMatchObject({ region: 'A', ...PATH, items: 84 });
+  const next = await start();
+  for (const ms of [HOUR_MS, DAY_MS, 30 * DAY_MS])
+    expect(slaReport(next, ms).account.summary.requests).toBe(103);
+});
+
+test('the staleness curve follows the link, and falls during a cut', async () => {
+  const { world, write, monitor } = await open();
+  const at = (ms) =>
+    slaReport(monitor, HOUR_MS).staleness[0].curve.find((point) => point.ms === ms).probability;
+  await write(20);
+  await world.run(15_000);
+  expect([at(10), at(200)]).toEqual([0, 1]);
+  world.isolate('B');
+  await write(60);
+  await world.run(15_000);
+  expect(at(200)).toBeLessThan(0.4);
+});
+
+test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {
+  const { world, hook, start, monitor } = await open();
+  const rule = { conditions: [DOWN], windowSeconds: 10, webhooks: ['http://127.0.0.1/mocked'] };
+  await world.until(monitor.alerts.put(parseAlertRule('down', rule)));
+  hook.failure = 'HTTP 503';
+  world.crash('B');
+  await world.run(16_000);
+  expect(monitor.alerts.rules).toMatchObject([{ state: 'firing', values: [0] }]);
+  await world.start('B');
+  await world.run(30_000);
+  expect(monitor.alerts.events[1].deliveries[0].attempts).toBeGreaterThan(3);
+  await world.until(monitor.close());
+  hook.failure = undefined;
+  const next = await start();
+  await world.run(1000);
+  const { alertId } = hook.received[0];
+  expect(hook.received).toMatchObject([
+    { monitorCondition: 'Fired' },
+    { monitorCondition: 'Resolved', alertId },
+  ]);
+  expect(next.alerts.rules).toMatchObject([{ name: 'down', state: 'ok' }]);
+});
+
+test('the history is bounded, evicts details before SLAs, and skips a damaged file', async () => {
+  const { world, options, lines } = await open();
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs };
+  const files = new Files({ ...options, folder: 'bounded' });
+  const history = new History(clock);
+  for (nowMs = DAY_MS; nowMs < 80 * DAY_MS; nowMs += DAY_MS) {
+    const detail = [['A', 'd', 'c'.repeat(200_000)], summaryOf(1)];
+    history.add(
+      new Map(Object.entries({ RegionUp: [[['A'], summaryOf(100)]], ThrottledRequests: [detail] })),
+    );
+    if (nowMs % (40 * DAY_MS) === 39 * DAY_MS) await world.until(history.save(files));
+  }
+  await world.until(replaceFile(options.disk, 'bounded/history-3600s-0', '1\n{', 'all'));
+  const loaded = new History(clock);
+  await world.until(loaded.load(files));
+  const count = (metric) => loaded.query(metric, { fromMs: 0, toMs: nowMs })[0].whole.count;
+  expect([count('RegionUp'), count('ThrottledRequests')]).toEqual([36, 12]);
+  expect(lines).toEqual([expect.stringContaining('damaged')]);
+});
+
+test.each([
+  { conditions: [] },
+  { conditions: [{ ...DOWN, metric: 'constructor' }] },
+  { conditions: [{ ...DOWN, threshold: '1' }] },
+  { conditions: [{ ...DOWN, dimensions: { StatusCode: ['429'] } }] },
+  { windowSeconds: 0 },
+  { webhooks: ['mailto:ops'] },
+  { webhook: 'misspelled' },
+])('a rule with %j is refused', (fault) => {
+  expect(() => parseAlertRule('r', { conditions: [DOWN], ...fault })).toThrow(
+    expect.objectContaining({ code: 'BadRequest' }),
+  );
+});

@@ -1,0 +1,140 @@
+import { type AccountState, type Directory, isRateLimited } from '../account/index.ts';
+import { type Logger, SerialQueue, type Settings } from '../base/index.ts';
+import { type Cancel, type Disk, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
+import { Alerts } from './alerts.ts';
+import { Files } from './files.ts';
+import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
+import { type RegionReading, Sampler } from './sampler.ts';
+
+export interface MonitorOptions {
+  readonly runtime: Runtime;
+  readonly disk: Disk;
+  /** Holds the history and the alerts. Created on the first write. */
+  readonly folder: string;
+  readonly logger: Logger;
+  readonly settings?: Settings | undefined;
+  readonly post?: PostWebhook;
+  readonly deployment: {
+    readonly regions: readonly string[];
+    readonly directory: Pick<Directory, 'state'>;
+    /** Undefined if the region is down. */
+    metrics(region: string): Promise<RegionReading | undefined>;
+  };
+}
+
+/** Loads an account's history and alerts, and samples its regions until `close`. */
+export async function openMonitor(options: MonitorOptions): Promise<Monitor> {
+  const monitor = new Monitor(options);
+  await monitor.open();
+  return monitor;
+}
+
+/** The one source of an account's SLA figures, metrics and alerts. */
+export class Monitor {
+  readonly history: History;
+  readonly alerts: Alerts;
+  readonly #options: MonitorOptions;
+  readonly #files: Files;
+  readonly #turns = new SerialQueue();
+  readonly #openedMs: number;
+  readonly #readings = new Map<string, RegionReading>();
+  #sampledState: AccountState;
+  /** A sample that has not begun yet, which concurrent callers share. */
+  #queued: Promise<void> | undefined;
+  #cancel: Cancel | undefined;
+  #ticks = 0;
+  #isClosed = false;
+
+  constructor(options: MonitorOptions) {
+    this.#options = options;
+    this.#files = new Files(options);
+    this.#openedMs = options.runtime.nowMs();
+    this.#sampledState = this.state;
+    this.history = new History(options.runtime);
+    const shared = { account: this.state.id, files: this.#files, history: this.history };
+    this.alerts = new Alerts({ post: postWebhook, ...options, ...shared });
+  }
+
+  get state(): AccountState {
+    return this.#options.deployment.directory.state;
+  }
+
+  get isRateLimited(): boolean {
+    return isRateLimited(this.state, this.#options.settings);
+  }
+
+  /** The last reading of each region, in failover order. */
+  get readings(): RegionReading[] {
+    return this.state.regions.flatMap(({ name }) => this.#readings.get(name) ?? []);
+  }
+
+  async open(): Promise<void> {
+    await this.history.load(this.#files);
+    await this.alerts.load();
+    this.#schedule();
+  }
+
+  /** Brings the history up to date. */
+  refresh(): Promise<void> {
+    this.#queued ??= this.#turns.take(() => {
+      this.#queued = undefined;
+      return this.#sample(false);
+    });
+    return this.#queued;
+  }
+
+  /** Call it before the regions close, so that the history includes their last requests. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancel?.();
+    await this.#inBackground(async () => {
+      await this.#sample(false);
+      await this.history.save(this.#files);
+    });
+    await this.alerts.close();
+  }
+
+  #schedule(): void {
+    if (this.#isClosed) return;
+    const { runtime } = this.#options;
+    // Aims at the middle of the next interval, so that timer drift leaves no interval without a sample.
+    this.#cancel = runtime.after(1.5 * SAMPLE_MS - (runtime.nowMs() % SAMPLE_MS), () => {
+      void this.#inBackground(() => this.#tick()).then(() => this.#schedule());
+    });
+  }
+
+  async #tick(): Promise<void> {
+    await this.#sample(true);
+    await this.alerts.evaluate();
+    if (this.#ticks++ % (MINUTE_MS / SAMPLE_MS) === 0) await this.history.save(this.#files);
+  }
+
+  #inBackground(work: () => Promise<void>): Promise<void> {
+    return this.#turns
+      .take(work)
+      .catch((error) => this.#options.logger.warn(`cannot record metrics: ${error}`));
+  }
+
+  async #sample(isHealthCheck: boolean): Promise<void> {
+    const { deployment } = this.#options;
+    const answers = await Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
+    const readings = answers.filter((reading) => reading !== undefined);
+    const sampler = new Sampler(this.state);
+    if (isHealthCheck) sampler.addHealth(readings);
+    for (const reading of readings) {
+      sampler.addRegion(reading, this.#baselineOf(reading));
+      this.#readings.set(reading.region, reading);
+    }
+    this.history.add(sampler.finish(this.#sampledState));
+    this.#sampledState = this.state;
+  }
+
+  /** The counts that the history already has; undefined if the region has restarted. */
+  #baselineOf(reading: RegionReading): RegionReading | undefined {
+    const { startedMs } = reading.usage;
+    const last = this.#readings.get(reading.region);
+    // In a cluster, a region may have run long before this monitor.
+    if (last === undefined) return startedMs < this.#openedMs - MINUTE_MS ? reading : undefined;
+    return last.usage.startedMs === startedMs ? last : undefined;
+  }
+}

@@ -1,0 +1,167 @@
+/** Turns the regions' cumulative counters into samples of the catalogue's metrics. */
+import {
+  type AccountState,
+  rangesOf,
+  servingRegions,
+  takesWrites,
+  userContainers,
+} from '../account/index.ts';
+import type { HistogramSnapshot } from '../base/index.ts';
+import {
+  type ContainerConsumption,
+  isReadOperation,
+  type OperationCounts,
+  type RegionUsage,
+} from '../engine/index.ts';
+import type { MetricName } from './catalogue.ts';
+import { histogramSummary, type Summary, summaryOf } from './summary.ts';
+import type { Row, Samples } from './tier.ts';
+
+/** What the monitor reads of a region. */
+export interface RegionReading {
+  readonly region: string;
+  readonly operations: readonly OperationCounts[];
+  readonly usage: RegionUsage;
+  readonly peers: readonly {
+    readonly region: string;
+    readonly visibility: HistogramSnapshot | undefined;
+    readonly missing: HistogramSnapshot;
+  }[];
+}
+
+/** Autoscale never falls below this share of its maximum. */
+const AUTOSCALE_FLOOR = 0.1;
+
+/** The database and container names of a rid of either; undefined once the resource is deleted. */
+export function namesOf({ databases, containers }: AccountState, rid: string): [string, string] | undefined {
+  const container = containers[rid];
+  const database = databases[container?.databaseRid ?? rid]?.id;
+  return database === undefined ? undefined : [database, container?.definition.id ?? '<empty>'];
+}
+
+/** Collects the samples of one moment. */
+export class Sampler {
+  readonly #state: AccountState;
+  readonly #samples = new Map<MetricName, Row[]>();
+  /** The highest use of any budget, from 0 to 1, by the rid of the resource that has the offer. */
+  readonly #utilization = new Map<string, number>();
+  readonly #withOffer: ReadonlySet<string>;
+
+  constructor(state: AccountState) {
+    this.#state = state;
+    this.#withOffer = new Set(Object.values(state.offers).map(({ resourceRid }) => resourceRid));
+  }
+
+  /** A region that is down cannot count its refusals, so each missed check counts as a failed request. */
+  addHealth(answering: readonly RegionReading[]): void {
+    for (const { name } of servingRegions(this.#state)) {
+      const isUp = answering.some(({ region }) => region === name);
+      this.#addRatio('RegionUp', [name], 1, isUp ? 0 : 1);
+      if (isUp) continue;
+      this.#addRatio('ServiceAvailability', [name, 'read'], 1, 1);
+      if (takesWrites(this.#state, name)) this.#addRatio('ServiceAvailability', [name, 'write'], 1, 1);
+    }
+  }
+
+  /** Adds what happened since `before`, or since the region opened. */
+  addRegion(now: RegionReading, before: RegionReading | undefined): void {
+    const { region, usage } = now;
+    this.#addOutcomes(now, before);
+    for (const kind of ['read', 'write'] as const) {
+      const latency = histogramSummary(usage.pointLatencyMs[kind], before?.usage.pointLatencyMs[kind]);
+      this.#add('LatencyP99', [region, kind], latency);
+    }
+    for (const { target, reads, violations } of usage.probes) {
+      const old = before?.usage.probes.find((probe) => probe.target === target) ?? {
+        reads: 0,
+        violations: 0,
+      };
+      this.#addRatio('ConsistencyCompliance', [target], reads - old.reads, violations - old.violations);
+    }
+    for (const { region: target, visibility, missing } of now.peers) {
+      const old = before?.peers.find((peer) => peer.region === target)?.visibility;
+      if (visibility) this.#add('ReplicationLatency', [region, target], histogramSummary(visibility, old));
+      const { count, total, buckets } = histogramSummary(missing);
+      const lagMs = count === 0 ? 0 : Math.max(total / count, buckets?.at(-1)?.[0] ?? 0);
+      this.#add('ReplicationLag', [region, target], summaryOf(Math.round(lagMs)));
+    }
+    const known = new Map(before?.usage.containers.map((container) => [container.rid, container]));
+    for (const container of usage.containers) this.#addContainer(region, container, known.get(container.rid));
+  }
+
+  /** Adds the metrics of the account as a whole; `before` is its state at the previous sample. */
+  finish(before: AccountState): Samples {
+    const state = this.#state;
+    if (before.regions[0]?.name !== state.regions[0]?.name) this.#add('RegionFailover', [], summaryOf(1));
+    for (const container of userContainers(state)) {
+      const names = namesOf(state, container.rid) ?? [];
+      this.#add('PhysicalPartitionCount', names, summaryOf(rangesOf(container).length));
+    }
+    for (const { resourceRid, throughput } of Object.values(state.offers)) {
+      const names = namesOf(state, resourceRid) ?? [];
+      if (throughput.kind === 'manual') {
+        this.#add('ProvisionedThroughput', names, summaryOf(throughput.throughput));
+        continue;
+      }
+      const share = Math.max(AUTOSCALE_FLOOR, this.#utilization.get(resourceRid) ?? 0);
+      this.#add('ProvisionedThroughput', names, summaryOf(Math.round(share * throughput.maxThroughput)));
+      this.#add('AutoscaleMaxThroughput', names, summaryOf(throughput.maxThroughput));
+    }
+    return this.#samples;
+  }
+
+  #addOutcomes({ region, operations, usage }: RegionReading, before: RegionReading | undefined): void {
+    let [requests, throttled] = [0, 0];
+    for (const { operation, outcomes } of operations) {
+      const old = before?.operations.find((counts) => counts.operation === operation)?.outcomes;
+      const added = (outcome: keyof typeof outcomes) => outcomes[outcome] - (old?.[outcome] ?? 0);
+      const failed = added('failed') + added('timedOut');
+      const admitted = failed + added('ok') + added('refused');
+      this.#addRatio(
+        'ServiceAvailability',
+        [region, isReadOperation(operation) ? 'read' : 'write'],
+        admitted,
+        failed,
+      );
+      requests += admitted + added('throttled');
+      throttled += added('throttled');
+    }
+    const rateLimited = usage.rateLimited - (before?.usage.rateLimited ?? 0);
+    this.#addRatio('ThroughputCompliance', [region], requests, throttled - rateLimited);
+  }
+
+  #addContainer(region: string, now: ContainerConsumption, before: ContainerConsumption | undefined): void {
+    const record = this.#state.containers[now.rid];
+    if (record === undefined) return;
+    const place = [region, ...(namesOf(this.#state, now.rid) ?? [])];
+    for (const { operation, status, count, charge } of now.requests) {
+      const old = before?.requests.find((one) => one.operation === operation && one.status === status);
+      const added = count - (old?.count ?? 0);
+      const labels = [...place, operation, String(status)];
+      this.#add('TotalRequests', labels, summaryOf(added, added));
+      this.#add('TotalRequestUnits', labels, summaryOf(charge - (old?.charge ?? 0), added));
+      if (status === 429) this.#add('ThrottledRequests', place, summaryOf(added, added));
+    }
+    const owner = this.#withOffer.has(record.rid) ? record.rid : record.databaseRid;
+    for (const { id, provisioned, peak, bytes, items } of now.ranges) {
+      const labels = [...place, id];
+      const utilization = Math.min(1, peak / provisioned);
+      this.#utilization.set(owner, Math.max(utilization, this.#utilization.get(owner) ?? 0));
+      this.#add('NormalizedRUConsumption', labels, summaryOf(100 * utilization));
+      this.#add('MaxRUsPerSecond', labels, summaryOf(peak));
+      this.#add('DataUsage', labels, summaryOf(bytes));
+      this.#add('DocumentCount', labels, summaryOf(items));
+    }
+  }
+
+  #addRatio(name: MetricName, labels: readonly string[], count: number, bad: number): void {
+    this.#add(name, labels, summaryOf(100 * (count - Math.min(count, Math.max(0, bad))), count));
+  }
+
+  #add(name: MetricName, labels: readonly string[], summary: Summary): void {
+    if (summary.count <= 0) return;
+    const rows = this.#samples.get(name) ?? [];
+    rows.push([labels, summary]);
+    this.#samples.set(name, rows);
+  }
+}

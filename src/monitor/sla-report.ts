@@ -1,0 +1,114 @@
+/** The four SLAs of an account and its regions, with staleness, throughput by partition and storage. */
+import { type AccountState, servingRegions } from '../account/index.ts';
+import type { Aggregation, MetricName } from './catalogue.ts';
+import {
+  DAY_MS,
+  type Dimensions,
+  type History,
+  HOUR_MS,
+  MINUTE_MS,
+  pointTimes,
+  SAMPLE_MS,
+  type TimeSpan,
+} from './history.ts';
+import type { Monitor } from './monitor.ts';
+import { namesOf } from './sampler.ts';
+import { aggregate, countUpTo, histogramSummary, percentile, type Summary } from './summary.ts';
+
+const READS = { OperationKind: ['read'] };
+const WRITES = { OperationKind: ['write'] };
+
+const FIGURES: Readonly<Record<string, { metric: MetricName; only?: Dimensions; as?: Aggregation }>> = {
+  requests: { metric: 'ThroughputCompliance', as: 'Count' },
+  throttled: { metric: 'ThrottledRequests' },
+  requestUnits: { metric: 'TotalRequestUnits' },
+  probes: { metric: 'ConsistencyCompliance', as: 'Count' },
+  availability: { metric: 'ServiceAvailability' },
+  readAvailability: { metric: 'ServiceAvailability', only: READS },
+  writeAvailability: { metric: 'ServiceAvailability', only: WRITES },
+  throughput: { metric: 'ThroughputCompliance' },
+  consistency: { metric: 'ConsistencyCompliance' },
+  readP99Ms: { metric: 'LatencyP99', only: READS },
+  writeP99Ms: { metric: 'LatencyP99', only: WRITES },
+};
+
+const CURVE_MS = [0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000];
+
+/** The body of `GET /slas`, for the last `lengthMs`. */
+export function slaReport(monitor: Monitor, lengthMs: number) {
+  const { history, state } = monitor;
+  const coarseMs = lengthMs <= DAY_MS ? MINUTE_MS : HOUR_MS;
+  const span = { ...history.last(lengthMs), stepMs: lengthMs <= HOUR_MS ? SAMPLE_MS : coarseMs };
+  const containers = containerUsages(monitor);
+  return {
+    rateLimit: monitor.isRateLimited,
+    stepSeconds: span.stepMs / 1000,
+    targets: targetsOf(state),
+    account: figuresOf(history, span, '*'),
+    regions: state.regions.map(({ name }) => ({ region: name, ...figuresOf(history, span, name) })),
+    staleness: stalenessOf(monitor, span),
+    partitions: containers.flatMap(({ place, ranges }) =>
+      ranges.map(({ id, ...usage }) => ({ ...place, range: id, ...usage })),
+    ),
+    storage: containers.map(({ place, ranges }) => ({
+      ...place,
+      bytes: ranges.reduce((sum, { bytes }) => sum + bytes, 0),
+      items: ranges.reduce((sum, { items }) => sum + items, 0),
+    })),
+  };
+}
+
+/** The latest usage of each container in each region. */
+export function containerUsages({ readings, state }: Monitor) {
+  return readings.flatMap(({ region, usage }) =>
+    usage.containers.flatMap(({ rid, ranges }) => {
+      const names = namesOf(state, rid);
+      return names === undefined
+        ? []
+        : { place: { region, database: names[0], container: names[1] }, ranges };
+    }),
+  );
+}
+
+/** What the hosted service promises for an account of this shape. */
+function targetsOf(state: AccountState) {
+  const isReplicated = servingRegions(state).length > 1;
+  return {
+    readAvailability: isReplicated ? 99.999 : 99.99,
+    writeAvailability: isReplicated && state.multipleWriteRegions ? 99.999 : 99.99,
+    throughput: 99.99,
+    consistency: 100,
+    latencyMs: 10,
+  };
+}
+
+function figuresOf(history: History, span: Required<TimeSpan>, region: string) {
+  const summary: Record<string, number | null> = {};
+  const points = pointTimes(span).map((time): typeof summary & { time: number } => ({ time }));
+  for (const [name, { metric, only, as }] of Object.entries(FIGURES)) {
+    const [series] = history.query(metric, { ...span, dimensions: { ...only, Region: [region] } });
+    summary[name] = aggregate(metric, series?.whole, as);
+    for (const point of points) point[name] = aggregate(metric, series?.points.get(point.time), as);
+  }
+  return { summary, points };
+}
+
+function stalenessOf({ history, readings }: Monitor, span: TimeSpan) {
+  const pairs = history.query('ReplicationLatency', { ...span, splitBy: ['SourceRegion', 'TargetRegion'] });
+  return readings.flatMap(({ region: source, peers }) =>
+    peers.flatMap(({ region: target, missing }) => {
+      const arrived = pairs.find(({ labels }) => labels[0] === source && labels[1] === target)?.whole;
+      const curve = curveOf(arrived, histogramSummary(missing));
+      const at = (percent: number) => (arrived === undefined ? null : percentile(arrived, percent));
+      return curve.length === 0 ? [] : { source, target, p50Ms: at(50), p99Ms: at(99), curve };
+    }),
+  );
+}
+
+/** Probabilistically bounded staleness. A write that has been missing for longer than `ms` counts as late. */
+function curveOf(arrived: Summary | undefined, missing: Summary) {
+  return CURVE_MS.flatMap((ms) => {
+    const decided = (arrived?.count ?? 0) + missing.count - countUpTo(missing, ms);
+    return decided === 0 ? [] : { ms, probability: countUpTo(arrived, ms) / decided };
+  });
+}
