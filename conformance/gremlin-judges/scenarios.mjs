@@ -65,7 +65,8 @@ function checkResults(text, results, elements) {
   const actual = results.map(canonical);
   if (kind === 'unordered') for (const list of [actual, expected]) list.sort();
   const message = `got ${actual.join(' ').slice(0, 140)}, not ${expected.join(' ')}`;
-  if (count) assert.equal(results.length, Number(count));
+  const isOneMap = text.includes('iterated next') && results.length === 1 && results[0] instanceof Map;
+  if (count) assert.equal(isOneMap ? results[0].size : results.length, Number(count));
   if (kind === 'of') assert(actual.length > 0 && actual.every((one) => expected.includes(one)), message);
   else if (kind) assert.deepEqual(actual, expected, message);
 }

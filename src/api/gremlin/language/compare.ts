@@ -15,7 +15,7 @@ import {
 } from './values.ts';
 
 const SCALAR_ORDER = ['boolean', 'number', 'string'];
-const CLASS_ORDER = [Vertex, Edge, VertexProperty, Property, Path, ValueSet, Array, ValueMap, Token];
+const CLASS_ORDER = [Vertex, Edge, VertexProperty, Property, Path, ValueSet, Array, ValueMap];
 
 function rankOf(value: Value): number {
   if (value === null || isScalar(value)) return SCALAR_ORDER.indexOf(typeof value);
@@ -30,8 +30,7 @@ function compareText(a: string, b: string): number {
 }
 
 function partsOf(value: Value): Value[] {
-  if (value instanceof Element || value instanceof VertexProperty || value instanceof Token)
-    return [textOf(value)];
+  if (value instanceof Element || value instanceof VertexProperty) return [textOf(value)];
   if (value instanceof Property) return [value.key, value.value];
   return value instanceof ValueMap ? value.entries().flat() : unfold(value);
 }
@@ -39,6 +38,8 @@ function partsOf(value: Value): Value[] {
 /** TinkerPop's total order: by type, then by value. */
 export function compare(a: Value, b: Value): number {
   if (a === b) return 0;
+  if (a instanceof Token) return compare(a.name, b);
+  if (b instanceof Token) return compare(a, b.name);
   if (typeof a === 'string' && typeof b === 'string') return compareText(a, b);
   if (typeof a === typeof b && isScalar(a))
     return Number(a) - Number(b) || Number(Number.isNaN(a)) - Number(Number.isNaN(b));

@@ -40,7 +40,7 @@ function scopeValue(
     .history()
     .filter(({ labels }) => labels.includes(key))
     .map(({ value }) => value);
-  return pop === 'all' || (pop === 'mixed' && values.length > 1) ? values : values[0];
+  return (pop === 'all' && values.length > 0) || (pop === 'mixed' && values.length > 1) ? values : values[0];
 }
 
 /** Applies `by` to one value per traverser, skipping undefined values. */

@@ -74,9 +74,13 @@ const statisticStep = define('Scope?', ({ name, args }, compiler) => {
 
 /** The second `by()` of `group()`. Anything but a traversal collects a list. */
 function groupValue(argument: Argument | undefined, compiler: Compiler): Operator {
-  return argument instanceof Traversal
-    ? compiler.child(argument)
-    : reduction(compiler.by(argument), ({ holding }) => listing(holding));
+  if (!(argument instanceof Traversal))
+    return reduction(compiler.by(argument), ({ holding }) => listing(holding));
+  // Equal members take a leading hop only once.
+  const startsWithHop = /^(out|in|both)E?$/.test(argument.calls[0]?.name ?? '');
+  return compiler.child(
+    startsWithHop ? new Traversal([{ name: 'barrier', args: [] }, ...argument.calls]) : argument,
+  );
 }
 
 function groupCount(step: Step, compiler: Compiler): Operator {

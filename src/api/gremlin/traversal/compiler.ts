@@ -61,13 +61,20 @@ function accepts(step: Step, { name }: Call): boolean {
   return STEPS.get(step.name)?.modulators.includes(name) === true;
 }
 
+/** Rewrites `to(OUT)`, `toE(OUT)` and `toV(OUT)` as `out()`, `outE()` and `outV()`. */
+function withDirection(call: Call): Call {
+  const [first] = call.args;
+  if (!(first instanceof Token && first.type === 'Direction' && /^to[EV]?$/.test(call.name))) return call;
+  return { ...call, name: first.name.toLowerCase() + call.name.slice(2), args: call.args.slice(1) };
+}
+
 /** Checks signatures and attaches each modulator to its step. */
 function stepsOf(calls: readonly Call[]): Step[] {
   const steps: Step[] = [];
   const misplaced = ({ name, position }: Call): never =>
     fail('compile', `${name}() has no step to modulate`, position);
   let leading: Call[] = [];
-  for (const call of calls) {
+  for (const call of calls.map(withDirection)) {
     checkSignature(call, MODULATORS.get(call.name) ?? STEPS.get(call.name)?.signature ?? unknownMethod(call));
     const last = steps.findLast(({ name }) => name !== 'as');
     if (last && leading.length === 0 && accepts(last, call)) last.modulators.push(call);

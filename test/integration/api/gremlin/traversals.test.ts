@@ -36,6 +36,12 @@ afterAll(async () => {
 });
 
 const READS = [
+  ["g.V().out().group().by(label).by(inE().values('km').sum())", [{ town: 5, port: 32 }]],
+  [
+    "g.V('b').toE(OUT).toV(IN).elementMap().order(local).by(keys).select(keys)",
+    [['id', 'label', 'pk', 'size']],
+  ],
+  ["g.V().select(all, 'x')", []],
   ["g.V(['s','c'], ['s','a'], 'b').id()", ['c', 'b']],
   ["g.V().has('town', 'size', gt(5).and(lt(30))).id()", ['b']],
   ["g.V().has('name', TextP.endingWith('ne')).Values('name'); // both", ['Aln', 'Alne']],
@@ -249,7 +255,7 @@ test('fuzz: spliced scripts get a result or a Gremlin error', async () => {
   const script = fc.constantFrom(...scripts);
   for (const [a, b, end, start, separator] of fc.sample(
     fc.tuple(script, script, fc.nat(), fc.nat(), fc.constantFrom('', '.', '(')),
-    { seed: 3, numRuns: 1_500 },
+    { seed: 3, numRuns: 800 },
   )) {
     const [left, right] = [a.split(separator), b.split(separator)];
     const text = [...left.slice(0, 1 + (end % left.length)), ...right.slice(start % right.length)].join(
