@@ -44,6 +44,8 @@ export class ServerProcess {
   readonly regions: readonly NamedEndpoint[];
   readonly apis: Apis;
   readonly data: string;
+  readonly certificate: string;
+  readonly resourceId: string;
   readonly exited: Promise<Exit>;
   readonly #child: ChildProcess;
 
@@ -55,6 +57,8 @@ export class ServerProcess {
     this.management = ready.management.replace(/\/$/, '');
     this.regions = ready.regions;
     this.apis = ready.apis;
+    this.certificate = ready.certificate;
+    this.resourceId = ready.resourceId;
   }
 
   static async start(request: StartRequest = {}): Promise<ServerProcess> {
@@ -97,6 +101,8 @@ export class ServerProcess {
 
 interface ReadyEvent {
   readonly event: 'ready';
+  readonly certificate: string;
+  readonly resourceId: string;
   readonly apis: Apis;
   readonly endpoint: string;
   readonly management: string;

@@ -8,6 +8,7 @@ export type { Command, CommandResult, RangePosition } from './commands/command.t
 export { mustTakeOver } from './commands/fencing.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
 export {
+  checkConsistencyPolicy,
   isStronger,
   STALENESS_MAX,
   STALENESS_MIN,
@@ -36,6 +37,23 @@ export {
   rangesOf,
 } from './ranges.ts';
 export { isRateLimited } from './rate-limit.ts';
+export {
+  demandWithinFences,
+  describeViolation,
+  FLAG_FENCE,
+  fenceAgainst,
+  type GeoFence,
+} from './security/geo-fence.ts';
+export { type AccountKeySet, deriveSecret, fingerprint, keysOf, sameSecret } from './security/keys.ts';
+export { BUILT_IN_ROLES, DATA_ACTIONS, rolesOf, scopeCovers, scopesAllowing } from './security/roles.ts';
+export {
+  KEY_KINDS,
+  type KeyKind,
+  type RoleAssignment,
+  type RoleDefinition,
+  type Security,
+  securityOf,
+} from './security/security.ts';
 export type {
   AccessRecord,
   AccountState,

@@ -10,6 +10,8 @@ import type {
   ScriptDefinition,
   Throughput,
 } from '../resource/index.ts';
+import type { GeoFence } from './security/geo-fence.ts';
+import type { Security } from './security/security.ts';
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
 
@@ -209,6 +211,10 @@ export interface AccountState {
   /** Set while a single-write account changes its write region. No region accepts writes meanwhile. */
   readonly handover: Handover | null;
   readonly fencing: Fencing;
+  /** Undefined until a setting is changed; read it through `securityOf`. */
+  readonly security?: Security;
+  /** A region can be added only if every fence allows it. */
+  readonly geoFences?: readonly GeoFence[];
   /** Whether a lost write region is replaced without operator action. */
   readonly automaticFailover: boolean;
   /** Whether provisioned throughput is enforced; undefined leaves that to `--rate-limit`. */

@@ -10,4 +10,12 @@ export interface Settings {
   readonly checkpointBytes?: number | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
+  /** The issuer of bearer tokens; the development issuer unless given. */
+  readonly oidc?: { readonly issuer: string; readonly audiences: readonly string[] };
+  /** For a tenant: the signing key of the server's development issuer. */
+  readonly issuerSecret?: string;
+  /** Gives any bearer token full access to the SQL API. */
+  readonly acceptAnyToken?: boolean;
+  /** A proxy on this machine applies the IP rules to its clients, so the machine's addresses are exempt. */
+  readonly isBehindProxy?: boolean;
 }

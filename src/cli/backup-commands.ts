@@ -147,7 +147,8 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
     found.push(`--at must be a time with a zone, like 2027-01-05T10:00:00Z, not '${at}'`);
   const reporter = new Reporter(terminal, values.json);
   return reporter.run(argv, found, async () => {
-    const plan = await restoreFromFolder({ from, data, atMs, onProgress: reporter.progress });
+    const allowedRegions = values.allowedRegions?.split(',');
+    const plan = await restoreFromFolder({ from, data, atMs, allowedRegions, onProgress: reporter.progress });
     for (const warning of plan.warnings) reporter.warn(warning);
     const containers = Object.keys(plan.state.containers).length;
     reporter.result(

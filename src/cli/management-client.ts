@@ -1,3 +1,5 @@
+import { environment } from '../config/index.ts';
+
 /** The server said no, or nobody answered; the message is for the person at the terminal. */
 export class ManagementError extends Error {
   override name = 'ManagementError';
@@ -35,7 +37,12 @@ export async function askManagement(
 ): Promise<ManagementResult> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
-  const response = await fetchManagement(base, path, { method, ...content });
+  let response = await fetchManagement(base, path, { method, ...content });
+  const key = environment().ORRERY_KEY;
+  if (response.status === 401 && key !== undefined) {
+    const headers = { ...content.headers, authorization: `Bearer ${key}` };
+    response = await fetchManagement(base, path, { method, ...content, headers });
+  }
   const text = response.bytes.toString();
   if (text === '') return { status: response.status, body: undefined };
   try {

@@ -41,9 +41,10 @@ export async function start(
   }
 }
 
-function seederOf({ seed: path, key }: StartOptions, logger: Logger): ServerConsole['seed'] {
+function seederOf({ seed: path }: StartOptions, logger: Logger): ServerConsole['seed'] {
   if (path === undefined) return undefined;
-  return async (endpoint) => (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, logger.warn);
+  return async (endpoint, key) =>
+    (await import('./data/seed.ts')).applySeed({ endpoint, key, path }, logger.warn);
 }
 
 function announce(server: RunningServer, options: StartOptions, terminal: Terminal): void {
@@ -60,6 +61,7 @@ function announce(server: RunningServer, options: StartOptions, terminal: Termin
       event: 'ready',
       endpoint,
       management,
+      resourceId: server.resourceId,
       apis,
       regions,
       data: server.dataPath,

@@ -1,3 +1,4 @@
+import { ACCESS_OPTIONS } from './access-options.ts';
 import type { OptionTable } from './option.ts';
 
 /** The key that every emulator of this protocol publishes: a convenience for development, never a secret. */
@@ -174,6 +175,7 @@ export const OPTIONS = {
     default: undefined,
     help: 'Origins of the web pages that may be clients, or *.',
   },
+  ...ACCESS_OPTIONS,
   tlsNames: {
     type: 'text',
     placeholder: '"A,B"',

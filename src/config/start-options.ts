@@ -8,9 +8,10 @@ import {
   type Topology,
 } from '../account/index.ts';
 import type { LogLevel, Settings } from '../base/index.ts';
+import { readList, readTokenSettings } from './access-options.ts';
 import { type ApiPort, readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
-import { OPTIONS } from './options.ts';
+import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 
 /** What `orrery start` was asked for: valid, complete, deeply frozen. */
 export interface StartOptions {
@@ -26,6 +27,8 @@ export interface StartOptions {
     readonly names: readonly string[];
     readonly files?: { readonly cert: string; readonly key: string };
   };
+  /** A geo-fence for every account; undefined allows all regions. */
+  readonly allowedRegions?: readonly string[] | undefined;
   readonly seed: string | undefined;
   readonly singleEndpoint: boolean;
   readonly unsafeBounds: boolean;
@@ -98,6 +101,7 @@ export function readOptions(
     strict: values.strict,
     rateLimit: values.rateLimit,
     probeSeconds: values.probeSeconds,
+    ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
@@ -116,6 +120,8 @@ export function readOptions(
     given: Object.freeze([...reading.sources.keys()]),
     tls: Object.freeze(tls),
     seed: values.seed,
+    allowedRegions:
+      values.allowedRegions === undefined ? undefined : Object.freeze(readList(values.allowedRegions)),
     singleEndpoint: values.singleEndpoint,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,
@@ -137,13 +143,6 @@ export function readOptions(
     json: values.json,
   };
   return { kind: 'options', options: Object.freeze(options) };
-}
-
-function readList(text = ''): string[] {
-  return text
-    .split(',')
-    .map((entry) => entry.trim())
-    .filter((entry) => entry !== '');
 }
 
 /** Origins as browsers send them: lower case, without a default port or a trailing slash. */

@@ -1,3 +1,4 @@
+import type { HttpHandler } from '../runtime/index.ts';
 import type { ApiConnections } from './listeners/connection-strings.ts';
 
 /** A server that answers requests. */
@@ -5,6 +6,10 @@ export interface RunningServer {
   /** Global endpoint, management listener and regional endpoints, as URLs. */
   readonly endpoint: string;
   readonly management: string;
+  /** The default account's path in the resource-provider API. */
+  readonly resourceId?: string;
+  /** The handler behind the management listener, sign-in included. */
+  readonly manage?: HttpHandler;
   /** What connects a client to the global port of each other API. */
   readonly apis: ApiConnections;
   readonly regions: readonly {

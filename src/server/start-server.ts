@@ -2,9 +2,11 @@
 
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import { type Directory, findRegion, openEmbeddedDirectory } from '../account/index.ts';
+import { DIRECTORY_PARTITION, type Directory, findRegion, openEmbeddedDirectory } from '../account/index.ts';
 import type { BackupEndpoint, ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
+import { accountResourceId } from '../api/protocol/index.ts';
+import type { HostedAccount } from '../api/provider/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import type { Log } from '../log/index.ts';
@@ -32,14 +34,24 @@ import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { BODY_BYTES_MAX } from './listeners/limits.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
-import { checkSameAccount, ignoredFlags, newAccount } from './stored-account.ts';
+import { AccountAccess } from './service/account-access.ts';
+import { hostAccount, withFirewall } from './service/hosted-account.ts';
+import { openService } from './service/service.ts';
+import { createTenantHost } from './service/tenants.ts';
+import {
+  applyAllowedRegions,
+  checkAllowedRegions,
+  checkSameAccount,
+  ignoredFlags,
+  newAccount,
+} from './stored-account.ts';
 
 export interface ServerConsole {
   readonly logger: Logger;
   /** The script that, given the argument `region-process`, calls `runRegionProcess`. */
   readonly entry: string;
   /** Loads data through the global endpoint. The server reports ready once all regions have it. */
-  readonly seed?: ((endpoint: string) => Promise<void>) | undefined;
+  readonly seed?: ((endpoint: string, key: string) => Promise<void>) | undefined;
 }
 
 const MANAGEMENT_OFFSET = 9;
@@ -50,14 +62,22 @@ const MANAGEMENT_OFFSET = 9;
  * used, and what listening can fail with (EADDRINUSE).
  */
 export async function startServer(options: StartOptions, terminal: ServerConsole): Promise<RunningServer> {
+  return launch(options, { terminal }, (server) => server.start());
+}
+
+/** Opens a data directory for `run`, and closes whatever was opened if `run` fails. */
+async function launch<T>(
+  options: StartOptions,
+  context: Pick<ServerContext, 'terminal' | 'tenant'>,
+  run: (server: Server) => Promise<T>,
+): Promise<T> {
   const runtime = createNodeRuntime();
   const disk = createNodeDisk();
   const path = options.data ?? `${tmpdir()}/orrery-${runtime.uuid()}`;
   const data = await DataDirectory.open(disk, path);
   const closers: (() => Promise<void>)[] = options.data === undefined ? [() => data.destroy()] : [];
   try {
-    const server = new Server(options, { runtime, disk, data, terminal }, closers);
-    return await server.start();
+    return await run(new Server(options, { runtime, disk, data, ...context }, closers));
   } catch (error) {
     for (const close of closers.reverse()) await close().catch(() => undefined);
     throw error;
@@ -69,11 +89,24 @@ interface ServerContext {
   readonly disk: Disk;
   readonly data: DataDirectory;
   readonly terminal: ServerConsole;
+  /** Set for a further account, which shares the certificate and management listener of the default one. */
+  readonly tenant?: { readonly name: string; readonly certificates: Certificates };
+}
+
+type Certificates = Awaited<ReturnType<typeof loadTls>>;
+
+interface OpenAccount {
+  readonly hosted: HostedAccount;
+  readonly access: AccountAccess;
+  readonly deployment: Deployment;
+  readonly certificates: Certificates;
+  readonly endpoints: () => Pick<RunningServer, 'endpoint' | 'resourceId' | 'apis' | 'regions'>;
 }
 
 interface OpenRegions {
   readonly deployment: Deployment;
   readonly globalPort: number;
+  readonly handleGlobal: HttpHandler;
   readonly sql: ConsoleBackend['sql'];
 }
 
@@ -97,15 +130,18 @@ class Server {
     this.#closers = closers;
   }
 
-  async start(): Promise<RunningServer> {
-    const { runtime, disk, data } = this.#around;
-    const { port, isolation, allowFaults } = this.#options;
+  /** Starts the account's regions and data-plane listeners. */
+  async #openAccount(): Promise<OpenAccount> {
+    const { runtime, disk, data, tenant } = this.#around;
+    const { key, isolation, allowFaults } = this.#options;
     const accountLog = await data.openAccount(runtime);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
+    const access = new AccountAccess({ ...this.#options, runtime, directory, keys: { primary: key } });
     const { logger, seed } = this.#around.terminal;
     const storage = { disk, directory: data.tls, nowMs: runtime.nowMs(), logger };
-    const { certificate: tls, trusted, trustedPath } = await loadTls(this.#options, storage);
+    const certificates = tenant?.certificates ?? (await loadTls(this.#options, storage));
+    const { certificate: tls, trusted } = certificates;
     this.#trusted = trusted;
     const apis = new ApiEndpoints(this.#options, directory, tls);
     const regions = () =>
@@ -114,45 +150,88 @@ class Server {
         endpoint: this.#url(own),
         apis: apis.connections(name),
       }));
-    const { deployment, globalPort, sql } =
+    const { deployment, globalPort, handleGlobal, sql } =
       isolation === 'process'
-        ? await this.#processes(directory, tls, apis)
+        ? await this.#processes(directory, tls, apis, access)
         : await this.#inProcess(directory, tls, apis);
     const endpoints = () => ({
       endpoint: this.#url(globalPort),
+      ...(!tenant && { resourceId: accountResourceId(directory.state.id) }),
       apis: apis.connections(),
       regions: regions(),
     });
     this.#globalPort = globalPort;
     if (seed !== undefined) {
-      await seed(this.#url(globalPort));
+      await seed(this.#url(globalPort), access.keys().primary);
       await awaitConvergence({ runtime, deployment });
     }
     const monitor = await this.#openMonitor(deployment);
     const backup: BackupEndpoint = {
-      keys: () => [this.#options.key],
+      keys: () => [access.keys().primary, access.keys().secondary],
       serve: (request) => serveBackup({ runtime, deployment, accountLog }, request),
     };
     const webConsole = { readFile: readConsoleFile, sql };
-    const management = await this.#listen(
-      port === 0 ? 0 : port + MANAGEMENT_OFFSET,
-      tls,
-      createManagementApi({
-        runtime,
-        deployment,
-        allowFaults,
-        globalPort,
-        endpoints,
-        backup,
-        webConsole,
-        monitor,
-      }),
-    );
+    const manage = createManagementApi({
+      runtime,
+      deployment,
+      allowFaults,
+      globalPort,
+      endpoints,
+      backup,
+      webConsole,
+      monitor,
+    });
+    const hosted = hostAccount({
+      runtime,
+      deployment,
+      access,
+      manage,
+      handleGlobal,
+      globalPort,
+      apiPorts: apis.globalPorts,
+      regionPorts: this.#ports,
+      close: () => this.#close(),
+    });
+    this.#isReady = tenant !== undefined;
+    return { hosted, access, deployment, certificates, endpoints };
+  }
+
+  /** Starts the default account, its tenants and the management listener. */
+  async start(): Promise<RunningServer> {
+    const { runtime, disk, data } = this.#around;
+    const { logger, entry } = this.#around.terminal;
+    const { port, settings } = this.#options;
+    const { hosted, access, deployment, certificates, endpoints } = await this.#openAccount();
+    const tenants = createTenantHost({
+      disk,
+      folder: `${data.path}/tenants`,
+      options: this.#options,
+      access,
+      async open(options, name) {
+        const context = { terminal: { logger, entry }, tenant: { name, certificates } };
+        return (await launch(options, context, (server) => server.#openAccount())).hosted;
+      },
+    });
+    const folder = `${data.path}/service`;
+    const service = await openService({
+      runtime,
+      disk,
+      logger,
+      folder,
+      access,
+      settings,
+      defaultAccount: hosted,
+      tenants,
+    });
+    this.#closers.push(() => service.close());
+    const managementPort = port === 0 ? 0 : port + MANAGEMENT_OFFSET;
+    const management = await this.#listen(managementPort, certificates.certificate, service.handle);
     this.#managementPort = management.port;
     this.#isReady = true;
     return {
       dataPath: resolve(data.path),
-      certificatePath: resolve(trustedPath),
+      certificatePath: resolve(certificates.trustedPath),
+      manage: service.handle,
       ...endpoints(),
       management: this.#url(management.port),
       down: deployment.regions.flatMap((name) => {
@@ -206,11 +285,17 @@ class Server {
     return {
       deployment,
       globalPort: global.port,
+      handleGlobal: deployment.handleGlobal,
       sql: (region, request) => deployment.listenerOf(region).handle(request),
     };
   }
 
-  async #processes(directory: Directory, tls: ServerCertificate, apis: ApiEndpoints): Promise<OpenRegions> {
+  async #processes(
+    directory: Directory,
+    tls: ServerCertificate,
+    apis: ApiEndpoints,
+    access: AccountAccess,
+  ): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
     const { host, port, key, latency, operationTimeoutMs } = this.#options;
     const deployment = new ProcessDeployment({
@@ -233,7 +318,7 @@ class Server {
         keys: { primary: key },
         operationTimeoutMs,
         latency,
-        settings: this.#options.settings,
+        settings: { ...this.#options.settings, isBehindProxy: true },
         logging: { logLevel: this.#options.logLevel, json: this.#options.json, key },
       }),
       logger: terminal.logger,
@@ -251,18 +336,21 @@ class Server {
     );
     this.#ports = () => deployment.places();
     await deployment.open();
-    await apis.proxyGlobal(() => {
+    await apis.proxyGlobal(access.admits, () => {
       const first = deployment.foremostPort();
       return deployment.places().find((place) => place.port === first)?.name;
     });
     const { refuse } = endpoint;
-    const handler = this.#front(endpoint.handle);
+    const handler = this.#front(withFirewall(endpoint.handle, access, runtime));
     global = await listenHttp({ host, port, handler, refuse, tls, bodyBytesMax: BODY_BYTES_MAX });
     return {
       deployment,
       globalPort: global.port,
-      sql: (region, request) =>
-        endpoint.forward(request, deployment.places().find(({ name }) => name === region)?.port),
+      handleGlobal: endpoint.handle,
+      sql(region, request) {
+        const own = deployment.places().find(({ name }) => name === region)?.port;
+        return withFirewall(() => endpoint.forward(request, own), access, runtime)(request);
+      },
     };
   }
 
@@ -305,13 +393,15 @@ class Server {
   }
 
   async #openDirectory(log: Log): Promise<Directory> {
-    const { runtime, data } = this.#around;
+    const { runtime, data, tenant } = this.#around;
     this.#closers.push(() => log.close());
+    // Before a new account is stored with regions that its next start would refuse too.
+    if (log.tail(DIRECTORY_PARTITION) === 0) checkAllowedRegions(this.#options, this.#options.regions);
     const directory = await openEmbeddedDirectory({
       raiseFormat: () => data.raiseFormat(2),
       runtime,
       log,
-      initial: newAccount(this.#options, runtime.uuid()),
+      initial: { ...newAccount(this.#options, runtime.uuid()), ...(tenant && { id: tenant.name }) },
     });
     let isClosing = false;
     this.#closers.push(() => {
@@ -323,6 +413,7 @@ class Server {
       if (!isClosing) this.#fail(reason);
     });
     checkSameAccount(directory.state, this.#options);
+    await applyAllowedRegions(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     // Before a region opens its log and numbers writes.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
@@ -336,13 +427,12 @@ class Server {
     refuse?: Parameters<typeof listenHttp>[0]['refuse'],
   ): Promise<HttpListener> {
     const { host } = this.#options;
-    const listener = await listenHttp({
-      host,
-      port,
-      handler,
-      tls,
-      bodyBytesMax: BODY_BYTES_MAX,
-      ...(refuse === undefined ? {} : { refuse }),
+    const options = { host, port, handler, tls, bodyBytesMax: BODY_BYTES_MAX, ...(refuse && { refuse }) };
+    const listener = await listenHttp(options).catch((error: unknown) => {
+      const { tenant, terminal } = this.#around;
+      if (tenant === undefined) throw error;
+      terminal.logger.warn(`the account ${tenant.name} cannot have port ${port}, and takes a free one`);
+      return listenHttp({ ...options, port: 0 });
     });
     this.#listeners.push(listener);
     return listener;

@@ -1,6 +1,14 @@
 /** Compares the flags that were given with the account in the data directory. */
 import { isDeepStrictEqual } from 'node:util';
-import { type AccountState, initialAccountState, servingRegions } from '../account/index.ts';
+import {
+  type AccountState,
+  type Directory,
+  demandWithinFences,
+  FLAG_FENCE,
+  type GeoFence,
+  initialAccountState,
+  servingRegions,
+} from '../account/index.ts';
 import { flagOf, type StartOptions } from '../config/index.ts';
 import { DataDirectoryError } from './deployment/data-directory.ts';
 
@@ -73,4 +81,25 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
   return options.given.flatMap((name) =>
     reasons[name] ? [`${flagOf(name)} is ignored: ${reasons[name]}`] : [],
   );
+}
+
+/** The fence of `--allowed-regions`, if given. @throws DatabaseError `Forbidden` for a region outside it. */
+export function checkAllowedRegions(
+  { allowedRegions: allowed }: StartOptions,
+  regions: readonly string[],
+): GeoFence[] {
+  const fences = allowed === undefined ? [] : [{ name: FLAG_FENCE, allowed }];
+  demandWithinFences(fences, regions);
+  return fences;
+}
+
+/** Stores the fence of this start's `--allowed-regions` in place of the previous one. */
+export async function applyAllowedRegions(directory: Directory, options: StartOptions): Promise<void> {
+  const { regions, geoFences: stored = [] } = directory.state;
+  const own = checkAllowedRegions(
+    options,
+    regions.map(({ name }) => name),
+  );
+  const geoFences = [...own, ...stored.filter(({ name }) => name !== FLAG_FENCE)];
+  if (!isDeepStrictEqual(geoFences, stored)) await directory.execute({ kind: 'changeGeoFences', geoFences });
 }

@@ -35,6 +35,7 @@ import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import type { Command, CommandResult } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
 import { beginMerge, reportMerge } from './merges.ts';
+import { decidePolicy } from './policies.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 
@@ -84,6 +85,11 @@ function decideAny(view: AccountView, command: Command): Decision {
       return putAccess(view.state, command);
     case 'deleteAccess':
       return deleteAccess(view.state, command);
+    case 'changeSecurity':
+    case 'changeGeoFences':
+    case 'beginWriteModeChange':
+    case 'changeWriteMode':
+      return decidePolicy(view.state, command);
     case 'renewOrigin':
       return renewOrigin(view.state, command.region);
     case 'renewAllOrigins':

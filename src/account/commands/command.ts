@@ -21,6 +21,7 @@ import type {
 } from '../state.ts';
 import type { AccessCommand } from './access.ts';
 import type { MergeReport } from './merges.ts';
+import type { PolicyCommand } from './policies.ts';
 
 /**
  * A directory command, as plain data. Commands carry their own timestamp (`timeMs`, Unix milliseconds), so
@@ -158,6 +159,7 @@ export type Command =
     }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
   | AccessCommand
+  | PolicyCommand
   | RegionCommand;
 
 /** Commands that change region membership or the write region. They identify regions by name. */
@@ -245,6 +247,10 @@ export interface CommandResults {
   readonly deleteScript: undefined;
   readonly putAccess: { readonly record: AccessRecord; readonly isNew: boolean };
   readonly deleteAccess: undefined;
+  readonly changeSecurity: undefined;
+  readonly changeGeoFences: undefined;
+  readonly beginWriteModeChange: undefined;
+  readonly changeWriteMode: undefined;
   readonly renewOrigin: RegionRecord;
   readonly renewAllOrigins: undefined;
   readonly changeQuorum: AccountState['quorum'];

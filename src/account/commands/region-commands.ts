@@ -17,11 +17,13 @@
  * A member of a Strong account's quorum set has all that was ever answered, with one exception: a write
  * region that has lost its disk and not caught up yet. So whoever takes over must be of the set.
  */
+
 import { unreachable } from '../../base/index.ts';
 import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
+import { demandWithinFences } from '../security/geo-fence.ts';
 import type { AccountState, Handover, RegionPhase, RegionRecord } from '../state.ts';
 import { displayedRegionName, foldedRegionName, regionNameProblem } from '../topology/region-name.ts';
 import { findRegion, hasAllAnswered, inOrder, servingRegions } from '../topology/region-roles.ts';
@@ -75,6 +77,7 @@ function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>):
     throw new DatabaseError('Conflict', `The account has the region '${twin.name}' already.`);
   }
   demandNoHandover(state);
+  demandWithinFences(state.geoFences ?? [], [name]);
   checkBounds(state);
   const place = freePlace(state);
   if (placesMax !== undefined && place >= placesMax) {

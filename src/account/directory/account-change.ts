@@ -38,6 +38,9 @@ export interface AccountChange {
       | 'burstCapacity'
       | 'handover'
       | 'fencing'
+      | 'security'
+      | 'geoFences'
+      | 'multipleWriteRegions'
       | 'automaticFailover'
     >
   >;

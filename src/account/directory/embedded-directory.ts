@@ -100,7 +100,8 @@ class EmbeddedDirectory extends AccountView implements Directory {
   }
 
   async execute<C extends Command>(command: C): Promise<CommandResult<C>> {
-    if (storesModel(command) || command.kind === 'putAccess') await this.#raiseFormat?.();
+    if (storesModel(command) || ['putAccess', 'changeSecurity', 'changeGeoFences'].includes(command.kind))
+      await this.#raiseFormat?.();
     if (this.#isClosed) throw new DatabaseError('ServiceUnavailable', 'The account directory is closed.');
     const decision = this.#decide(command);
     await this.#durable;

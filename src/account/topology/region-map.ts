@@ -1,6 +1,6 @@
 import { DatabaseError } from '../../errors/index.ts';
 
-/** Latitude and longitude in degrees of the public Azure regions, to about ten kilometres. */
+/** Latitude and longitude in degrees of the Azure regions, to about ten kilometres. */
 const COORDINATES: Readonly<Record<string, readonly [latitude: number, longitude: number]>> = {
   'Australia Central': [-35.31, 149.12],
   'Australia Central 2': [-35.31, 149.12],
@@ -15,12 +15,20 @@ const COORDINATES: Readonly<Record<string, readonly [latitude: number, longitude
   'Central India': [18.58, 73.92],
   'Central US': [41.59, -93.62],
   'Chile Central': [-33.45, -70.67],
+  'China East': [31.23, 121.47],
+  'China East 2': [31.23, 121.47],
+  'China East 3': [32.06, 118.8],
+  'China North': [39.9, 116.41],
+  'China North 2': [39.9, 116.41],
+  'China North 3': [38.04, 114.51],
   'East Asia': [22.27, 114.19],
   'East US': [37.37, -79.82],
   'East US 2': [36.67, -78.39],
   'France Central': [46.38, 2.37],
   'France South': [43.83, 2.2],
+  'Germany Central': [50.11, 8.68],
   'Germany North': [53.07, 8.81],
+  'Germany Northeast': [52.13, 11.63],
   'Germany West Central': [50.11, 8.68],
   'Indonesia Central': [-6.21, 106.85],
   'Israel Central': [31.27, 33.45],
@@ -55,6 +63,9 @@ const COORDINATES: Readonly<Record<string, readonly [latitude: number, longitude
   'UAE North': [25.27, 55.32],
   'UK South': [50.94, -0.8],
   'UK West': [53.43, -3.08],
+  'US Gov Arizona': [33.45, -112.07],
+  'US Gov Texas': [29.42, -98.5],
+  'US Gov Virginia': [37.37, -79.82],
   'West Central US': [40.89, -110.23],
   'West Europe': [52.37, 4.9],
   'West India': [19.09, 72.87],

@@ -52,6 +52,8 @@ export interface RegionChanges {
   takeOffline(region: string): Promise<void>;
   /** Like `add`, for an offline region. */
   bringOnline(region: string): Promise<void>;
+  /** Switches between one and several write regions without losing writes. */
+  changeWriteMode(isMultiple: boolean): Promise<void>;
 }
 
 /** The active injected faults, each removable by its id. */

@@ -12,7 +12,13 @@ export type {
   RegionMetrics,
   RegionStatus,
 } from './deployment.ts';
-export { awaitConvergence, createManagementApi, type ManagementOptions } from './management-api.ts';
+export {
+  awaitConvergence,
+  createManagementApi,
+  type ManagementOptions,
+  ROUTES as MANAGEMENT_ROUTES,
+  refuseForeignPage,
+} from './management-api.ts';
 export type {
   BackupListing,
   BackupQuery,

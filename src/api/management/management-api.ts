@@ -61,7 +61,7 @@ const QUIESCE_POLL_MS = 25;
 /** An address, or localhost: any other name may be a stranger's, who has pointed it at this machine. */
 const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
-const ROUTES: readonly Route[] = [
+export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/(?:assets\/([\w-]+\.(?:js|css|svg)))?$/, isFault: false, run: showConsole },
   ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].map((method) => ({
     method,
@@ -103,7 +103,7 @@ const ROUTES: readonly Route[] = [
   { method: 'POST', pattern: /^\/faults\/quiesce$/, isFault: true, run: quiesce },
 ];
 
-/** Answers requests of the management listener; never rejects. It asks for no sign-in. */
+/** Answers requests of the management listener; never rejects. The server adds sign-in around it. */
 export function createManagementApi(options: ManagementOptions): HttpHandler {
   return async (request) => {
     try {
@@ -139,7 +139,7 @@ async function route(options: ManagementOptions, request: HttpRequest): Promise<
  * Any page can have a browser on this machine send a POST here. Browsers name the page in `Origin` with every
  * request that can change something; scripts send none.
  */
-function refuseForeignPage({ headers: { origin, host }, secure }: HttpRequest): void {
+export function refuseForeignPage({ headers: { origin, host }, secure }: HttpRequest): void {
   if (origin === undefined) return;
   if (origin === `${secure ? 'https' : 'http'}://${host}` && FIXED_HOST.test(String(host))) return;
   throw new DatabaseError('Forbidden', `Pages of '${origin}' may not use the management listener.`);

@@ -1,5 +1,14 @@
 /** The contract between the server and the APIs. Every API may import it. */
 
+export { type AccessControl, type Caller, firewallMessage, type Right } from './access.ts';
+export {
+  accountResourceId,
+  DEFAULT_GROUP,
+  groupId,
+  jsonResponse,
+  SUBSCRIPTION_ID,
+  urlOf,
+} from './management-http.ts';
 export { odataError } from './odata-error.ts';
 export {
   type Api,
@@ -14,3 +23,4 @@ export {
   StatementError,
   type StatementResult,
 } from './protocol.ts';
+export { TABLE_LAYOUT } from './table-layout.ts';

@@ -3,6 +3,7 @@ import type { Settings } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
+import { type AccessControl, firewallMessage } from '../protocol/index.ts';
 import { toJsonText } from './encodings/binary-json.ts';
 import { handleAccessFeed, handleAccessMember } from './handlers/access-handlers.ts';
 import { readAccount } from './handlers/account-handler.ts';
@@ -13,11 +14,12 @@ import { handleDatabase, handleDatabases } from './handlers/database-handlers.ts
 import { handleItem, handleItems, handleKeyDelete } from './handlers/item-handlers.ts';
 import { handleOffer, handleOffers } from './handlers/offer-handlers.ts';
 import { handleRanges } from './handlers/range-handlers.ts';
+import { authorizeByRole } from './handlers/role-authorization.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
 import { handleStatement } from './handlers/statement-handler.ts';
 import { checkStrictly } from './handlers/strict-checks.ts';
 import { ActivityIds } from './http/activity-ids.ts';
-import { type AccountKeys, Authentication } from './http/authentication.ts';
+import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
 import { withCors } from './http/cors.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
@@ -33,6 +35,8 @@ export interface SqlApiOptions {
   readonly runStatement?: Service['runStatement'];
   /** Asked on each request: give another object when a key changes, the same one otherwise. */
   readonly keys: () => AccountKeys;
+  /** Absent: only keys and resource tokens are accepted, from any address. */
+  readonly access?: AccessControl;
   /** Everybody knows a key, so a signature does not tell that the caller is no stranger's web page. */
   readonly isKeyPublic?: boolean;
   /** Endpoints of the account's regions, as this client can reach them. */
@@ -50,7 +54,7 @@ export interface SqlApi {
 
 /** The NoSQL protocol over HTTP; a failure of any kind is an answer with the protocol's status and body. */
 export function createSqlApi(options: SqlApiOptions): SqlApi {
-  const { engine, runtime, keys, isKeyPublic = false, endpoints, onFault } = options;
+  const { engine, runtime, keys, access, isKeyPublic = false, endpoints, onFault } = options;
   const service: Service = { engine, runtime, runStatement: options.runStatement, endpoints };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
@@ -66,9 +70,10 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
     try {
       const startedMs = runtime.monotonicMs();
       if (isKeyPublic) refuseReboundPage(request);
+      const token = access && screen(request, access);
       const route = routeOf(request.target);
       if (route === undefined) throw unknownRoute(request);
-      const grant = authentication.check(request, route);
+      const grant = token !== undefined ? 'all' : authentication.check(request, route);
       const exchange = {
         service,
         request: withTextBody(request),
@@ -77,8 +82,11 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         startedMs,
         isReadOnly: grant !== 'all',
       };
-      const answer =
-        grant === 'all' ? serve(exchange) : authorize(exchange, grant).then(() => serve(exchange));
+      let verdict: Promise<void> | undefined;
+      if (grant !== 'all') verdict = authorize(exchange, grant);
+      else if (access && token !== undefined && !access.isProviderToken(token))
+        verdict = authorizeByRole(exchange, access, token);
+      const answer = verdict === undefined ? serve(exchange) : verdict.then(() => serve(exchange));
       if (!(answer instanceof Promise)) return answer;
       return answer.catch((error: unknown) => fail(request, activityId, error));
     } catch (error) {
@@ -89,6 +97,14 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
     handler: withCors(handler, options.settings?.cors ?? []),
     refuse: (status) => refusalResponse(activityIds.next(), status),
   };
+}
+
+/** Applies the IP rules and `disableLocalAuth`. Returns the request's bearer token, not yet verified. */
+function screen(request: HttpRequest, access: AccessControl): string | undefined {
+  if (!access.admits(request.peer)) throw new DatabaseError('Forbidden', firewallMessage(request.peer));
+  const token = bearerTokenOf(request);
+  if (token !== undefined || !access.security.disableLocalAuth) return token;
+  throw new DatabaseError('Forbidden', 'Local authorization is disabled: use an Entra token.');
 }
 
 function dispatch(exchange: Exchange): Reply {

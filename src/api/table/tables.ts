@@ -1,6 +1,8 @@
 /** Tables: the containers of one database. */
+
 import type { ContainerPath, Engine } from '../../engine/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
+import { TABLE_LAYOUT } from '../protocol/index.ts';
 import { decodeToken, encodeToken } from './continuation.ts';
 import { EDM } from './edm.ts';
 import { hasCode, TableError } from './errors.ts';
@@ -10,15 +12,8 @@ import { parseFilter } from './filter-parser.ts';
 import { authorize } from './grant.ts';
 import { readJsonBody, readTop } from './request.ts';
 
-const DATABASE = 'TablesDB';
+const DATABASE = TABLE_LAYOUT.database;
 const MODEL = { api: 'table' } as const;
-const DEFINITION = {
-  partitionKey: { paths: ['/$pk'], kind: 'Hash', version: 2 },
-  indexingPolicy: {
-    includedPaths: [{ path: '/*' }],
-    compositeIndexes: [[{ path: '/"$pk"' }, { path: '/id' }]],
-  },
-};
 
 export function pathOf(table: string): ContainerPath {
   return { database: DATABASE, container: table };
@@ -38,13 +33,13 @@ export async function createTable({ context, request, grant, writer }: Exchange)
   const id = readJsonBody(request.http).TableName;
   if (typeof id !== 'string') throw new TableError('PropertiesNeedValue', 'The body needs a TableName.');
   if (id.length < 3 || id.length > 63) throw new TableError('OutOfRangeInput');
-  if (!/^(?!tables$)[a-z][a-z\d]*$/i.test(id)) throw new TableError('InvalidResourceName');
+  if (!TABLE_LAYOUT.name.test(id)) throw new TableError('InvalidResourceName');
   const { resources } = context.engine;
   await resources.createDatabase({ id: DATABASE }, undefined, MODEL).catch((error: unknown) => {
     if (!hasCode(error, 'Conflict')) throw error;
   });
   await resources
-    .createContainer(DATABASE, { id, ...DEFINITION }, undefined, MODEL)
+    .createContainer(DATABASE, { id, ...TABLE_LAYOUT.definition }, undefined, MODEL)
     .catch((error: unknown) => {
       throw hasCode(error, 'Conflict') ? new TableError('TableAlreadyExists') : error;
     });

@@ -12,7 +12,7 @@ import { demandManagement } from '../management-client.ts';
 import { CommandError } from '../terminal.ts';
 import type { Orrery, StartOptions } from './types.d.ts';
 
-type Ready = Pick<Orrery, 'endpoint' | 'management' | 'apis' | 'regions' | 'certificate'>;
+type Ready = Pick<Orrery, 'endpoint' | 'management' | 'resourceId' | 'apis' | 'regions' | 'certificate'>;
 
 /** Documented in types.d.ts. */
 export async function start(options: StartOptions = {}): Promise<Orrery> {
@@ -20,7 +20,10 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
   const seed = options.seed === undefined ? undefined : resolve(options.seed);
   const child = spawnServer(flags, key);
   const closed = new Promise((done) => child.once('close', done));
-  const { endpoint, management, apis, regions, certificate } = withKey(await readyLine(child), key);
+  const { endpoint, management, resourceId, apis, regions, certificate } = withKey(
+    await readyLine(child),
+    key,
+  );
   const manage = (method: string, path: string, body?: unknown) =>
     demandManagement(new URL(management).origin, method, path, body);
   const quiesce = async (body = {}) => void (await manage('POST', '/faults/quiesce', body));
@@ -31,6 +34,7 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
     apis,
     regions,
     management,
+    resourceId,
     certificate,
     quiesce,
     async fault(fault) {

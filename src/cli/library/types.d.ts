@@ -47,6 +47,8 @@ export interface Orrery {
   readonly apis: Apis;
   readonly regions: readonly { readonly name: string; readonly endpoint: string; readonly apis: Apis }[];
   readonly management: string;
+  /** The account's path in the resource-provider API. */
+  readonly resourceId: string;
   /** The path of the certificate that HTTPS clients have to trust. */
   readonly certificate: string;
   /** Injects a fault, which lasts until it is healed. */

@@ -19,6 +19,8 @@ export class Containers {
   readonly #isStrict: boolean;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
+  /** The write mode that the handles were prepared for. */
+  #isMultiWrite = false;
 
   constructor(directory: Directory, partitions: RegionPartitions, isStrict = false) {
     this.#isStrict = isStrict;
@@ -56,9 +58,13 @@ export class Containers {
   }
 
   handle(record: ContainerRecord): ContainerHandle {
+    const { databases, multipleWriteRegions } = this.#directory.state;
+    if (multipleWriteRegions !== this.#isMultiWrite) {
+      this.#isMultiWrite = multipleWriteRegions;
+      this.#handles.clear();
+    }
     const known = this.#handles.get(record.rid);
     if (known?.record === record) return known;
-    const { databases, multipleWriteRegions } = this.#directory.state;
     // Not as a reference: another database may have this rid for its name.
     const database = databases[record.databaseRid];
     if (database === undefined) throw ownerNotFound();

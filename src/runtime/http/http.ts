@@ -7,6 +7,8 @@ export interface HttpRequest {
   readonly body: Buffer;
   /** Whether the connection uses TLS. */
   readonly secure: boolean;
+  /** The client's IP address; absent for a request made within the process. */
+  readonly peer?: string;
   /** The request has several Host headers, of which `headers` holds the first. */
   readonly repeatsHost?: boolean;
 }

@@ -211,6 +211,7 @@ class NodeHttpListener {
       headers: message.headers,
       repeatsHost: (message.headersDistinct.host?.length ?? 0) > 1,
       body,
+      peer: message.socket.remoteAddress ?? '',
       secure: (message.socket as { encrypted?: boolean }).encrypted === true,
     };
     const answer = this.#options.handler(request);

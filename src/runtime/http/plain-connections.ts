@@ -80,6 +80,7 @@ class PlainConnection {
   readonly #socket: Socket;
   readonly #commons: ListenerState;
   readonly #isSecure: boolean;
+  readonly #peer: string;
   readonly #reader = new HeadReader();
   /** A request whose body is still on its way, with all its bytes so far. */
   #partial: { readonly head: RequestHead; readonly chunks: Buffer[]; lackingBytes: number } | undefined;
@@ -91,6 +92,7 @@ class PlainConnection {
   constructor(socket: Socket, commons: ListenerState) {
     this.#socket = socket;
     this.#commons = commons;
+    this.#peer = socket.remoteAddress ?? '';
     this.#isSecure = 'encrypted' in socket;
     socket.on('data', this.#read).on('end', this.#ended).on('error', this.cut).on('close', this.#leave);
     socket.resume();
@@ -168,7 +170,7 @@ class PlainConnection {
       return;
     }
     const body = bodyBytes === 0 ? NO_BODY : bytes.subarray(headBytes);
-    const request: HttpRequest = { method, target, headers, body, secure: this.#isSecure };
+    const request: HttpRequest = { method, target, headers, body, secure: this.#isSecure, peer: this.#peer };
     this.#isAnswering = true;
     this.#commons.afterReads(() => {
       const answer = this.#commons.handler(request);

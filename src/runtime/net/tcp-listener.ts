@@ -47,11 +47,12 @@ export interface TcpProxy extends TcpListener {
 /** Forwards connections unchanged, TLS included, to another port of the address that the client dialled. */
 export async function listenTcpProxy(
   address: ListenAddress,
-  targetPort: () => number | undefined,
+  targetPort: (clientAddress: string) => number | undefined,
 ): Promise<TcpProxy> {
   const checks = new Set<() => void>();
   const listener = await listenTcp(address, (client) => {
-    const port = targetPort();
+    const peer = client.remoteAddress ?? '';
+    const port = targetPort(peer);
     const host = client.localAddress;
     if (port === undefined || host === undefined) {
       client.destroy();
@@ -63,7 +64,7 @@ export async function listenTcpProxy(
       upstream.destroy();
     };
     const check = () => {
-      if (targetPort() !== port) drop();
+      if (targetPort(peer) !== port) drop();
     };
     checks.add(check);
     upstream.on('error', drop);

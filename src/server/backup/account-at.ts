@@ -48,10 +48,12 @@ export async function accountAt(
         containers[rid] = { ...container, partitions, splits, ...(merges && { merges }) };
     }
   }
-  const { epoch, next } = latest;
+  // Going back in time must neither lift a geo-fence nor return revoked access.
+  const { epoch, next, geoFences, security } = latest;
+  const policies = { ...(geoFences && { geoFences }), ...(security && { security }) };
   const fencing = { ...latest.fencing, fences, isDue: false };
   const deleted = new Set(Object.keys(containers).filter((rid) => !(rid in latest.containers)));
-  return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted };
+  return { state: withNewOrigins({ ...then, ...policies, containers, epoch, next, fencing }), deleted };
 }
 
 /** Keeps the regions that served, and retires every origin that can have written to the backup. */

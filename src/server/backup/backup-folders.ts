@@ -1,5 +1,5 @@
 /** Backups and restores between folders of this machine. */
-import { openEmbeddedDirectory } from '../../account/index.ts';
+import { demandWithinFences, FLAG_FENCE, openEmbeddedDirectory } from '../../account/index.ts';
 import { createFileBlobStore, openFileLog } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime, type Disk, sleep } from '../../runtime/index.ts';
 import { DataDirectory } from '../deployment/data-directory.ts';
@@ -93,6 +93,8 @@ async function lockBackupFolder(disk: Disk, path: string): Promise<() => Promise
 }
 
 export interface FolderRestore {
+  /** Replaces the geo-fences of the backup. */
+  readonly allowedRegions?: readonly string[] | undefined;
   readonly from: string;
   readonly data: string;
   /** Unix milliseconds; undefined for the end of the backup. */
@@ -106,6 +108,7 @@ export async function restoreFromFolder({
   data,
   atMs,
   onProgress,
+  allowedRegions,
 }: FolderRestore): Promise<RestorePlan> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
   const report = throttled(onProgress);
@@ -115,6 +118,13 @@ export async function restoreFromFolder({
     throw new BackupError(`${from} holds no backup: the file ${CATALOG} is missing`);
   await DataDirectory.demandVacant(disk, data);
   const plan = await planRestore(createFileBlobStore(disk, from), atMs, during('verifying'));
+  const geoFences = allowedRegions
+    ? [{ name: FLAG_FENCE, allowed: allowedRegions }]
+    : (plan.state.geoFences ?? []);
+  demandWithinFences(
+    geoFences,
+    plan.state.regions.map(({ name }) => name),
+  );
   await DataDirectory.restore(disk, data, async (directory) => {
     for (const { name, origin } of plan.state.regions) {
       const paths = directory.region(name);
@@ -125,7 +135,7 @@ export async function restoreFromFolder({
     }
     const log = await directory.openAccount(runtime);
     // A new secret makes it a new account: continuations of the old one could skip its changes.
-    const initial = { ...plan.state, tokenSecret: runtime.uuid() };
+    const initial = { ...plan.state, geoFences, tokenSecret: runtime.uuid() };
     await openEmbeddedDirectory({ runtime, log, initial }).finally(() => log.close());
   });
   return plan;

@@ -8,6 +8,8 @@ import type { Disk, Runtime } from '../../runtime/index.ts';
  *
  *   format              version of this layout
  *   account/            log of the embedded directory; who has it open uses the whole data directory
+ *   service/            the resource provider's state and the audit log
+ *   tenants/<id>/       a data directory for each further account
  *   tls/                the development certificate authority, its key and the server's certificate
  *   regions/<name>/log    the region's partition logs
  *   regions/<name>/checkpoints  what was trimmed from the logs

@@ -254,6 +254,27 @@ export class RegionChanges {
     );
   }
 
+  /** Writes pause until each future write region has the writes of each present one. */
+  changeWriteMode(isMultiple: boolean): Promise<void> {
+    const { directory, hosts } = this.#options;
+    return this.#turns.take(async () => {
+      if (directory.state.multipleWriteRegions === isMultiple) return;
+      await directory.execute({ kind: 'beginWriteModeChange', isMultiple });
+      try {
+        const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
+        const drain = (from: string, to: string) => this.#isDrained(from, () => [to], HANDOVER_MS);
+        const drained = others.map((other) => (isMultiple ? drain(first, other) : drain(other, first)));
+        if ((await Promise.all(drained)).includes(false))
+          throw new DatabaseError('ServiceUnavailable', 'The write mode stays: a region is down or lags.');
+        await directory.execute({ kind: 'changeWriteMode', isMultiple });
+        // Readers must know whose leases they need before a new write region begins.
+        await Promise.all([first, ...others].map((region) => hosts.fence(region)));
+      } finally {
+        await directory.execute({ kind: 'cancelHandover' });
+      }
+    });
+  }
+
   bringOnline(region: string): Promise<void> {
     const { directory, hosts } = this.#options;
     return this.#turns.take(async () => {

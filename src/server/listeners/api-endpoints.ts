@@ -1,5 +1,6 @@
 /** The global and regional endpoints of the APIs besides SQL, for a server on one machine. */
-import { type Directory, findRegion } from '../../account/index.ts';
+import { type Directory, findRegion, keysOf } from '../../account/index.ts';
+
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { RegionListening } from '../deployment/local-deployment.ts';
 import type { ApiAddressOf, RegionApis } from '../region/region-apis.ts';
@@ -89,8 +90,13 @@ export class ApiEndpoints {
   }
 
   /** Opens the global ports in front of regions that run in processes of their own. */
-  async proxyGlobal(first: () => string | undefined): Promise<void> {
-    this.#follow(await proxyApis(this.#global, () => this.#proxyTargets.get(first() ?? '')));
+  async proxyGlobal(admits: (address: string) => boolean, first: () => string | undefined): Promise<void> {
+    const target = (peer: string) => (admits(peer) ? this.#proxyTargets.get(first() ?? '') : undefined);
+    this.#follow(await proxyApis(this.#global, target));
+  }
+
+  get globalPorts(): ApiPorts {
+    return this.#globalListeners?.ports ?? {};
   }
 
   #follow(listeners: ApiListeners): void {
@@ -105,7 +111,7 @@ export class ApiEndpoints {
       host: urlHost(this.#global.host),
       ports: (region === undefined ? this.#globalListeners?.ports : this.#regionPorts.get(region)) ?? {},
       account: state.id,
-      key: this.#publicKey,
+      key: this.#publicKey && keysOf(state, this.#publicKey).primary,
       region: region ?? state.foundingRegions[0] ?? '',
       isGlobal: region === undefined,
     });

@@ -88,11 +88,11 @@ export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
 /** Forwards to the region in another process whose ports `target` returns. */
 export async function proxyApis(
   options: ApiListenOptions,
-  target: () => ApiPorts | undefined,
+  target: (clientAddress: string) => ApiPorts | undefined,
 ): Promise<ApiListeners> {
   const proxies: TcpProxy[] = [];
   const listeners = await listenEach(options, async (api, port) => {
-    const proxy = await listenTcpProxy({ host: options.host, port }, () => target()?.[api]);
+    const proxy = await listenTcpProxy({ host: options.host, port }, (peer) => target(peer)?.[api]);
     proxies.push(proxy);
     return proxy;
   });

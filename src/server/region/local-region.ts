@@ -19,7 +19,6 @@ import {
   type SqlApi,
 } from '../../api/sql/index.ts';
 import { AssertionError, type Logger, SerialQueue, Slots } from '../../base/index.ts';
-import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { LogDamagedError } from '../../log/index.ts';
 import { ViewsForgetfulError } from '../../partition/index.ts';
@@ -43,6 +42,7 @@ import {
   scrubTables,
 } from '../../store/index.ts';
 import { LogScrub } from '../jobs/log-scrub.ts';
+import { AccountAccess } from '../service/account-access.ts';
 import { SeedsReadyError } from '../storage/seeder.ts';
 import { openRegion } from './region.ts';
 import { type ApiAddressOf, RegionApis } from './region-apis.ts';
@@ -253,12 +253,14 @@ export class LocalRegion {
   }
 
   #createApis(region: Region, fail: (reason: unknown) => void, isOver: () => boolean) {
-    const { keys, endpoints, apiAddressOf } = this.#options;
+    const access = new AccountAccess(this.#options);
+    const { endpoints, apiAddressOf } = this.#options;
     const shared = {
       engine: region.engine,
       runtime: region.runtime,
-      keys: () => keys,
-      isKeyPublic: keys.primary === WELL_KNOWN_KEY,
+      access,
+      keys: access.keys,
+      isKeyPublic: access.isKeyPublic,
       endpoints,
       settings: this.#options.settings,
       onFault: (error: unknown) => {

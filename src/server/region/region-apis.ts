@@ -1,10 +1,12 @@
 /** The MongoDB, Cassandra, Gremlin and Table APIs of one open region, each created at its first use. */
 import { servingRegions } from '../../account/index.ts';
 import {
+  type AccessControl,
   type Api,
   type ApiContext,
   type ApiKey,
   type ApiName,
+  firewallMessage,
   odataError,
   type Statement,
   type StatementResult,
@@ -24,6 +26,7 @@ export type ApiAddressOf = (
 
 export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault'> {
   readonly keys: () => AccountKeys;
+  readonly access?: AccessControl;
   readonly isKeyPublic?: boolean | undefined;
   readonly settings?: Settings | undefined;
   readonly apiAddressOf?: ApiAddressOf | undefined;
@@ -49,8 +52,10 @@ export class RegionApis {
   }
 
   accept(name: ApiName, connection: Connection): ConnectionHandler {
+    const address = connection.peer.replace(/:\d+$/, '');
     const gated = new GatedConnection(connection, {
       enter: () => {
+        if (this.#options.access?.admits(address) === false) return undefined;
         const api = this.#enter(name);
         if (api === undefined || api instanceof Promise) return api;
         assert('accept' in api, 'only an API over connections gets connections');
@@ -64,6 +69,8 @@ export class RegionApis {
   }
 
   handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    if (this.#options.access?.admits(request.peer) === false)
+      return odataError(403, 'AuthorizationFailure', firewallMessage(request.peer));
     const api = this.#enter(name);
     if (api === undefined) return UNAVAILABLE;
     if (api instanceof Promise) return this.#untilClosed(api.then(() => this.handle(name, request)));
@@ -144,7 +151,7 @@ export class RegionApis {
         { key: source.primaryReadOnly, isReadOnly: true },
         { key: source.secondaryReadOnly, isReadOnly: true },
       ].filter((entry): entry is ApiKey => entry.key !== undefined);
-      this.#keys = { source, list };
+      this.#keys = { source, list: this.#options.access?.security.disableLocalAuth ? [] : list };
     }
     return this.#keys.list;
   }

@@ -17,6 +17,13 @@ export type Grant = 'all' | 'read' | { readonly resourceToken: string };
 /** Percent-encoded or not; the signature is base64url, which needs no escapes. */
 const RESOURCE_TOKEN = /^type(?:=|%3d)resource(?:&|%26)ver(?:=|%3d)1\.0(?:&|%26)sig(?:=|%3d)(.*)$/i;
 
+const BEARER_TOKEN = /^type(?:=|%3d)aad(?:&|%26)ver(?:=|%3d)1\.0(?:&|%26)sig(?:=|%3d)(.*)$/i;
+
+/** The Entra token that the request carries in place of a signature, if any. */
+export function bearerTokenOf({ headers: { authorization } }: HttpRequest): string | undefined {
+  return typeof authorization === 'string' ? BEARER_TOKEN.exec(authorization)?.[1] : undefined;
+}
+
 /** Clients whose clock differs more than this from ours are refused. */
 const SKEW_MS_MAX = 15 * 60_000;
 /** Signatures remembered in each of two generations. */

@@ -1,0 +1,44 @@
+/** Commands that change an account's access settings, geo-fences and write mode. */
+import { DatabaseError } from '../../errors/index.ts';
+import { checkConsistencyPolicy } from '../consistency-policy.ts';
+import type { AccountChange } from '../directory/account-change.ts';
+import type { GeoFence } from '../security/geo-fence.ts';
+import { type Security, securityOf } from '../security/security.ts';
+import type { AccountState } from '../state.ts';
+import { type Decision, step } from './decision.ts';
+
+export type PolicyCommand =
+  /** Replaces the given settings; of `keys`, only the given kinds. */
+  | { readonly kind: 'changeSecurity'; readonly security: Partial<Security> }
+  /** Existing regions stay, whatever the new fences allow. */
+  | { readonly kind: 'changeGeoFences'; readonly geoFences: readonly GeoFence[] }
+  /** Pauses writes by a handover from the first region to itself. `cancelHandover` resumes them. */
+  | { readonly kind: 'beginWriteModeChange'; readonly isMultiple: boolean }
+  | { readonly kind: 'changeWriteMode'; readonly isMultiple: boolean };
+
+export function decidePolicy(state: AccountState, command: PolicyCommand): Decision<undefined> {
+  return { change: { ...step(state), fields: fieldsOf(state, command) }, result: undefined };
+}
+
+function fieldsOf(state: AccountState, command: PolicyCommand): NonNullable<AccountChange['fields']> {
+  if (command.kind === 'changeGeoFences') return { geoFences: command.geoFences };
+  if (command.kind === 'changeSecurity') {
+    const old = securityOf(state);
+    return { security: { ...old, ...command.security, keys: { ...old.keys, ...command.security.keys } } };
+  }
+  const { consistency, regions, handover, fencing } = state;
+  const multipleWriteRegions = command.isMultiple;
+  checkConsistencyPolicy(consistency, { regionCount: regions.length, multipleWriteRegions, isUnsafe: true });
+  const fenced = regions.filter(({ origin }) => fencing.origins.includes(origin)).map(({ name }) => name);
+  if (multipleWriteRegions && fenced.length > 0) {
+    throw new DatabaseError(
+      'Conflict',
+      `A forced failover at Strong has fenced ${fenced.join(', ')}. Fail over to each of them once first.`,
+    );
+  }
+  const isBeginning = command.kind === 'beginWriteModeChange';
+  if (regions.some(({ phase }) => phase !== undefined) || isBeginning !== (handover === null))
+    throw new DatabaseError('Conflict', 'To change the write mode, every region must be online.');
+  const first = regions[0]?.name ?? '';
+  return isBeginning ? { handover: { from: first, to: first } } : { multipleWriteRegions };
+}

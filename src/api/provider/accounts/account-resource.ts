@@ -1,0 +1,90 @@
+/** An account as the provider shows it. */
+import { foldedRegionName, securityOf } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import { accountResourceId } from '../../protocol/index.ts';
+import type { HostedAccount } from '../hosted-account.ts';
+import type { Call } from '../http/route.ts';
+import type { AccountRecord } from '../store.ts';
+
+/** The wire name of each key. */
+export const KEY_NAMES = {
+  primary: 'primaryMasterKey',
+  secondary: 'secondaryMasterKey',
+  primaryReadOnly: 'primaryReadonlyMasterKey',
+  secondaryReadOnly: 'secondaryReadonlyMasterKey',
+} as const;
+
+const REGION_STATES = { joining: 'Creating', leaving: 'Deleting', offline: 'Offline' } as const;
+/** Earlier API versions have `ipRangeFilter` in place of `ipRules`. */
+const IP_RULES_VERSION = '2020-04-01';
+
+export function accountResource(call: Call, record: AccountRecord): JsonObject {
+  const { name, group, location, kind, tags, capabilities, phase, plan } = record;
+  const hosted = call.provider.accounts.hostedOf(record);
+  const running = call.provider.operations.isLocked(name) ? 'Updating' : 'Succeeded';
+  return {
+    id: accountResourceId(name, group),
+    name,
+    type: 'Microsoft.DocumentDB/databaseAccounts',
+    location,
+    kind,
+    tags,
+    properties: {
+      provisioningState: phase ?? (hosted ? running : 'Failed'),
+      databaseAccountOfferType: 'Standard',
+      capabilities: capabilities.map((capability) => ({ name: capability })),
+      ...(plan && { instanceId: plan.instanceId }),
+      ...(hosted && { ...distribution(call, hosted), ...access(call, hosted) }),
+    },
+  };
+}
+
+function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
+  const { id, regions, consistency, multipleWriteRegions, automaticFailover } = hosted.directory.state;
+  const endpoints = hosted.endpoints(url.hostname);
+  const urlOf = (address: string | undefined) => (address ? `${url.protocol}//${address}/` : null);
+  const failoverPolicies = regions.map(({ name }, failoverPriority) => ({
+    id: `${id}-${foldedRegionName(name)}`,
+    locationName: name,
+    failoverPriority,
+  }));
+  const locations = regions.map(({ name, phase }, index) => ({
+    ...failoverPolicies[index],
+    documentEndpoint: urlOf(endpoints.regions.get(name)),
+    provisioningState: phase === undefined ? 'Succeeded' : REGION_STATES[phase],
+    isZoneRedundant: false,
+  }));
+  const readLocations = locations.filter(({ provisioningState }) => provisioningState === 'Succeeded');
+  return {
+    documentEndpoint: urlOf(endpoints.global),
+    ...Object.fromEntries(Object.entries(endpoints.apis).map(([api, at]) => [`${api}Endpoint`, urlOf(at)])),
+    locations,
+    readLocations,
+    writeLocations: multipleWriteRegions ? readLocations : readLocations.slice(0, 1),
+    failoverPolicies,
+    enableMultipleWriteLocations: multipleWriteRegions,
+    enableAutomaticFailover: automaticFailover,
+    consistencyPolicy: {
+      defaultConsistencyLevel: consistency.level,
+      maxStalenessPrefix: consistency.stalenessOperations,
+      maxIntervalInSeconds: consistency.stalenessSeconds,
+    },
+  };
+}
+
+function access({ query }: Call, hosted: HostedAccount): JsonObject {
+  const { ipRules, isPublic, disableLocalAuth, keys } = securityOf(hosted.directory.state);
+  const generations = Object.entries(keys).map(([kind, { atMs }]) => [
+    KEY_NAMES[kind as keyof typeof keys],
+    { generationTime: new Date(atMs).toISOString() },
+  ]);
+  return {
+    ...(String(query.get('api-version')) < IP_RULES_VERSION
+      ? { ipRangeFilter: ipRules.join(',') }
+      : { ipRules: ipRules.map((ipAddressOrRange) => ({ ipAddressOrRange })) }),
+    publicNetworkAccess: isPublic ? 'Enabled' : 'Disabled',
+    disableLocalAuth,
+    virtualNetworkRules: [],
+    keysMetadata: Object.fromEntries(generations),
+  };
+}

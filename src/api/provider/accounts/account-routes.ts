@@ -1,0 +1,187 @@
+/** Accounts and their regions. Each route validates its request before it starts an operation. */
+import { applyCommand, fenceAgainst, findRegion, servingRegions } from '../../../account/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import { badRequest, found } from '../http/errors.ts';
+import { object, objects, required, text } from '../http/fields.ts';
+import {
+  ACCOUNT,
+  type Call,
+  empty,
+  GROUP,
+  list,
+  NAMESPACE,
+  ok,
+  type Route,
+  SUBSCRIPTION,
+  sameName,
+} from '../http/route.ts';
+import type { AccountRecord } from '../store.ts';
+import { LOCATIONS, locationNamed } from '../subscription/locations.ts';
+import { demandAllowed } from '../subscription/policies.ts';
+import { readAccountRequest, readPriorities, regionNamed } from './account-request.ts';
+import { accountResource } from './account-resource.ts';
+import { applyPriorities, untilJoined, updateAccount } from './account-update.ts';
+
+/** The official client ignores the regions of an account called `localhost`. */
+const ACCOUNT_NAME = /^(?!localhost$)(?=.{3,44}$)[a-z\d]+(-[a-z\d]+)*$/;
+const KINDS = ['GlobalDocumentDB', 'MongoDB', 'Parse'];
+
+export const ACCOUNT_ROUTES: readonly Route[] = [
+  {
+    method: 'HEAD',
+    path: `${NAMESPACE}/databaseAccountNames/{account}`,
+    run: ({ provider, param }) => empty(provider.accounts.find(param('account')) ? 200 : 404),
+  },
+  { method: 'GET', path: `${SUBSCRIPTION}${NAMESPACE}/databaseAccounts`, run: listAccounts },
+  { method: 'GET', path: `${GROUP}${NAMESPACE}/databaseAccounts`, run: listAccounts },
+  { method: 'GET', path: ACCOUNT, run: read },
+  { method: 'PUT', path: ACCOUNT, run: (call) => (recordOf(call) ? update(call) : create(call)) },
+  { method: 'PATCH', path: ACCOUNT, run: update },
+  { method: 'DELETE', path: ACCOUNT, run: remove },
+  { method: 'POST', path: `${ACCOUNT}/failoverPriorityChange`, run: changePriorities },
+  { method: 'POST', path: `${ACCOUNT}/offlineRegion`, run: takeOffline },
+  { method: 'POST', path: `${ACCOUNT}/onlineRegion`, run: bringOnline },
+  { method: 'GET', path: `${ACCOUNT}/availableLocations`, run: listAvailableLocations },
+  ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].map((method) => ({
+    method,
+    path: `${ACCOUNT}/management/{rest}`,
+    run: manage,
+  })),
+];
+
+function recordOf({ provider, param }: Call): AccountRecord | undefined {
+  return provider.accounts.find(param('account'), param('group'));
+}
+
+function listAccounts(call: Call): HttpResponse {
+  const records = call.provider.store.state.accounts.filter(({ group }) =>
+    sameName(group, call.param('group') || group),
+  );
+  return list(records.map((record) => accountResource(call, record)));
+}
+
+function read(call: Call): HttpResponse {
+  const record = found(recordOf(call), `The account '${call.param('account')}'`, 'ResourceNotFound');
+  return ok(accountResource(call, record));
+}
+
+async function create(call: Call): Promise<HttpResponse> {
+  const { accounts, operations, options } = call.provider;
+  const name = call.param('account');
+  if (!ACCOUNT_NAME.test(name))
+    throw badRequest("An account's name has 3 to 44 lower-case letters, digits and single inner hyphens.");
+  const body = call.body();
+  const wanted = readAccountRequest(body);
+  const { regions, multipleWriteRegions, consistency } = wanted;
+  if (regions === undefined) throw badRequest("'locations' is required.");
+  const kind = text(body, 'kind') ?? 'GlobalDocumentDB';
+  if (!KINDS.includes(kind)) throw badRequest(`'kind' must be one of ${KINDS.join(', ')}.`);
+  const location = locationNamed(text(body, 'location') ?? regions[0] ?? '').name;
+  const account = {
+    name,
+    group: call.param('group'),
+    location,
+    kind,
+    tags: {},
+    capabilities: [],
+    ...wanted.labels,
+  };
+  demandAllowed(name, accounts.fencesOf(account), regions);
+  if (text(object(body, 'properties'), 'createMode') === 'Restore')
+    throw badRequest('The server keeps no backups of its own; use orrery backup and orrery restore.');
+  const plan = { name, instanceId: options.runtime.uuid(), regions, multipleWriteRegions, consistency };
+  const record = await accounts.reserve(account, plan);
+  const work = () => accounts.create(record, (hosted) => updateAccount(hosted, wanted, operations));
+  return ok(accountResource(call, record), 200, await operations.start(call, [name], work));
+}
+
+async function update(call: Call): Promise<HttpResponse> {
+  const { accounts, operations } = call.provider;
+  const { record, hosted } = call.account();
+  const { state } = hosted.directory;
+  const body = call.body();
+  if ((text(body, 'kind') ?? record.kind) !== record.kind)
+    throw badRequest("An account's kind cannot change.");
+  const wanted = readAccountRequest(body, state);
+  const { regions } = wanted;
+  const writer = state.regions[0]?.name ?? '';
+  demandAllowed(
+    record.name,
+    accounts.fencesOf(record),
+    regions?.filter((name) => !findRegion(state, name)) ?? [],
+  );
+  if (regions !== undefined && !wanted.multipleWriteRegions && regions[0] !== writer) {
+    if (!regions.includes(writer))
+      throw badRequest(`Cannot remove the write region '${writer}'; fail over first.`);
+    if (state.automaticFailover && wanted.automaticFailover)
+      throw badRequest('Turn automatic failover off to change the write region.');
+  }
+  const headers = await operations.start(call, [record.name], async () => {
+    await updateAccount(hosted, wanted, operations);
+    await accounts.amend(record, wanted.labels);
+  });
+  return ok(accountResource(call, record), 200, headers);
+}
+
+async function remove(call: Call): Promise<HttpResponse> {
+  const { accounts, operations } = call.provider;
+  const record = recordOf(call);
+  if (record === undefined) return empty();
+  if (record.plan === undefined) throw badRequest("The server's default account cannot be deleted.");
+  return operations.accept(call, [record.name], () => accounts.delete(record));
+}
+
+function changePriorities(call: Call): Promise<HttpResponse> {
+  const { record, hosted } = call.account();
+  const { state } = hosted.directory;
+  const order = readPriorities(required(objects, call.body(), 'failoverPolicies'), state);
+  const serving = servingRegions(state).map(({ name }) => name);
+  if (order.some((name) => !findRegion(state, name)) || serving.some((name) => !order.includes(name)))
+    throw badRequest(`The failover policies must list the account's regions: ${serving.join(', ')}.`);
+  const [to = ''] = order;
+  // A trial on a copy of the state: it throws the refusal that the failover would meet.
+  if (!state.multipleWriteRegions && to !== serving[0]) applyCommand(state, { kind: 'beginHandover', to });
+  return call.provider.operations.accept(call, [record.name], () => applyPriorities(hosted, order));
+}
+
+function regionOf(call: Call): string {
+  const { state } = call.account().hosted.directory;
+  const region = regionNamed(required(text, call.body(), 'region'), state);
+  if (!findRegion(state, region)) throw badRequest(`The account has no region '${region}'.`);
+  return region;
+}
+
+/** Takes no lock: an operation that waits for a lost region must not keep that region online. */
+function takeOffline(call: Call): Promise<HttpResponse> {
+  const { directory, changes } = call.account().hosted;
+  const region = regionOf(call);
+  if (servingRegions(directory.state).every(({ name }) => name === region))
+    throw badRequest('Cannot offline the only online region of an account.');
+  return call.provider.operations.accept(call, [], () => changes.takeOffline(region));
+}
+
+function bringOnline(call: Call): Promise<HttpResponse> {
+  const { operations } = call.provider;
+  const { record, hosted } = call.account();
+  const region = regionOf(call);
+  return operations.accept(call, [record.name], async () => {
+    await hosted.changes.bringOnline(region);
+    await untilJoined(hosted, region, operations);
+  });
+}
+
+function listAvailableLocations(call: Call): HttpResponse {
+  const fences = call.provider.accounts.fencesOf(call.account().record);
+  return list(
+    LOCATIONS.map((location) => {
+      const fence = fenceAgainst(fences, location.name);
+      return { ...location, ...(fence && { deniedBy: fence.name }) };
+    }),
+  );
+}
+
+/** Passes the rest of the target, escapes and query included, to the account's management API. */
+async function manage({ request, account }: Call): Promise<HttpResponse> {
+  const prefix = new RegExp(`^(/+[^/]+){${ACCOUNT.split('/').length}}`);
+  return account().hosted.manage({ ...request, target: request.target.replace(prefix, '') });
+}

@@ -1,0 +1,58 @@
+/** Brings a running account to the state that a request wants, through valid intermediate states. */
+import { isDeepStrictEqual } from 'node:util';
+import { findRegion, servingRegions } from '../../../account/index.ts';
+import type { HostedAccount } from '../hosted-account.ts';
+import type { AccountRequest } from './account-request.ts';
+import type { Operations } from './operations.ts';
+
+export async function updateAccount(
+  hosted: HostedAccount,
+  wanted: AccountRequest,
+  operations: Operations,
+): Promise<void> {
+  const { directory, changes } = hosted;
+  const { security, consistency, regions, multipleWriteRegions, automaticFailover } = wanted;
+  if (Object.keys(security).length > 0) await directory.execute({ kind: 'changeSecurity', security });
+  // A planned failover needs automatic failover off, and Strong needs a single write region.
+  if (!automaticFailover) await setAutomaticFailover(hosted, false);
+  if (!multipleWriteRegions) await changes.changeWriteMode(false);
+  // The bounds were checked against the final number of regions.
+  if (!isDeepStrictEqual(consistency, directory.state.consistency))
+    await directory.execute({ kind: 'changeConsistency', consistency, isUnsafe: true });
+  if (multipleWriteRegions) await changes.changeWriteMode(true);
+  if (regions !== undefined) {
+    const unwanted = directory.state.regions.filter(({ name }) => !regions.includes(name));
+    for (const region of regions.filter((name) => !findRegion(directory.state, name))) {
+      await changes.add(region);
+      await untilJoined(hosted, region, operations);
+    }
+    for (const { name } of unwanted) await changes.remove(name, { isForced: false });
+    await applyPriorities(hosted, regions);
+  }
+  if (automaticFailover) await setAutomaticFailover(hosted, true);
+}
+
+export function untilJoined(
+  { directory }: HostedAccount,
+  region: string,
+  operations: Operations,
+): Promise<void> {
+  return operations.until(() => findRegion(directory.state, region)?.phase !== 'joining');
+}
+
+/** With one write region, another first region means a planned failover. Offline regions stay last. */
+export async function applyPriorities(
+  { directory, changes }: HostedAccount,
+  order: readonly string[],
+): Promise<void> {
+  const serving = () => servingRegions(directory.state).map(({ name }) => name);
+  const [first = ''] = order;
+  if (!directory.state.multipleWriteRegions && first !== serving()[0]) await changes.failOver(first);
+  const regions = order.filter((name) => serving().includes(name));
+  if (!isDeepStrictEqual(regions, serving())) await directory.execute({ kind: 'changePriorities', regions });
+}
+
+async function setAutomaticFailover({ directory }: HostedAccount, isOn: boolean): Promise<void> {
+  if (directory.state.automaticFailover !== isOn)
+    await directory.execute({ kind: 'changeAutomaticFailover', isOn });
+}

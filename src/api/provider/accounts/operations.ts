@@ -1,0 +1,153 @@
+/** Long-running operations, and the lock that allows one change of an account at a time. */
+import type { JsonObject } from '../../../base/index.ts';
+import { type HttpResponse, sleep } from '../../../runtime/index.ts';
+import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import type { ProviderOptions } from '../hosted-account.ts';
+import { found, ProviderError } from '../http/errors.ts';
+import { type Call, NAMESPACE, ok, type Route, SUBSCRIPTION } from '../http/route.ts';
+import type { OperationRecord, ProviderStore } from '../store.ts';
+import { accountResource } from './account-resource.ts';
+
+const OPERATIONS_KEPT = 1000;
+/** A poll waits this long for the operation, which spares clients their polling interval. */
+const POLL_WAIT_MS = 1000;
+const STOP_WAIT_MS = 3000;
+const CONDITION_POLL_MS = 100;
+const CONDITION_TIMEOUT_MS = 3_600_000;
+/** Without it the Python clients poll every 30 s. */
+const RETRY_AFTER = ['retry-after', '1'];
+const BASE = `${SUBSCRIPTION}${NAMESPACE}/locations/global`;
+
+export class Operations {
+  readonly #options: ProviderOptions;
+  readonly #store: ProviderStore;
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #locked = new Set<string>();
+  #isStopped = false;
+
+  constructor(options: ProviderOptions, store: ProviderStore) {
+    this.#options = options;
+    this.#store = store;
+  }
+
+  isLocked(account: string): boolean {
+    return this.#locked.has(account);
+  }
+
+  /** Takes the locks of all the accounts, and returns their release. @throws ProviderError 412 */
+  lock(accounts: readonly string[]): () => void {
+    const busy = accounts.find((name) => this.isLocked(name));
+    if (busy !== undefined) {
+      const message = `An operation in progress holds the exclusive lock on the account '${busy}'.`;
+      throw new ProviderError(412, 'PreconditionFailed', message);
+    }
+    for (const name of accounts) this.#locked.add(name);
+    return () => {
+      for (const name of accounts) this.#locked.delete(name);
+    };
+  }
+
+  /** Runs `work` in the background while holding `locks`, and returns the headers for polling it. */
+  async start(call: Call, locks: readonly string[], work: () => Promise<void>): Promise<string[]> {
+    const release = this.lock(locks);
+    const id = this.#options.runtime.uuid();
+    const record: OperationRecord = { id, account: call.param('account'), status: 'Dequeued' };
+    // A failover must proceed even if its record cannot be stored.
+    const save = (fields: Partial<OperationRecord>) =>
+      this.#save({ ...record, ...fields }).catch((error: unknown) =>
+        this.#options.logger.error(`operation ${id} is not recorded: ${String(error)}`),
+      );
+    await save({});
+    const run = async () => {
+      const outcome = await work().then(
+        () => ({ status: 'Succeeded' }) as const,
+        (error: unknown) => ({ status: 'Failed', error: ProviderError.from(error).body }) as const,
+      );
+      release();
+      await this.#options.audit({ operation: id, method: call.request.method, path: call.id, ...outcome });
+      await save(outcome);
+      this.#running.delete(id);
+    };
+    this.#running.set(id, run());
+    const base = call.url.origin + BASE.replace('{subscription}', SUBSCRIPTION_ID);
+    const urlOf = (kind: string) => `${base}/${kind}/${id}?api-version=${call.query.get('api-version')}`;
+    return [
+      'azure-asyncoperation',
+      urlOf('operationsStatus'),
+      'location',
+      urlOf('operationResults'),
+      ...RETRY_AFTER,
+    ];
+  }
+
+  /** As `start`, with the 202 response of an action or a deletion. */
+  async accept(call: Call, locks: readonly string[], work: () => Promise<void>): Promise<HttpResponse> {
+    return ok({ status: 'Enqueued' }, 202, await this.start(call, locks, work));
+  }
+
+  async poll(id: string): Promise<OperationRecord> {
+    await this.#waitAtMost(this.#running.get(id), POLL_WAIT_MS);
+    const record = found(
+      this.#store.state.operations.find((one) => one.id === id),
+      `The operation '${id}'`,
+    );
+    if (record.status !== 'Dequeued' || this.#running.has(id)) return record;
+    return { ...record, status: 'Failed', error: interrupted().body };
+  }
+
+  /** Waits inside an operation, until the server stops or for an hour at most. */
+  async until(condition: () => boolean): Promise<void> {
+    const { runtime } = this.#options;
+    const deadlineMs = runtime.monotonicMs() + CONDITION_TIMEOUT_MS;
+    while (!condition()) {
+      if (this.#isStopped || runtime.monotonicMs() > deadlineMs) throw interrupted();
+      await sleep(runtime, CONDITION_POLL_MS);
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#waitAtMost(Promise.all(this.#running.values()), STOP_WAIT_MS);
+  }
+
+  #save(record: OperationRecord): Promise<void> {
+    return this.#store.update((draft) => {
+      const others = draft.operations.filter(({ id }) => id !== record.id);
+      draft.operations = [...others, record].slice(-OPERATIONS_KEPT);
+    });
+  }
+
+  #waitAtMost(work: Promise<unknown> | undefined, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#options.runtime.after(ms, resolve);
+      void Promise.resolve(work).then(cancel).then(resolve);
+    });
+  }
+}
+
+function interrupted(): ProviderError {
+  const message = 'The operation was interrupted. Read the resource, and repeat the request if necessary.';
+  return new ProviderError(503, 'OperationInterrupted', message);
+}
+
+function statusBody({ status, error }: OperationRecord): JsonObject {
+  return { status, ...(error && { error }) };
+}
+
+async function readStatus({ provider, param }: Call): Promise<HttpResponse> {
+  return ok(statusBody(await provider.operations.poll(param('operation'))), 200, RETRY_AFTER);
+}
+
+/** Clients take the result of an update from here, so it is the whole account. */
+async function readResult(call: Call): Promise<HttpResponse> {
+  const operation = await call.provider.operations.poll(call.param('operation'));
+  if (operation.status === 'Dequeued') return ok(statusBody(operation), 202, RETRY_AFTER);
+  if (operation.status === 'Failed') return ok(statusBody(operation), 400);
+  const record = call.provider.accounts.find(operation.account);
+  return ok(record === undefined ? statusBody(operation) : accountResource(call, record));
+}
+
+export const OPERATION_ROUTES: readonly Route[] = [
+  { method: 'GET', path: `${BASE}/operationsStatus/{operation}`, run: readStatus },
+  { method: 'GET', path: `${BASE}/operationResults/{operation}`, run: readResult },
+];

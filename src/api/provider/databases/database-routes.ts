@@ -1,0 +1,167 @@
+/** The databases and containers of all five APIs. Changes are quick, so they complete before the response. */
+import type { ContainerRecord, DatabaseRecord } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import { badRequest, found } from '../http/errors.ts';
+import { object } from '../http/fields.ts';
+import { ACCOUNT, type Call, empty, list, ok, type Route } from '../http/route.ts';
+import { CASSANDRA } from './cassandra-family.ts';
+import { childResource, resourceOf, systemProperties } from './child-resource.ts';
+import { GREMLIN, SQL, TABLE } from './document-families.ts';
+import type { Definition, Family, Target } from './family.ts';
+import { MONGO } from './mongo-family.ts';
+import {
+  findOffer,
+  readThroughput,
+  setThroughput,
+  showThroughput,
+  throughputRoutes,
+} from './throughput-routes.ts';
+
+export const DATABASE_ROUTES: readonly Route[] = [SQL, MONGO, CASSANDRA, GREMLIN, TABLE].flatMap((family) => {
+  const route = (
+    method: string,
+    path: string,
+    run: (catalog: Catalog) => ReturnType<Route['run']>,
+  ): Route => ({
+    method,
+    path,
+    run: (call) => run(new Catalog(family, call)),
+  });
+  const databases = `${ACCOUNT}/${family.databases}`;
+  const database = family.databases === undefined ? ACCOUNT : `${databases}/{database}`;
+  const container = `${database}/${family.containers}/{container}`;
+  const ofContainers = [
+    route('GET', `${database}/${family.containers}`, (catalog) => catalog.listContainers()),
+    route('GET', container, (catalog) => catalog.readContainer()),
+    route('PUT', container, (catalog) => catalog.putContainer()),
+    route('DELETE', container, (catalog) => catalog.delete('deleteContainer', catalog.container)),
+    ...throughputRoutes(container, (call) => found(new Catalog(family, call).container, call.id).rid),
+  ];
+  if (family.databases === undefined) return ofContainers;
+  return [
+    route('GET', databases, (catalog) => catalog.listDatabases()),
+    route('GET', database, (catalog) => catalog.readDatabase()),
+    route('PUT', database, (catalog) => catalog.putDatabase()),
+    route('DELETE', database, (catalog) => catalog.delete('deleteDatabase', catalog.database)),
+    ...throughputRoutes(database, (call) => found(new Catalog(family, call).database, call.id).rid),
+    ...ofContainers,
+  ];
+});
+
+/** One API's part of an account's catalog, as one request addresses it. */
+class Catalog {
+  readonly #family: Family;
+  readonly #call: Call;
+  readonly #target: Target;
+
+  constructor(family: Family, call: Call) {
+    this.#family = family;
+    this.#call = call;
+    const database = family.fixedDatabase ?? call.param('database');
+    this.#target = { hosted: call.account().hosted, database, container: call.param('container') };
+  }
+
+  get database(): DatabaseRecord | undefined {
+    return this.#databases().find(({ id }) => id === this.#target.database);
+  }
+
+  get container(): ContainerRecord | undefined {
+    return this.#containers().find(({ definition }) => definition.id === this.#target.container);
+  }
+
+  listDatabases(): HttpResponse {
+    return list(
+      this.#databases().map((one) => this.#show(`${this.#call.id}/${one.id}`, one, { id: one.id })),
+    );
+  }
+
+  readDatabase(): HttpResponse {
+    const record = this.#existingDatabase();
+    return ok(this.#show(this.#call.id, record, { id: record.id }));
+  }
+
+  async putDatabase(): Promise<HttpResponse> {
+    const definition = this.#definition(this.#target.database);
+    const existing = this.database;
+    if (existing === undefined) await this.#family.createDatabase(definition);
+    else if (definition.throughput) await setThroughput(this.#call, existing.rid, definition.throughput);
+    return this.readDatabase();
+  }
+
+  async listContainers(): Promise<HttpResponse> {
+    if (this.#family.fixedDatabase === undefined) this.#existingDatabase();
+    const shown = this.#containers().map((one) =>
+      this.#showContainer(`${this.#call.id}/${one.definition.id}`, one),
+    );
+    return list(await Promise.all(shown));
+  }
+
+  async readContainer(): Promise<HttpResponse> {
+    return ok(await this.#showContainer(this.#call.id, found(this.container, this.#call.id)));
+  }
+
+  async putContainer(): Promise<HttpResponse> {
+    const family = this.#family;
+    const definition = this.#definition(this.#target.container);
+    if (family.fixedDatabase !== undefined && this.database === undefined) {
+      await family.createDatabase({ ...definition, throughput: undefined }).catch((error: unknown) => {
+        // A concurrent request may have created it.
+        if (this.database === undefined) throw error;
+      });
+    }
+    const existing = this.container;
+    if (existing === undefined) await family.createContainer(definition, this.#existingDatabase().rid);
+    else {
+      await family.updateContainer?.(definition);
+      if (definition.throughput) await setThroughput(this.#call, existing.rid, definition.throughput);
+    }
+    return this.readContainer();
+  }
+
+  async delete(
+    kind: 'deleteDatabase' | 'deleteContainer',
+    record: { readonly rid: string } | undefined,
+  ): Promise<HttpResponse> {
+    if (record !== undefined) await this.#target.hosted.directory.execute({ kind, rid: record.rid });
+    return empty();
+  }
+
+  #databases(): DatabaseRecord[] {
+    const { api, fixedDatabase } = this.#family;
+    const all = Object.values(this.#target.hosted.directory.state.databases);
+    return all.filter(({ id, model }) => model?.api === api || id === fixedDatabase);
+  }
+
+  #existingDatabase(): DatabaseRecord {
+    return found(this.database, `The database '${this.#target.database}'`);
+  }
+
+  #containers(): ContainerRecord[] {
+    const rid = this.database?.rid;
+    return Object.values(this.#target.hosted.directory.state.containers).filter(
+      (one) => one.databaseRid === rid,
+    );
+  }
+
+  #definition(name: string): Definition {
+    const options = object(object(this.#call.body(), 'properties'), 'options');
+    const throughput = readThroughput(options);
+    if (throughput?.kind === 'autoscale' && options?.throughput)
+      throw badRequest("'throughput' and 'autoscaleSettings' exclude each other.");
+    const timeMs = this.#call.provider.options.runtime.nowMs();
+    return { ...this.#target, resource: resourceOf(this.#call, name), throughput, timeMs };
+  }
+
+  async #showContainer(id: string, record: ContainerRecord): Promise<JsonObject> {
+    const container = record.definition.id;
+    const members = await this.#family.describe?.({ ...this.#target, container }, record);
+    return this.#show(id, record, { id: container, ...members });
+  }
+
+  #show(id: string, record: DatabaseRecord | ContainerRecord, members: JsonObject): JsonObject {
+    const offer = findOffer(this.#call, record.rid);
+    const options = offer === undefined ? {} : showThroughput(offer.throughput);
+    return childResource(id, { resource: { ...members, ...systemProperties(record) }, options });
+  }
+}

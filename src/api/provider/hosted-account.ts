@@ -1,0 +1,67 @@
+/** What the resource provider needs from the server that hosts the accounts. */
+import type { AccountKeySet, AccountState, Directory, KeyKind } from '../../account/index.ts';
+import type { Json, JsonObject, Logger } from '../../base/index.ts';
+import type { HttpHandler, Runtime } from '../../runtime/index.ts';
+
+/** A running account. */
+export interface HostedAccount {
+  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  readonly changes: {
+    add(region: string): Promise<unknown>;
+    remove(region: string, how: { readonly isForced: boolean }): Promise<unknown>;
+    failOver(to: string): Promise<void>;
+    takeOffline(region: string): Promise<void>;
+    bringOnline(region: string): Promise<void>;
+    changeWriteMode(isMultiple: boolean): Promise<void>;
+  };
+  /** The account's management API, without sign-in. */
+  readonly manage: HttpHandler;
+  /** The global endpoint of the SQL API. It adds the provider's credential to each request. */
+  readonly sql: HttpHandler;
+  keys(): AccountKeySet;
+  regenerateKey(kind: KeyKind): Promise<void>;
+  /** `host` is the server's name as the caller reaches it. */
+  endpoints(host: string): AccountEndpoints;
+  /** Connection strings of the other APIs, by API name. */
+  connectionStrings(host: string, key: string): Readonly<Record<string, string>>;
+  close(): Promise<void>;
+}
+
+/** Addresses as `host:port`. */
+export interface AccountEndpoints {
+  readonly global: string;
+  readonly regions: ReadonlyMap<string, string>;
+  readonly apis: Readonly<Record<string, string>>;
+}
+
+/** How a tenant account starts. Once it exists, its own directory has the current regions and policy. */
+export interface TenantPlan {
+  readonly name: string;
+  /** Names the account's folder, and enters its keys. */
+  readonly instanceId: string;
+  /** Selects the account's block of ports. */
+  readonly slot: number;
+  readonly regions: readonly string[];
+  readonly multipleWriteRegions: boolean;
+  readonly consistency: AccountState['consistency'];
+}
+
+export interface TenantHost {
+  /** Creates the account if its folder is empty. */
+  open(plan: TenantPlan): Promise<HostedAccount>;
+  /** Deletes the data of a closed account. */
+  destroy(plan: TenantPlan): Promise<void>;
+}
+
+export interface ProviderOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  /** The account that the server was started with. */
+  readonly defaultAccount: HostedAccount;
+  /** Absent if the server hosts only its default account. */
+  readonly tenants?: TenantHost | undefined;
+  /** The provider's durable state. `write` replaces it atomically. */
+  readonly document: { read(): Promise<Json | undefined>; write(value: Json): Promise<void> };
+  /** Appends to the audit log; never rejects. */
+  readonly audit: (entry: JsonObject) => Promise<void>;
+}

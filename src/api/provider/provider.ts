@@ -1,0 +1,140 @@
+/** The resource provider: its state, its accounts, and the way from a request to a route. */
+import { isJsonObject, type JsonObject } from '../../base/index.ts';
+import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import { type Caller, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
+import { Accounts } from './accounts/accounts.ts';
+import { Operations } from './accounts/operations.ts';
+import type { ProviderOptions } from './hosted-account.ts';
+import { badRequest, found, ProviderError } from './http/errors.ts';
+import { type Call, match, ok, type Route, sameName } from './http/route.ts';
+import { ROUTES } from './routes.ts';
+import { ProviderStore } from './store.ts';
+
+const API_VERSION_MIN = '2015-01-01';
+
+export class Provider {
+  readonly options: ProviderOptions;
+  readonly store: ProviderStore;
+  readonly accounts: Accounts;
+  readonly operations: Operations;
+
+  private constructor(options: ProviderOptions, store: ProviderStore) {
+    this.options = options;
+    this.store = store;
+    this.accounts = new Accounts(options, store);
+    this.operations = new Operations(options, store);
+  }
+
+  /** Resolves once the stored tenants run. */
+  static async open(options: ProviderOptions): Promise<Provider> {
+    const provider = new Provider(options, await ProviderStore.open(options));
+    await provider.accounts.open();
+    return provider;
+  }
+
+  /** Never rejects. */
+  async handle(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
+    const response = await this.#serve(request, caller).catch((cause: unknown) => {
+      const { status, body } = ProviderError.from(cause);
+      if (status === 500) this.options.logger.error(`provider: ${Object(cause).stack ?? cause}`);
+      return ok({ error: body }, status, status === 401 ? ['www-authenticate', 'Bearer'] : []);
+    });
+    const id = this.options.runtime.uuid();
+    const headers = [...response.headers, 'x-ms-request-id', id, 'x-ms-correlation-request-id', id];
+    const clientId = String(request.headers['x-ms-client-request-id'] ?? '');
+    if (/^[\w-]+$/.test(clientId)) headers.push('x-ms-client-request-id', clientId);
+    return { ...response, headers };
+  }
+
+  async close(): Promise<void> {
+    await this.operations.stop();
+    await this.accounts.close();
+  }
+
+  async #serve(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
+    const [path = ''] = request.target.split('?');
+    const { route, values } = routeOf(request.method, path);
+    authorize(caller, route);
+    const query = new URLSearchParams(request.target.slice(path.length));
+    if (!values.has('rest')) checkVersion(query.get('api-version'));
+    const param = (name: string) => values.get(name) ?? '';
+    if (values.has('subscription') && param('subscription') !== SUBSCRIPTION_ID)
+      throw new ProviderError(404, 'SubscriptionNotFound', `The only subscription is ${SUBSCRIPTION_ID}.`);
+    if (route.path.includes('{group}/')) {
+      const group = this.store.state.groups.find(({ name }) => sameName(name, param('group')));
+      found(group, `Resource group '${param('group')}'`, 'ResourceGroupNotFound');
+    }
+    const call: Call = {
+      provider: this,
+      request,
+      query,
+      id: route.path.replaceAll(/\{(\w+)\}/g, (_, name: string) => param(name)),
+      url: urlOf(request),
+      param,
+      body: () => bodyOf(request),
+      account: () => this.accounts.get(param('group'), param('account')),
+    };
+    return route.run(call);
+  }
+}
+
+function routeOf(method: string, path: string): { route: Route; values: Map<string, string> } {
+  let segments: string[];
+  try {
+    segments = path.split('/').filter(Boolean).map(decodeURIComponent);
+  } catch {
+    throw badRequest('The path is not validly escaped.');
+  }
+  let isKnown = false;
+  for (const route of ROUTES) {
+    const values = match(route, segments);
+    if (values !== undefined && route.method === method) return { route, values };
+    isKnown ||= values !== undefined;
+  }
+  if (isKnown) throw new ProviderError(405, 'MethodNotAllowed', `${method} is not allowed on ${path}.`);
+  throw new ProviderError(404, 'InvalidResourceType', `This server has no resources of the type at ${path}.`);
+}
+
+function authorize(caller: Caller, route: Route): void {
+  const right = route.right ?? (route.method === 'GET' || route.method === 'HEAD' ? 'read' : 'write');
+  if (caller.rights.includes(right)) return;
+  if (caller.isAnonymous)
+    throw new ProviderError(
+      401,
+      'AuthenticationFailed',
+      'Keys, roles and policies need sign-in, on loopback too.',
+    );
+  throw new ProviderError(
+    403,
+    'AuthorizationFailed',
+    `The caller '${caller.name}' lacks the right '${right}'.`,
+  );
+}
+
+function checkVersion(version: string | null): void {
+  if (version === null)
+    throw new ProviderError(
+      400,
+      'MissingApiVersionParameter',
+      'The query parameter api-version is required.',
+    );
+  if (!/^\d{4}-\d\d-\d\d(-preview)?$/.test(version) || version < API_VERSION_MIN)
+    throw new ProviderError(
+      400,
+      'InvalidApiVersionParameter',
+      `Use an api-version from ${API_VERSION_MIN} on.`,
+    );
+}
+
+function bodyOf({ body }: HttpRequest): JsonObject {
+  let value: unknown;
+  try {
+    // The reviver recurses, so it also refuses nesting too deep to serialize again.
+    value = JSON.parse(body.toString(), (_, member) => member);
+  } catch {
+    value = undefined;
+  }
+  if (!isJsonObject(value))
+    throw new ProviderError(400, 'InvalidRequestContent', 'The body must be a JSON object.');
+  return value;
+}

@@ -1,0 +1,21 @@
+import { ACCOUNT_ROUTES } from './accounts/account-routes.ts';
+import { KEY_ROUTES } from './accounts/key-routes.ts';
+import { OPERATION_ROUTES } from './accounts/operations.ts';
+import { ROLE_ROUTES } from './accounts/role-routes.ts';
+import { DATABASE_ROUTES } from './databases/database-routes.ts';
+import { SCRIPT_ROUTES } from './databases/script-routes.ts';
+import type { Route } from './http/route.ts';
+import { POLICY_ROUTES } from './subscription/policy-routes.ts';
+import { SUBSCRIPTION_ROUTES } from './subscription/subscription-routes.ts';
+
+/** Every route of the provider. */
+export const ROUTES: readonly Route[] = [
+  ...SUBSCRIPTION_ROUTES,
+  ...POLICY_ROUTES,
+  ...ACCOUNT_ROUTES,
+  ...OPERATION_ROUTES,
+  ...KEY_ROUTES,
+  ...ROLE_ROUTES,
+  ...DATABASE_ROUTES,
+  ...SCRIPT_ROUTES,
+];

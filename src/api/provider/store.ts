@@ -1,0 +1,92 @@
+/** The provider's durable state. What regions must know stays in each account's own directory. */
+import { isJsonObject, type Json, type JsonObject, SerialQueue } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { DEFAULT_GROUP } from '../protocol/index.ts';
+import type { ProviderOptions, TenantPlan } from './hosted-account.ts';
+
+export interface AccountRecord {
+  readonly name: string;
+  readonly group: string;
+  readonly location: string;
+  readonly kind: string;
+  /** Absent for the default account. */
+  readonly plan?: TenantPlan;
+  /** Set while the account's creation or deletion is incomplete. */
+  phase?: 'Creating' | 'Deleting' | undefined;
+  tags: JsonObject;
+  capabilities: string[];
+}
+
+export interface OperationRecord {
+  readonly id: string;
+  readonly account: string;
+  status: 'Dequeued' | 'Succeeded' | 'Failed';
+  error?: JsonObject;
+}
+
+export interface ProviderState {
+  readonly format: number;
+  groups: { readonly name: string; readonly location: string; tags: JsonObject }[];
+  accounts: AccountRecord[];
+  /** Policy assignments, as the API shows them. */
+  policies: JsonObject[];
+  operations: OperationRecord[];
+  /** Resources of other namespaces, by lower-case id. They are deleted with their resource group. */
+  extensions: Record<string, JsonObject>;
+}
+
+const FORMAT = 1;
+
+export class ProviderStore {
+  readonly #document: ProviderOptions['document'];
+  #state: ProviderState;
+  readonly #turns = new SerialQueue();
+
+  private constructor(document: ProviderOptions['document'], state: ProviderState) {
+    this.#document = document;
+    this.#state = state;
+  }
+
+  static async open(options: ProviderOptions): Promise<ProviderStore> {
+    const stored = await options.document.read();
+    if (stored === undefined) return new ProviderStore(options.document, initialState(options));
+    if (!isJsonObject(stored) || stored.format !== FORMAT)
+      throw new DatabaseError('ServiceUnavailable', `The provider's state is not of format ${FORMAT}.`);
+    return new ProviderStore(options.document, stored as unknown as ProviderState);
+  }
+
+  get state(): Readonly<ProviderState> {
+    return this.#state;
+  }
+
+  /** Applies one edit at a time, to a copy that becomes the state once it is durable. An edit may throw. */
+  update<T>(edit: (draft: ProviderState) => T): Promise<T> {
+    return this.#turns.take(async () => {
+      const draft = structuredClone(this.#state);
+      const result = edit(draft);
+      await this.#document.write(draft as unknown as Json);
+      this.#state = draft;
+      return result;
+    });
+  }
+}
+
+function initialState({ defaultAccount }: ProviderOptions): ProviderState {
+  const { id: name, foundingRegions, geoFences = [] } = defaultAccount.directory.state;
+  const [location = ''] = foundingRegions;
+  return {
+    format: FORMAT,
+    groups: [{ name: DEFAULT_GROUP, location, tags: {} }],
+    accounts: [
+      { name, group: DEFAULT_GROUP, location, kind: 'GlobalDocumentDB', tags: {}, capabilities: [] },
+    ],
+    // A restored account brings its policies along, and becomes a member of the default group.
+    policies: geoFences.flatMap(({ assignment }) => (assignment ? [inDefaultGroup(assignment)] : [])),
+    operations: [],
+    extensions: {},
+  };
+}
+
+function inDefaultGroup(assignment: JsonObject): JsonObject {
+  return JSON.parse(JSON.stringify(assignment).replaceAll(/(?<=\/resourceGroups\/)[^/"\\]+/g, DEFAULT_GROUP));
+}

@@ -1,0 +1,44 @@
+/** The flags for sign-in and geo-fencing. */
+import type { Settings } from '../base/index.ts';
+import type { OptionTable, Values } from './option.ts';
+
+const LIST = { type: 'text', placeholder: '"A,B"', default: undefined } as const;
+
+export const ACCESS_OPTIONS = {
+  allowedRegions: { ...LIST, help: 'The only regions that accounts may use; all unless given.' },
+  oidcIssuer: {
+    ...LIST,
+    placeholder: 'URL',
+    help: 'OpenID issuer of bearer tokens, in place of the built-in one.',
+  },
+  oidcAudience: { ...LIST, help: 'Audiences that tokens of --oidc-issuer may have.' },
+  acceptAnyToken: {
+    type: 'switch',
+    default: false,
+    help: 'For development: any Entra token has full access to the SQL API.',
+  },
+} as const satisfies OptionTable;
+
+/** The entries of a comma-separated list. */
+export function readList(text = ''): string[] {
+  return text
+    .split(',')
+    .map((entry) => entry.trim())
+    .filter((entry) => entry !== '');
+}
+
+export function readTokenSettings(
+  { oidcIssuer: issuer, oidcAudience, acceptAnyToken }: Values<typeof ACCESS_OPTIONS>,
+  isKeyPublic: boolean,
+  problems: string[],
+): Pick<Settings, 'oidc' | 'acceptAnyToken'> {
+  const audiences = readList(oidcAudience);
+  if ((issuer === undefined) !== (audiences.length === 0))
+    problems.push('--oidc-issuer and --oidc-audience must be given together');
+  if (acceptAnyToken && (!isKeyPublic || issuer !== undefined))
+    problems.push('--accept-any-token admits every client, so it cannot go with --key or --oidc-issuer');
+  if (issuer === undefined) return acceptAnyToken ? { acceptAnyToken } : {};
+  if (!URL.canParse(issuer) || !/^(https:|http:\/\/(localhost|127\.0\.0\.1)(:\d+)?(\/|$))/.test(issuer))
+    problems.push('--oidc-issuer must be an https URL, or an http URL on loopback');
+  return { oidc: { issuer, audiences } };
+}

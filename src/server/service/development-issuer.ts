@@ -1,0 +1,55 @@
+/** The routes that `az login` and Azure's identity libraries need: discovery and client credentials. */
+import { jsonResponse, urlOf } from '../../api/protocol/index.ts';
+import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import type { AccountAccess } from './account-access.ts';
+import { kindOfKey, rightsOfKey } from './sign-in.ts';
+
+const DISCOVERY = /^\/([\w.-]+)(?:\/adfs|\/v2\.0)?\/\.well-known\/openid-configuration$/;
+const TOKEN = /^\/[\w.-]+\/oauth2(\/v2\.0)?\/token$/;
+const MANAGEMENT_HOSTS = ['management.azure.com', 'management.core.windows.net'];
+
+/** Undefined for a request that is not the issuer's. */
+export async function serveIssuer(
+  access: AccountAccess,
+  request: HttpRequest,
+  path: string,
+): Promise<HttpResponse | undefined> {
+  if (request.method === 'POST' && TOKEN.test(path)) return grantToken(access, request);
+  if (request.method !== 'GET') return undefined;
+  const { href } = urlOf(request);
+  if (path === '/metadata/endpoints') {
+    // With a login endpoint other than `adfs`, clients ask the public cloud about it.
+    const authentication = { loginEndpoint: `${href}adfs`, audiences: [href] };
+    return jsonResponse({ galleryEndpoint: href, graphEndpoint: href, portalEndpoint: href, authentication });
+  }
+  const tenant = DISCOVERY.exec(path)?.[1];
+  if (tenant === undefined) return undefined;
+  const issuer = href + tenant;
+  // Clients insist on all of these, though the client credentials grant uses only the token endpoint.
+  return jsonResponse({
+    issuer,
+    token_endpoint: `${issuer}/oauth2/token`,
+    authorization_endpoint: `${issuer}/oauth2/authorize`,
+    jwks_uri: `${issuer}/discovery/keys`,
+    grant_types_supported: ['client_credentials'],
+  });
+}
+
+/** The client's secret is an account key, and its id becomes the token's principal. */
+async function grantToken(access: AccountAccess, request: HttpRequest): Promise<HttpResponse> {
+  const form = new URLSearchParams(request.body.toString());
+  const refuse = (status: number, error: string, description: string) =>
+    jsonResponse({ error, error_description: description }, status);
+  if (form.get('grant_type') !== 'client_credentials')
+    return refuse(400, 'unsupported_grant_type', 'Only client_credentials is supported.');
+  const principal = form.get('client_id') ?? '';
+  const kind = access.isKeyPublic ? 'primary' : kindOfKey(access, form.get('client_secret') ?? '');
+  if (kind === undefined || !/^\S{1,256}$/.test(principal))
+    return refuse(401, 'invalid_client', 'Give a client id, and a key of the default account as its secret.');
+  const host = /https?:\/\/([^/\s]+)/.exec(form.get('scope') ?? form.get('resource') ?? '')?.[1] ?? '';
+  const plane = [urlOf(request).host, ...MANAGEMENT_HOSTS].includes(host) ? 'management' : 'data';
+  if (plane === 'data' && !rightsOfKey(kind).includes('administer'))
+    return refuse(400, 'invalid_scope', 'A data-plane token needs a read-write key.');
+  const tokens = await access.tokens();
+  return jsonResponse(await tokens.issue(plane, principal, access.fingerprint(access.keys()[kind])));
+}

@@ -1,0 +1,53 @@
+/** A tenant is a deployment of its own inside the server's process, with its own folder, ports and keys. */
+import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
+import type { StartOptions } from '../../config/index.ts';
+import type { Disk } from '../../runtime/index.ts';
+import type { AccountAccess } from './account-access.ts';
+
+/** Blocks of ports begin this far above `--port`. */
+const PORTS_OFFSET = 1000;
+const PORTS_PER_TENANT = 100;
+/** Within a block, the SQL endpoints come first. */
+const API_PORTS_OFFSET = 10;
+
+export interface TenantHostOptions {
+  readonly disk: Disk;
+  readonly folder: string;
+  /** The options and access of the default account. */
+  readonly options: StartOptions;
+  readonly access: AccountAccess;
+  readonly open: (options: StartOptions, name: string) => Promise<HostedAccount>;
+}
+
+export function createTenantHost(host: TenantHostOptions): TenantHost {
+  const folderOf = ({ instanceId }: TenantPlan) => `${host.folder}/${instanceId}`;
+  return {
+    open: (plan) => host.open({ ...optionsOf(plan, host), data: folderOf(plan) }, plan.name),
+    destroy: (plan) => host.disk.removeTree(folderOf(plan)),
+  };
+}
+
+function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): StartOptions {
+  const { level, stalenessOperations, stalenessSeconds } = plan.consistency;
+  const portAt = (offset: number) =>
+    options.port === 0 ? 0 : options.port + PORTS_OFFSET + PORTS_PER_TENANT * plan.slot + offset;
+  return {
+    ...options,
+    given: [],
+    regions: plan.regions,
+    write: plan.multipleWriteRegions ? 'multi' : 'single',
+    consistency: level,
+    staleness: { operations: stalenessOperations, seconds: stalenessSeconds },
+    topology: { kind: 'auto' },
+    automaticFailover: false,
+    isolation: 'none',
+    port: portAt(0),
+    apis: options.apis.map(({ api }, at) => ({
+      api,
+      port: portAt(API_PORTS_OFFSET + at),
+      isRequired: false,
+    })),
+    key: access.secret(`tenant ${plan.instanceId}`),
+    settings: { ...options.settings, issuerSecret: access.issuerSecret },
+  };
+}

@@ -1,0 +1,259 @@
+/** Tries every management and provider route, and every kind of SQL request, with every kind of credential. */
+import { createHmac } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { DATA_ACTIONS } from '../../../src/account/index.ts';
+import { MANAGEMENT_ROUTES } from '../../../src/api/management/index.ts';
+import { accountResourceId, jsonResponse } from '../../../src/api/protocol/index.ts';
+import { PROVIDER_ROUTES } from '../../../src/api/provider/index.ts';
+import { loggerOf } from '../../../src/base/index.ts';
+import { readOptions, WELL_KNOWN_KEY } from '../../../src/config/index.ts';
+import { listenHttp } from '../../../src/runtime/index.ts';
+import { type RunningServer, startServer } from '../../../src/server/index.ts';
+
+const KEY = Buffer.alloc(64, 7).toString('base64');
+const A = accountResourceId('orrery');
+const C = '/dbs/d/colls/c';
+/** Only a label on requests that are handed to the listener's handler. */
+const REMOTE = '192.0.2.1';
+const signer = await generateKeyPair('ES256');
+const jwks = { keys: [await exportJWK(signer.publicKey)] };
+const oidc = await listenHttp({
+  host: '127.0.0.1',
+  port: 0,
+  bodyBytesMax: 1024,
+  handler: ({ target }) => jsonResponse(target === '/keys' ? jwks : { jwks_uri: `${issuer}/keys` }),
+});
+const issuer = `http://127.0.0.1:${oidc.port}`;
+const CLAIMS = { iss: issuer, aud: 'db', oid: 'nobody', exp: Date.now() / 1000 + 3600 };
+const jwt = (claims, key = signer.privateKey) =>
+  new SignJWT({ ...CLAIMS, ...claims }).setProtectedHeader({ alg: 'ES256' }).sign(key);
+const keys: Record<string, string> = {};
+let server: RunningServer;
+
+function start(...flags) {
+  const argv = ['--ephemeral', '--port', '0', '--regions', 'West US', '--key', KEY, ...flags];
+  return startServer(readOptions(argv, {}).options, { logger: loggerOf(() => undefined), entry: '' });
+}
+
+async function manage(line, { token = KEY, body = '', peer = REMOTE, headers = {}, on = server } = {}) {
+  const [method, path] = line.split(' ');
+  const response = await on.manage({
+    method,
+    target: `${path}?api-version=2025-10-15`,
+    headers: { host: 'localhost', ...(token && { authorization: `Bearer ${token}` }), ...headers },
+    body: Buffer.from(typeof body === 'string' ? body : JSON.stringify(body)),
+    secure: false,
+    peer,
+  });
+  return { status: response.status, json: () => JSON.parse(response.body) };
+}
+
+/** `secret` is a key, a JWT or a resource token. */
+function sql(secret, line, body?, more = {}) {
+  const [method, path] = line.split(' ');
+  const segments = path.split('/').filter(Boolean);
+  const type = (segments.length % 2 === 1 ? segments.pop() : segments.at(-2)) ?? '';
+  const date = new Date().toUTCString();
+  const payload = `${method.toLowerCase()}\n${type}\n${segments.join('/')}\n${date.toLowerCase()}\n\n`;
+  const signature = createHmac('sha256', Buffer.from(secret, 'base64')).update(payload).digest('base64');
+  const signed = secret.includes('.')
+    ? `type=aad&ver=1.0&sig=${secret}`
+    : `type=master&ver=1.0&sig=${signature}`;
+  const authorization = secret.startsWith('type=') ? secret : signed;
+  const headers = { authorization, 'x-ms-date': date, 'x-ms-documentdb-partitionkey': '["x"]', ...more };
+  return fetch(new URL(path, server.endpoint), { method, headers, body: JSON.stringify(body) });
+}
+
+beforeAll(async () => {
+  server = await start('--oidc-issuer', issuer, '--oidc-audience', 'db');
+  const put = (path, properties) => manage(`PUT ${path}`, { body: { properties } });
+  const tenantKeys = () => manage(`POST ${accountResourceId('other')}/listKeys`);
+  await put(accountResourceId('other'), { locations: [{ locationName: 'East US' }] });
+  await vi.waitUntil(async () => (await tenantKeys()).status === 200, 30_000);
+  keys.tenant = (await tenantKeys()).json().primaryMasterKey;
+  keys.revoked = (await manage(`POST ${A}/listKeys`)).json().secondaryMasterKey;
+  await manage(`POST ${A}/regenerateKey`, { body: { keyKind: 'secondary' } });
+  Object.assign(keys, (await manage(`POST ${A}/listKeys`)).json());
+  await sql(KEY, 'POST /dbs', { id: 'd' });
+  await sql(KEY, 'POST /dbs/d/colls', { id: 'c', partitionKey: { paths: ['/id'] } });
+  await sql(KEY, 'POST /dbs/d/users', { id: 'u' });
+  const permission = { id: 'p', permissionMode: 'Read', resource: C };
+  keys.resource = (await (await sql(KEY, 'POST /dbs/d/users/u/permissions', permission)).json())._token;
+  await put(`${A}/sqlRoleDefinitions/custom`, {
+    roleName: 'Append',
+    assignableScopes: [A],
+    permissions: [{ dataActions: [DATA_ACTIONS.create] }],
+  });
+  for (const [principalId, roleDefinitionId, scope] of [
+    ['reader', '00000000-0000-0000-0000-000000000001', '/'],
+    ['writers', '00000000-0000-0000-0000-000000000002', C],
+    ['neighbour', '00000000-0000-0000-0000-000000000002', `${C}2`],
+    ['appender', 'custom', '/dbs/d'],
+  ])
+    await put(`${A}/sqlRoleAssignments/${principalId}`, { principalId, roleDefinitionId, scope });
+}, 60_000);
+
+afterAll(() => Promise.all([server.close(), oidc.close()]));
+
+/** Requests with what each one needs. Placeholders and an invalid body keep them from changing anything. */
+const MANAGEMENT = [
+  'GET /audit',
+  ...PROVIDER_ROUTES.map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, 'x')}`),
+  ...MANAGEMENT_ROUTES.map(
+    ({ method, pattern }) =>
+      `${method} ${pattern.source
+        .replace(/\(\?:.*\)\?/, '')
+        .replaceAll(/\((\w*)[^)]*\)/g, (_, word) => word || 'x')
+        .replaceAll(/[\\^$]/g, '')}`,
+  ),
+].map((line) => {
+  if (/^GET \/(healthz|readyz)$/.test(line)) return [line, ''];
+  if (line === 'POST /backup') return [line, 'signature'];
+  if (/readonlykeys/.test(line)) return [line, 'readKeys'];
+  if (/^(GET|HEAD)| \/sql\//.test(line)) return [line, 'read'];
+  return [line, /Keys?$|ConnectionStrings|sqlRole|policyAssignments/.test(line) ? 'administer' : 'change'];
+});
+
+const BATCH = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-atomic': 'true' };
+const QUERY = { 'x-ms-documentdb-isquery': 'true', 'content-type': 'application/query+json' };
+const CREATE = { operationType: 'Create', resourceBody: { id: 'x' } };
+const DATA = [
+  ['account', 'GET /'],
+  ...['/dbs', '/dbs/d', '/dbs/d/colls'].map((path) => ['catalog', `GET ${path}`]),
+  ...['', '/pkranges', '/docs', '/docs/x'].map((path) => ['read', `GET ${C}${path}`]),
+  ['read', `GET ${C}/docs`, undefined, { 'a-im': 'Incremental feed' }],
+  ['read', `POST ${C}/docs`, { query: 'SELECT * FROM c' }, QUERY],
+  ['create', `POST ${C}/docs`, { id: 'x' }],
+  ['create', `POST ${C}/docs`, [CREATE], BATCH],
+  ['write', `POST ${C}/docs`, [CREATE, { operationType: 'Delete', id: 'x' }], { ...BATCH, ...QUERY }],
+  ['write', `POST ${C}/docs`, { id: 'x' }, { 'x-ms-documentdb-is-upsert': 'true' }],
+  ...['PUT', 'PATCH', 'DELETE'].map((method) => ['write', `${method} ${C}/docs/x`]),
+  ['write', `POST ${C}/sprocs/x`],
+  ['write', `DELETE ${C}/conflicts/x`],
+  ...['/offers', '/dbs/d/users'].map((path) => ['inspect', `GET ${path}`]),
+  ...[
+    'POST /dbs',
+    'DELETE /dbs/x',
+    'POST /dbs/d/colls',
+    `PUT ${C}`,
+    `POST ${C}/sprocs`,
+    'GET /dbs/d/users/u/permissions/p',
+  ].map((line) => ['define', line]),
+];
+
+const OWNER = 'read change readKeys administer';
+const ALL = 'account catalog read create write inspect define';
+const POWERFUL = { roles: ['Owner'], oid: 'writers' };
+const isAdmitted = ({ status }) => status !== 401 && status !== 403;
+
+async function wrongManagementResults(rights, request) {
+  const wrong = [];
+  for (const [line, need] of MANAGEMENT) {
+    const response = await manage(line, { ...request, body: need === 'signature' ? '' : '!' });
+    const isExpected = need === '' || rights.split(' ').includes(need);
+    if (isAdmitted(response) !== isExpected || response.status === 500)
+      wrong.push(`${line}: ${response.status}`);
+  }
+  return wrong;
+}
+
+test.each([
+  ['the primary key', () => KEY, OWNER, ALL],
+  ['the secondary key', () => keys.secondaryMasterKey, OWNER, ALL],
+  ['a read-only key', () => keys.primaryReadonlyMasterKey, 'read readKeys', 'account catalog read inspect'],
+  ['a resource token', () => keys.resource, '', 'account read'],
+  ['an Owner', () => jwt({ roles: ['Owner'] }), OWNER, ''],
+  ['an Operator', () => jwt({ roles: ['Operator'] }), 'read change', ''],
+  ['a Reader', () => jwt({ roles: ['Reader'] }), 'read', ''],
+  ['a Data Reader', () => jwt({ oid: 'reader' }), '', 'account catalog read'],
+  ['a group of Data Contributors', () => jwt({ groups: ['writers'] }), '', 'account read create write'],
+  ['a role in another container', () => jwt({ oid: 'neighbour' }), '', 'account'],
+  ['a custom role', () => jwt({ oid: 'appender' }), '', 'create'],
+  ['no credential', () => '', '', ''],
+  ['the well-known key', () => WELL_KNOWN_KEY, '', ''],
+  ['a regenerated key', () => keys.revoked, '', ''],
+  ["another account's key", () => keys.tenant, '', ''],
+  ['an expired token', () => jwt({ ...POWERFUL, exp: 1 }), '', ''],
+  ['another audience', () => jwt({ ...POWERFUL, aud: 'other' }), '', ''],
+  ['another issuer', () => jwt({ ...POWERFUL, iss: 'other' }), '', ''],
+  ['another signer', async () => jwt(POWERFUL, (await generateKeyPair('ES256')).privateKey), '', ''],
+  ['an unsigned token', () => new UnsecuredJWT({ ...CLAIMS, ...POWERFUL }).encode(), '', ''],
+])(
+  '%s',
+  async (_, secretOf, managementRights, dataRights) => {
+    const token = await secretOf();
+    const wrong = await wrongManagementResults(managementRights, { token });
+    for (const [need, ...request] of DATA) {
+      const response = await sql(token, ...request);
+      const text = await response.text();
+      if (isAdmitted(response) !== dataRights.split(' ').includes(need)) wrong.push(`${request[0]}: ${text}`);
+    }
+    expect(wrong).toEqual([]);
+  },
+  60_000,
+);
+
+test('loopback operates without a credential, but gets no keys', async () => {
+  expect(await wrongManagementResults('read change', { token: '', peer: '::ffff:127.0.0.1' })).toEqual([]);
+  expect((await fetch(`${server.management}faults`, { headers: { authorization: 'Bearer x' } })).status).toBe(
+    200,
+  );
+}, 60_000);
+
+test("a browser signs in with a password, and only for the listener's own pages", async () => {
+  const from = async (origin) =>
+    (
+      await manage('DELETE /faults', {
+        headers: { authorization: `Basic ${btoa(`:${KEY}`)}`, host: 'db.example', origin },
+      })
+    ).status;
+  expect([await from('http://db.example'), await from('http://other.example')]).toEqual([200, 403]);
+  const rebound = {
+    token: '',
+    peer: '127.0.0.1',
+    headers: { host: 'other.example', 'accept-language': 'en' },
+  };
+  expect((await manage(`GET ${A}`, rebound)).status).toBe(403);
+});
+
+test('the audit log pages through all its entries', async () => {
+  const entries = [];
+  for (let before = Number.MAX_SAFE_INTEGER; before !== undefined; ) {
+    const page = await (await fetch(`${server.management}audit?before=${before}`)).json();
+    entries.push(...page.value);
+    before = page.before;
+  }
+  expect(entries).toHaveLength(
+    (await readFile(`${server.dataPath}/service/audit.jsonl`, 'utf8')).match(/\n/g).length,
+  );
+  expect(entries).toContainEqual(
+    expect.objectContaining({ caller: 'primary key', address: REMOTE, path: `${A}/regenerateKey` }),
+  );
+});
+
+test('a development token has the rights of its key, in its own plane, until the key changes', async ({
+  onTestFinished,
+}) => {
+  const on = await start();
+  onTestFinished(() => on.close());
+  const grant = async (client_secret, scope = 'http://localhost/.default') => {
+    const form = new URLSearchParams({
+      grant_type: 'client_credentials',
+      client_id: 'a',
+      client_secret,
+      scope,
+    });
+    return (await manage('POST /adfs/oauth2/token', { on, token: '', body: String(form) })).json()
+      .access_token;
+  };
+  const listKeys = (token) => manage(`POST ${A}/listKeys`, { on, token });
+  const owner = await grant(KEY);
+  const readOnly = (await listKeys(owner)).json().secondaryReadonlyMasterKey;
+  expect([await grant(WELL_KNOWN_KEY), await grant(readOnly, on.endpoint)]).toEqual([undefined, undefined]);
+  expect((await listKeys(await grant(readOnly))).status).toBe(403);
+  expect((await listKeys(await grant(KEY, on.endpoint))).status).toBe(401);
+  await manage(`POST ${A}/regenerateKey`, { on, body: { keyKind: 'primary' } });
+  expect([(await listKeys(owner)).status, (await listKeys(KEY)).status]).toEqual([401, 401]);
+}, 60_000);
