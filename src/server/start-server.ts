@@ -183,6 +183,7 @@ class Server {
     });
     const hosted = hostAccount({
       runtime,
+      monitor,
       deployment,
       access,
       manage,

@@ -11,6 +11,7 @@ import {
 } from '../../harness/provider.ts';
 import { connect, SDKS } from '../../harness/sdks.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
+import { createAlert } from '../../harness/webhook-listener.ts';
 
 const server = TestedServer.during({ flags: ['--regions', 'West US'] });
 const [{ sdk }] = SDKS;
@@ -44,7 +45,9 @@ function startLoad(container) {
   };
 }
 
-test('an account grows, meets a fence, fails over and scales under load', async ({ onTestFinished }) => {
+test('an account grows, meets a fence, fails over, scales and alerts under load', async ({
+  onTestFinished,
+}) => {
   const arm = managementClient(server.process);
   const { databaseAccounts: accounts, sqlResources: sql } = arm;
   const update = (properties) => accounts.beginUpdateAndWait(...SHOP, properties);
@@ -76,6 +79,7 @@ test('an account grows, meets a fence, fails over and scales under load', async 
     message: expect.stringContaining('australia-only'),
   });
 
+  const alert = await createAlert(server.process, (await accounts.get(...SHOP)).id, 'RegionFailover', 0);
   await accounts.beginFailoverPriorityChangeAndWait(...SHOP, {
     failoverPolicies: locations(MELBOURNE, SYDNEY),
   });
@@ -88,6 +92,8 @@ test('an account grows, meets a fence, fails over and scales under load', async 
     .toMatchObject({ throughput: 20_000, offerReplacePending: 'false' });
   expect((await update({ enableMultipleWriteLocations: true })).writeLocations).toHaveLength(2);
   await load.progresses();
+
+  await expect.poll(() => alert.received, PATIENTLY).toEqual(['RegionFailover Fired']);
 
   const { acknowledged, failures } = await load.stop();
   expect(failures).toEqual([]);

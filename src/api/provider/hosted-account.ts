@@ -1,6 +1,7 @@
 /** What the resource provider needs from the server that hosts the accounts. */
 import type { AccountKeySet, AccountState, Directory, KeyKind } from '../../account/index.ts';
 import type { Json, JsonObject, Logger } from '../../base/index.ts';
+import type { Monitor } from '../../monitor/index.ts';
 import type { HttpHandler, Runtime } from '../../runtime/index.ts';
 
 /** A running account. */
@@ -16,6 +17,7 @@ export interface HostedAccount {
   };
   /** The account's management API, without sign-in. */
   readonly manage: HttpHandler;
+  readonly monitor: Monitor;
   /** The global endpoint of the SQL API. It adds the provider's credential to each request. */
   readonly sql: HttpHandler;
   keys(): AccountKeySet;

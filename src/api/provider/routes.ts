@@ -5,6 +5,9 @@ import { ROLE_ROUTES } from './accounts/role-routes.ts';
 import { DATABASE_ROUTES } from './databases/database-routes.ts';
 import { SCRIPT_ROUTES } from './databases/script-routes.ts';
 import type { Route } from './http/route.ts';
+import { INSIGHTS_ALERT_ROUTES } from './monitoring/insights-alerts.ts';
+import { INSIGHTS_METRIC_ROUTES } from './monitoring/insights-metrics.ts';
+import { PROVIDER_METRIC_ROUTES } from './monitoring/provider-metrics.ts';
 import { POLICY_ROUTES } from './subscription/policy-routes.ts';
 import { SUBSCRIPTION_ROUTES } from './subscription/subscription-routes.ts';
 
@@ -18,4 +21,7 @@ export const ROUTES: readonly Route[] = [
   ...ROLE_ROUTES,
   ...DATABASE_ROUTES,
   ...SCRIPT_ROUTES,
+  ...PROVIDER_METRIC_ROUTES,
+  ...INSIGHTS_METRIC_ROUTES,
+  ...INSIGHTS_ALERT_ROUTES,
 ];

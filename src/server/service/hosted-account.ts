@@ -9,7 +9,7 @@ import type { ApiPorts } from '../listeners/api-listeners.ts';
 import { apiConnections } from '../listeners/connection-strings.ts';
 import type { AccountAccess } from './account-access.ts';
 
-export interface AccountParts extends Pick<HostedAccount, 'manage' | 'close'> {
+export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' | 'close'> {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly access: AccountAccess;
@@ -35,6 +35,7 @@ export function hostAccount(parts: AccountParts): HostedAccount {
     },
     changes,
     manage,
+    monitor: parts.monitor,
     close,
     keys: access.keys,
     regenerateKey: (kind) => propagated(parts, access.regenerate(kind)),

@@ -21,6 +21,7 @@ export interface AccountRequest {
   readonly regions: readonly string[] | undefined;
   readonly multipleWriteRegions: boolean;
   readonly automaticFailover: boolean;
+  readonly burstCapacity: boolean | undefined;
   readonly consistency: AccountState['consistency'];
   readonly security: Partial<Security>;
   readonly labels: Partial<Pick<AccountRecord, 'tags' | 'capabilities'>>;
@@ -65,6 +66,7 @@ export function readAccountRequest(body: JsonObject, current = NEW_ACCOUNT): Acc
     regions,
     multipleWriteRegions,
     automaticFailover: flag(properties, 'enableAutomaticFailover') ?? current.automaticFailover,
+    burstCapacity: flag(properties, 'enableBurstCapacity'),
     consistency: checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe }),
     security: readSecurity(properties),
     labels: { ...(tags && { tags }), ...(capabilities && { capabilities }) },

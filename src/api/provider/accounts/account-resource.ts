@@ -64,6 +64,7 @@ function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
     failoverPolicies,
     enableMultipleWriteLocations: multipleWriteRegions,
     enableAutomaticFailover: automaticFailover,
+    enableBurstCapacity: hosted.directory.state.burstCapacity ?? false,
     consistencyPolicy: {
       defaultConsistencyLevel: consistency.level,
       maxStalenessPrefix: consistency.stalenessOperations,

@@ -13,6 +13,12 @@ export async function updateAccount(
   const { directory, changes } = hosted;
   const { security, consistency, regions, multipleWriteRegions, automaticFailover } = wanted;
   if (Object.keys(security).length > 0) await directory.execute({ kind: 'changeSecurity', security });
+  if (wanted.burstCapacity !== undefined)
+    await directory.execute({
+      kind: 'changeRateLimiting',
+      setting: 'burstCapacity',
+      isOn: wanted.burstCapacity,
+    });
   // A planned failover needs automatic failover off, and Strong needs a single write region.
   if (!automaticFailover) await setAutomaticFailover(hosted, false);
   if (!multipleWriteRegions) await changes.changeWriteMode(false);

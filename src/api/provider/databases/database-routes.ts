@@ -1,5 +1,5 @@
 /** The databases and containers of all five APIs. Changes are quick, so they complete before the response. */
-import type { ContainerRecord, DatabaseRecord } from '../../../account/index.ts';
+import { type ContainerRecord, type DatabaseRecord, PROBE_DATABASE_RID } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
@@ -129,7 +129,9 @@ class Catalog {
 
   #databases(): DatabaseRecord[] {
     const { api, fixedDatabase } = this.#family;
-    const all = Object.values(this.#target.hosted.directory.state.databases);
+    const all = Object.values(this.#target.hosted.directory.state.databases).filter(
+      ({ rid }) => rid !== PROBE_DATABASE_RID,
+    );
     return all.filter(({ id, model }) => model?.api === api || id === fixedDatabase);
   }
 

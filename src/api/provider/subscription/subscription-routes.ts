@@ -16,6 +16,7 @@ import {
   SUBSCRIPTION,
   sameName,
 } from '../http/route.ts';
+import { deleteAlertsOfGroup } from '../monitoring/insights-alerts.ts';
 import type { ProviderState } from '../store.ts';
 import { findLocation, LOCATIONS, type Location, locationNamed } from './locations.ts';
 
@@ -128,5 +129,6 @@ function deleteGroup(call: Call): Promise<HttpResponse> {
       draft.policies = draft.policies.filter(({ id }) => isOutside(String(id)));
       draft.extensions = Object.fromEntries(Object.entries(draft.extensions).filter(([id]) => isOutside(id)));
     });
+    await deleteAlertsOfGroup(call);
   });
 }
