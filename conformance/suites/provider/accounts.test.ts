@@ -24,7 +24,9 @@ const statusWith = async (endpoint, key) =>
   (await send(endpoint, { method: 'GET', target: '/', key })).status;
 
 beforeAll(async () => {
-  server = await ServerProcess.start({ flags: ['--regions', 'West US', '--accept-any-token'] });
+  server = await ServerProcess.start({
+    flags: ['--regions', 'West US', '--accept-any-token', '--rate-limit'],
+  });
   await accounts().beginCreateOrUpdateAndWait('orrery', 'one', { ...accountIn('eastus'), tags: { a: 'b' } });
 });
 
@@ -44,6 +46,41 @@ test('accounts share neither keys nor data', async () => {
   expect(await statusWith(endpoint, KEY)).toBe(401);
   expect(await statusWith(server.endpoint, key)).toBe(401);
   expect((await connect(sdk, { endpoint, key }).databases.readAll().fetchAll()).resources).toEqual([]);
+});
+
+test('an account at its limit leaves the budget of another untouched', async () => {
+  const writerTo = async ({ endpoint, key }) => {
+    const { database } = await connect(sdk, { endpoint, key }).databases.create({ id: 'd' });
+    await database.containers.create({ id: 'c', partitionKey: '/id', throughput: 400 });
+    const headers = { 'x-ms-documentdb-partitionkey': '["x"]', 'x-ms-documentdb-is-upsert': 'true' };
+    const request = {
+      method: 'POST',
+      target: '/dbs/d/colls/c/docs',
+      resourceType: 'docs',
+      resourceLink: 'dbs/d/colls/c',
+      key,
+      headers,
+    };
+    return async (bytes) =>
+      (await send(endpoint, { ...request, body: JSON.stringify({ id: 'x', text: 'x'.repeat(bytes) }) }))
+        .status;
+  };
+  const [noisy, quiet] = [
+    await writerTo(await tenant()),
+    await writerTo({ endpoint: server.endpoint, key: KEY }),
+  ];
+  await expect.poll(() => noisy(1_500_000), { interval: 1, timeout: 20_000 }).toBe(429);
+  expect([await quiet(10), await quiet(10)]).toEqual([201, 200]);
+});
+
+test("IP rules guard a tenant's SQL and Table endpoints, and no other account", async () => {
+  const restrict = (ipRules) => accounts().beginUpdateAndWait('orrery', 'one', { ipRules });
+  await restrict([{ ipAddressOrRange: '192.0.2.1' }]);
+  const { properties } = await provide(server, 'GET', `${ACCOUNTS}/one`);
+  for (const endpoint of [properties.locations[0].documentEndpoint, properties.tableEndpoint])
+    expect(await (await fetch(endpoint)).text()).toContain('IP rules');
+  expect(await statusWith(server.endpoint, KEY)).toBe(200);
+  await restrict([]);
 });
 
 test.each([
