@@ -134,6 +134,18 @@ describe('orrery fault', () => {
 describe('orrery status', () => {
   const line = { role: 'read/write', siblings: 1, tombstones: 0, conflicts: 0 };
 
+  const sections = [
+    expect.stringMatching(/^\nRegions\n {2}West US .*not running$/),
+    '\nContainers\n  shop/orders  ranges 2  partition key /customer',
+  ];
+
+  beforeEach(() => {
+    const region = { region: 'West US', status: 'Online', role: 'readWrite', isRunning: false };
+    const orders = { database: 'shop', container: 'orders', partitionKey: ['/customer'], ranges: 2 };
+    answers['GET /regions'] = { status: 200, body: [region] };
+    answers['GET /overview'] = { status: 200, body: { containers: [orders] } };
+  });
+
   test('one line for each region, with the worst lag', async () => {
     answers['GET /readyz'] = { status: 200, body: { status: 'ready' } };
     answers['GET /replication'] = {
@@ -148,6 +160,7 @@ describe('orrery status', () => {
       'ready',
       'West US       read/write  partitions 2  lag 9 operations 40 ms  siblings 2  tombstones 0  conflicts 0',
       'North Europe  read/write  partitions 1  lag 0 operations 0 ms  siblings 1  tombstones 0  conflicts 0',
+      ...sections,
     ]);
   });
 
@@ -155,7 +168,7 @@ describe('orrery status', () => {
     answers['GET /readyz'] = { status: 503, body: { reason: 'recovering' } };
     answers['GET /replication'] = { status: 200, body: [] };
     const result = await run(status, ['--management', management]);
-    expect(result).toEqual({ code: 1, out: ['not ready: {"reason":"recovering"}'], err: [] });
+    expect(result).toEqual({ code: 1, out: ['not ready: {"reason":"recovering"}', ...sections], err: [] });
   });
 
   test('nobody there: one line', async () => {
