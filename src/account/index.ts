@@ -82,3 +82,4 @@ export {
   takesWrites,
 } from './topology/region-roles.ts';
 export { topologyEdges } from './topology/topology.ts';
+export { lastWriterOf, writesUpTo } from './topology/writer-terms.ts';

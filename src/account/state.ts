@@ -210,6 +210,8 @@ export interface AccountState {
   readonly foundingRegions: readonly string[];
   /** Set while a single-write account changes its write region. No region accepts writes meanwhile. */
   readonly handover: Handover | null;
+  /** One for each planned failover, oldest first. */
+  readonly writerTerms?: readonly WriterTerm[];
   readonly fencing: Fencing;
   /** Undefined until a setting is changed; read it through `securityOf`. */
   readonly security?: Security;
@@ -242,3 +244,10 @@ export interface AccountState {
 
 /** Offer text on the wire, echoed through `replaceOffer`. */
 export type OfferBody = JsonObject;
+
+/** Where a region began to write after a planned failover. */
+export interface WriterTerm {
+  readonly origin: Origin;
+  /** The length of each partition's log at the failover, by partition number. */
+  readonly afterLsns: Readonly<Record<PartitionNumber, number>>;
+}

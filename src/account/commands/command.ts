@@ -19,6 +19,7 @@ import type {
   ScriptRecord,
   Topology,
 } from '../state.ts';
+import type { DrainedPartition } from '../topology/writer-terms.ts';
 import type { AccessCommand } from './access.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
@@ -196,6 +197,7 @@ export type RegionCommand =
   | {
       /** Makes the caught-up target the write region. It does not accept writes yet. */
       readonly kind: 'passHandover';
+      readonly drained?: readonly DrainedPartition[];
     }
   | {
       /** Enables writes in the new write region, once the old one has acknowledged or is unable to act. */

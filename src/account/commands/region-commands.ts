@@ -27,6 +27,7 @@ import { demandWithinFences } from '../security/geo-fence.ts';
 import type { AccountState, Handover, RegionPhase, RegionRecord } from '../state.ts';
 import { displayedRegionName, foldedRegionName, regionNameProblem } from '../topology/region-name.ts';
 import { findRegion, hasAllAnswered, inOrder, servingRegions } from '../topology/region-roles.ts';
+import { withWriter } from '../topology/writer-terms.ts';
 import type { RegionCommand } from './command.ts';
 import { allot, type Decision, step } from './decision.ts';
 import { afterWriterLoss, takeOver } from './fencing.ts';
@@ -48,7 +49,7 @@ export function decideRegions(state: AccountState, command: RegionCommand): Deci
     case 'beginHandover':
       return beginHandover(state, command);
     case 'passHandover':
-      return passHandover(state);
+      return passHandover(state, command);
     case 'completeHandover':
       return completeHandover(state);
     case 'cancelHandover':
@@ -199,13 +200,14 @@ function beginHandover(state: AccountState, { to }: Of<'beginHandover'>): Decisi
   return decision(state, { handover }, handover);
 }
 
-function passHandover(state: AccountState): Decision<undefined> {
+function passHandover(state: AccountState, { drained = [] }: Of<'passHandover'>): Decision<undefined> {
   const { to } = demandHandover(state, 'from');
   const successor = demandPhase(state, to, [undefined]);
   demandKnowing(state, successor);
   const others = state.regions.filter((one) => one !== successor);
+  const writerTerms = withWriter(state, successor.origin, drained);
   // What the old write region may still have under way is refused by whoever knows the new epoch.
-  return decision(state, { regions: [successor, ...others], epoch: state.epoch + 1 }, undefined);
+  return decision(state, { regions: [successor, ...others], writerTerms, epoch: state.epoch + 1 }, undefined);
 }
 
 function completeHandover(state: AccountState): Decision<undefined> {

@@ -37,6 +37,7 @@ export interface AccountChange {
       | 'rateLimit'
       | 'burstCapacity'
       | 'handover'
+      | 'writerTerms'
       | 'fencing'
       | 'security'
       | 'geoFences'

@@ -49,7 +49,7 @@ import {
   decodeChangeToken,
   encodeChangeToken,
 } from './change-token.ts';
-import { FIRST_ORIGIN, formatLsnEtag, isOfFirstOrigin, parseLsnEtag, positionsAtLsn } from './lsn-etag.ts';
+import { formatLsnEtag, hasLsn, parseLsnEtag, positionsAtLsn } from './lsn-etag.ts';
 
 export interface ChangeFeedOptions {
   readonly runtime: Runtime;
@@ -142,7 +142,7 @@ export class ChangeFeed {
     // Who comes again begins where this answer left off: no range waits for another to be read to its end.
     const places = [...left, ...read].map(({ place }) => place);
     const etag =
-      formatLsnEtag(places, { account: directory.state, mode: request.mode }) ??
+      formatLsnEtag([...left, ...read], { account: directory.state, mode: request.mode }) ??
       encodeChangeToken(seal, identity, { madeMs: runtime.nowMs(), places });
     const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
     const { rows } = page;
@@ -204,11 +204,14 @@ export class ChangeFeed {
     const { containers, directory, origin, runtime, seal } = this.#options;
     const lsn = parseLsnEtag(etag);
     if (lsn === undefined) return decodeChangeToken(seal, identity, etag);
-    const places = positionsAtLsn(lsn, records, { account: directory.state, mode: identity.mode });
+    const account = directory.state;
+    const places = positionsAtLsn(lsn, records, { account, mode: identity.mode });
     let madeMs = runtime.nowMs();
     for (const record of records) {
       const partition = await containers.partition(handle, record);
-      if (records.length === 1 && origin === FIRST_ORIGIN && lsn > partition.vector.get(origin)) {
+      const isUnwritten = places.some(({ demand }) => demand.get(origin) > partition.vector.get(origin));
+      // During a failover, the next write region may already have given out the LSN.
+      if (records.length === 1 && isUnwritten && account.handover === null) {
         throw new DatabaseError('BadRequest', `Invalid Continuation Token: the range has no LSN ${lsn}.`);
       }
       if (identity.mode === 'latest' || lsn >= partition.durableLsn) continue;
@@ -285,8 +288,10 @@ export class ChangeFeed {
     page.bytes += changes.bytes;
     if (!changes.isAll) page.isAll = false;
     const known = { life: this.#life, lsn: changes.lsn };
-    // The writes of one origin are in time order, so none after the first row is too old.
-    const isPastStart = changes.isAll || (changes.rows.length > 0 && isOfFirstOrigin(partition.vector));
+    // The writes of successive write regions are in time order, so none after the first row is too old.
+    const isPastStart =
+      changes.isAll ||
+      (changes.rows.length > 0 && hasLsn(partition.vector, record, this.#options.directory.state));
     const since = isPastStart ? 0 : place.since;
     return advanced(place, { seen, known, since }, partition.vector, fateIn(gate, partition));
   }
@@ -297,7 +302,7 @@ export class ChangeFeed {
     const knownLsn = place.known.life === this.#life ? place.known.lsn : 0;
     const request = {
       seen,
-      knownLsn: isOfFirstOrigin(partition.vector) ? seen.total() : knownLsn,
+      knownLsn: isLogPrefix(seen, partition.vector) ? seen.total() : knownLsn,
       // What came from a split has the whole log of what it was a part of.
       range: intersectRanges(record.range, page.confine) ?? NO_KEYS,
       since: place.since,
@@ -343,6 +348,11 @@ export class ChangeFeed {
     assert(last !== undefined, 'a request touches at least one range');
     return { ...last, sessionToken: heads.map((head) => head.sessionToken).join(',') };
   }
+}
+
+/** Whether `seen` is known to be the first entries of a log that holds `all`. */
+function isLogPrefix(seen: VersionVector, all: VersionVector): boolean {
+  return seen.equals(all) || [...all.entries()].some(([, n]) => n === all.total());
 }
 
 function fateIn(gate: LevelGate, { number }: Partition): WriteSurvival {

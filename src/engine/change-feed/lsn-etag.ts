@@ -1,16 +1,13 @@
 /**
  * The short form of a change feed ETag: an LSN, which Spark parses and also constructs. `"5"` stands for the
- * first five writes of the account's original write region, so it means the same in every region. Any other
- * position takes the long form of change-token.ts.
+ * first five writes of the account's successive write regions (see `writesUpTo`), so it means the same in
+ * every region. Any other position takes the long form of change-token.ts.
  */
-import type { AccountState, PartitionRecord } from '../../account/index.ts';
+import { type AccountState, lastWriterOf, type PartitionRecord, writesUpTo } from '../../account/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type ChangePosition, positionAfter } from './change-position.ts';
 import type { ChangeMode } from './change-token.ts';
-
-/** The origin whose writes an LSN ETag counts. */
-export const FIRST_ORIGIN = 1;
 
 /** The feed that an ETag belongs to. */
 export interface FeedKind {
@@ -24,22 +21,22 @@ export function parseLsnEtag(etag: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
-/** Whether no other origin contributed to `writes`. */
-export function isOfFirstOrigin(writes: VersionVector): boolean {
-  return writes.total() === writes.get(FIRST_ORIGIN);
+/** Whether an LSN stands for exactly these writes. */
+export function hasLsn(writes: VersionVector, record: PartitionRecord, account: AccountState): boolean {
+  return writes.equals(writesUpTo(account, record, writes.total()));
 }
 
 /** The short form; undefined if a reader that resumed from it could miss a change. */
 export function formatLsnEtag(
-  places: readonly ChangePosition[],
+  steps: readonly { readonly record: PartitionRecord; readonly place: ChangePosition }[],
   { account, mode }: FeedKind,
 ): string | undefined {
-  const [place] = places;
-  if (place === undefined || places.length > 1 || isFirstOriginLost(account)) return undefined;
-  const { seen, demand, since, footings } = place;
-  if (since !== 0 || !isOfFirstOrigin(seen) || !seen.equals(demand)) return undefined;
+  const [step] = steps;
+  if (step === undefined || steps.length > 1 || isWriterLost(account)) return undefined;
+  const { seen, demand, since, footings } = step.place;
+  if (since !== 0 || !hasLsn(seen, step.record, account) || !seen.equals(demand)) return undefined;
   const isSafe = hasOneWriter(account)
-    ? footings.every(({ restsOn }) => isOfFirstOrigin(restsOn))
+    ? footings.every(({ restsOn }) => hasLsn(restsOn, step.record, account))
     : mode === 'latest' && footings.every(({ restsOn }) => seen.coversAll(restsOn));
   return isSafe ? `"${seen.total()}"` : undefined;
 }
@@ -61,19 +58,20 @@ export function positionsAtLsn(
   }
   // After a split and a merge, the LSN may be that of either half.
   const isAmbiguous = records.length > 1 && records.some(({ listing }) => listing !== undefined);
-  return records.map(({ id }) => positionAtLsn(isAmbiguous ? 0 : lsn, id, feed));
+  return records.map((record) => positionAtLsn(isAmbiguous ? 0 : lsn, record, feed));
 }
 
 /**
  * An LSN does not record which versions the reader skipped for later writes. If those writes may have
  * been lost with their region, the reader restarts from the beginning.
  */
-function positionAtLsn(lsn: number, rangeId: string, { account, mode }: FeedKind): ChangePosition {
+function positionAtLsn(lsn: number, record: PartitionRecord, { account, mode }: FeedKind): ChangePosition {
+  const rangeId = record.id;
   const beginning = new VersionVector();
   if (lsn === 0) return positionAfter(beginning, { rangeId });
-  const place = positionAfter(new VersionVector([[FIRST_ORIGIN, lsn]]), { rangeId });
+  const place = positionAfter(writesUpTo(account, record, lsn), { rangeId });
   if (mode === 'all') return place;
-  if (hasOneWriter(account) && isFirstOriginLost(account)) return { ...place, seen: beginning };
+  if (hasOneWriter(account) && isWriterLost(account)) return { ...place, seen: beginning };
   return { ...place, footings: [{ from: beginning, restsOn: place.seen }] };
 }
 
@@ -81,6 +79,8 @@ function hasOneWriter({ multipleWriteRegions, regions }: AccountState): boolean 
   return !multipleWriteRegions || regions.length === 1;
 }
 
-function isFirstOriginLost({ regions }: AccountState): boolean {
-  return !regions.some(({ origin, phase }) => origin === FIRST_ORIGIN && phase !== 'offline');
+function isWriterLost(account: AccountState): boolean {
+  return !account.regions.some(
+    ({ origin, phase }) => origin === lastWriterOf(account) && phase !== 'offline',
+  );
 }

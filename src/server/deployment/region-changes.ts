@@ -183,7 +183,8 @@ export class RegionChanges {
     let isPassed = false;
     try {
       if (await this.#isDrained(from, () => [to], HANDOVER_MS)) {
-        await directory.execute({ kind: 'passHandover' });
+        const drained = (await this.#options.hosts.status(to))?.partitions ?? [];
+        await directory.execute({ kind: 'passHandover', drained });
         isPassed = true;
       }
     } finally {
