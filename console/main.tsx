@@ -9,6 +9,7 @@ import { startTour, Tour } from './connect/tour.tsx';
 import { ExplorerPage } from './explorer/explorer-page.tsx';
 import { MapPage } from './map/map-page.tsx';
 import { MetricsPage } from './metrics/metrics-page.tsx';
+import { AccountPicker } from './ui/account-picker.tsx';
 import { Dialog } from './ui/dialog.tsx';
 import { Badge, Button, Empty, Heading, Loaded, Problem } from './ui/parts.tsx';
 import { href, refresh, route, useLoad, useStore } from './ui/state.ts';
@@ -58,6 +59,7 @@ function Console() {
             </a>
           ))}
         </nav>
+        {account.data && <AccountPicker current={account.data.topology.account.id} />}
         {account.error ? (
           <Badge tone="bad">Disconnected</Badge>
         ) : (
@@ -90,11 +92,11 @@ function Console() {
   );
 }
 
-function Health({ topology: { account, regions } }: { topology: Topology }) {
+function Health({ topology: { regions } }: { topology: Topology }) {
   const online = regions.filter(({ isRunning, status }) => isRunning && status === 'online').length;
   return (
     <Badge tone={online === regions.length ? 'good' : 'warn'}>
-      {account.id}: {online} of {regions.length} online
+      {online} of {regions.length} online
     </Badge>
   );
 }

@@ -1,10 +1,11 @@
 /** The resource-provider API, for this account. */
-import { askForSignIn, manage, send, signIn, sleep } from './http.ts';
+import { askForSignIn, manage, send, signIn, sleep, tolerate } from './http.ts';
 import type { Endpoints } from './types.ts';
 
 /** The published key of the Azure Cosmos DB emulator, which a server without `--key` uses. */
 const WELL_KNOWN_KEY =
   'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
+const API_VERSION = 'api-version=2025-10-15';
 const POLL_MS = 400;
 
 /** Undefined if the deployment has no resource-provider API. */
@@ -16,7 +17,7 @@ export async function resourceId(): Promise<string | undefined> {
 export async function provider<T>(method: string, path: string, body?: unknown): Promise<T> {
   const id = await resourceId();
   if (id === undefined) throw new Error('This deployment has no resource-provider API.');
-  const reply = await send<T>(method, `${id}${path}?api-version=2025-10-15`, body).catch(askForSignIn);
+  const reply = await send<T>(method, `${id}${path}?${API_VERSION}`, body).catch(askForSignIn);
   const operation = reply.headers.get('azure-asyncoperation');
   if (operation !== null) await awaitOperation(new URL(operation));
   return reply.body;
@@ -31,9 +32,18 @@ async function awaitOperation({ pathname, search }: URL): Promise<void> {
   }
 }
 
+/** All accounts of this account's subscription. */
+export async function listAccounts(): Promise<{ id: string; name: string }[]> {
+  const subscription = (await resourceId())?.split('/resourceGroups/')[0];
+  if (subscription === undefined) return [];
+  const path = `${subscription}/providers/Microsoft.DocumentDB/databaseAccounts?${API_VERSION}`;
+  return (await manage<{ value: { id: string; name: string }[] }>('GET', path)).value;
+}
+
 export type Keys = Record<string, string> & { primaryMasterKey: string };
 
+/** If the keys cannot be listed, as with a read-only key, gives the one that the user signed in with. */
 export async function listKeys(): Promise<Keys> {
-  if ((await resourceId()) !== undefined) return provider('POST', '/listKeys');
-  return { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
+  const listed = (await resourceId()) && (await provider<Keys>('POST', '/listKeys').catch(tolerate(403)));
+  return listed || { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
 }

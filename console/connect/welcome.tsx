@@ -16,7 +16,7 @@ export function Welcome({ topology, overview }: { topology: Topology; overview: 
     <section class="card row banner" aria-label="Welcome">
       <div class="grow">
         <h2>Welcome to Orrery</h2>
-        <p>Start with sample data for every API, or split the network and see which write wins.</p>
+        <p>Explore sample data, or split the network and see who wins.</p>
       </div>
       <Button onClick={load}>Load sample data</Button>
       <Button kind="primary" onClick={startTour}>

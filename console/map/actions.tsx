@@ -39,7 +39,7 @@ export function RegionActions({
         ? ask({ title: `${title}?`, text: warning, action, isDestructive: true, run })
         : perform(title, run);
     return (
-      <Button label={title} onClick={click}>
+      <Button label={title.includes(action) ? title : `${action}: ${name}`} onClick={click}>
         {action}
       </Button>
     );

@@ -11,12 +11,12 @@ export interface Point {
 }
 
 export const WIDTH = 1000;
-export const HEIGHT = 400;
+export const HEIGHT = 430;
 
 const projection = geoNaturalEarth1()
   .rotate([-11, 0])
   .scale(178)
-  .translate([WIDTH / 2 - 15, 232]);
+  .translate([WIDTH / 2 - 15, 248]);
 const world = atlas as unknown as Parameters<typeof feature>[0];
 
 export const LAND_PATH = geoPath(projection).digits(1)(feature(world, 'land')) ?? '';

@@ -67,7 +67,9 @@ export function WorldMap({ regions, links, places, selected }: Props) {
           {...pin(name, label)}
         >
           <span class="unseen">{name}: </span>
-          {lagMs === undefined || health.tone === 'bad' ? health.text : `lag ${formatMs(lagMs)}`}
+          {lagMs === undefined || health.tone === 'bad' || (health.tone === 'warn' && lagMs === 0)
+            ? health.text
+            : `lag ${formatMs(lagMs)}`}
         </button>
       ))}
       {regions.map((region) => {
@@ -80,13 +82,12 @@ export function WorldMap({ regions, links, places, selected }: Props) {
             type="button"
             class={`marker ${tone} ${role}`}
             title={title}
-            aria-label={title}
             {...pin(name, pointOf(name))}
           >
             {role === 'readWrite' ? 'W' : 'R'}
-            {(!isCrowded || name === selected || tone !== 'good') && (
-              <span>{tone === 'good' ? name : `${name} · ${text}`}</span>
-            )}
+            <span class={isCrowded && name !== selected && tone === 'good' ? 'unseen' : ''}>
+              {tone === 'good' ? name : `${name} · ${text}`}
+            </span>
           </button>
         );
       })}

@@ -116,7 +116,8 @@ test.each([
   if (isMerge) {
     await inspect(page, 'conflict');
     await click('Edit a merge');
-    await type('Merged item', '{"id": "seat-3A", "price": 255}');
+    const id = await page.getByRole('heading', { name: /^seat-/ }).textContent();
+    await type('Merged item', JSON.stringify({ id, price: 255 }));
   }
   await act(choice);
   await see('No open conflicts');
@@ -292,9 +293,10 @@ test('the map adds a region, breaks and heals links, and restarts a region', asy
   await page.getByTitle('Brazil South – Southeast Asia').click();
   await act('Cut Brazil South – Southeast Asia');
   await page.getByTitle('Brazil South – Southeast Asia: Cut').waitFor();
+  await page.locator('.tasks .card').waitFor({ state: 'detached' });
   await inspect(page, 'map');
   await click('Heal North Europe – West US');
-  await page.getByText('Delayed').waitFor({ state: 'detached' });
+  await page.getByTitle('Delayed').waitFor({ state: 'detached' });
   expect(await managed('faults')).toMatchObject([{ kind: 'cut' }]);
   await click('Heal all faults');
   await act('Kill Brazil South');
@@ -320,6 +322,29 @@ test('the map changes priorities, consistency and write mode, and fails over', a
   await click('Save in North Europe');
   await click('Compare regions');
   await page.getByText('"rovers": 6').nth(2).waitFor();
+});
+
+test('another account has its own console', async () => {
+  const path = `${(await managed('apis')).resourceId.slice(1).replace(/[^/]+$/, 'tenant')}?api-version=2025-10-15`;
+  const properties = {
+    databaseAccountOfferType: 'Standard',
+    locations: [{ locationName: 'East US', failoverPriority: 0 }],
+  };
+  await fetch(server.management + path, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ location: 'East US', properties }),
+  });
+  await expect
+    .poll(() => managed(path), { timeout: 60_000 })
+    .toMatchObject({ properties: { provisioningState: 'Succeeded' } });
+  await visit('data');
+  await page.reload();
+  await page.getByLabel('Account').selectOption('tenant');
+  await see('1 of 1 online');
+  await act('New container', { Database: 'tenant-only', Name: 'items' });
+  await see('No items yet');
+  expect((await managed('overview')).databases).not.toContain('tenant-only');
 });
 
 test('a server with its own key asks for it', async () => {

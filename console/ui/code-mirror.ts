@@ -47,6 +47,13 @@ const THEME = EditorView.theme({
   '.cm-lintRange-error': { backgroundColor: 'color-mix(in srgb, var(--bad) 12%, transparent)' },
 });
 
+/** Chromium would copy the replaced text's colour into an inline style, which the page's policy forbids. */
+function typeOverSelection({ inputType, data }: InputEvent, view: EditorView): boolean {
+  if (inputType !== 'insertText' || data === null || view.state.selection.main.empty) return false;
+  view.dispatch(view.state.replaceSelection(data), { userEvent: 'input.type', scrollIntoView: true });
+  return true;
+}
+
 export interface EditorOptions {
   label: string;
   language: keyof typeof MODES;
@@ -75,6 +82,7 @@ export function mountEditor(host: HTMLElement, options: () => EditorOptions): Ed
     doc: value,
     extensions: [
       THEME,
+      EditorView.domEventHandlers({ beforeinput: typeOverSelection }),
       lineNumbers(),
       history(),
       bracketMatching(),

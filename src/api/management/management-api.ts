@@ -4,6 +4,7 @@ import {
   applyCommand,
   hubOf,
   PROBE_CONTAINER_RID,
+  PROBE_DATABASE_RID,
   servingRegions,
   userContainers,
 } from '../../account/index.ts';
@@ -219,6 +220,7 @@ async function showAccount({ deployment }: ManagementOptions): Promise<HttpRespo
 async function overview({ deployment, globalPort }: ManagementOptions): Promise<HttpResponse> {
   const { state } = deployment.directory;
   const databases = new Map(Object.values(state.databases).map(({ rid, id }) => [rid, id]));
+  databases.delete(PROBE_DATABASE_RID);
   const containers = userContainers(state).map(({ rid, databaseRid, definition, partitions }) => ({
     database: databases.get(databaseRid) ?? '',
     container: definition.id,
