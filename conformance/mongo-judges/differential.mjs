@@ -14,10 +14,27 @@ const clients = await Promise.all([startMongod(), startOrrery()]);
 const onBoth = (database, command) => Promise.all(clients.map((client) => run(client.db(database), command)));
 const plain = (value) => BSON.EJSON.stringify(value);
 
+/** mongod may give a field its old place when one stage removes it and a later stage sets it again. */
+function hasLooseFieldOrder({ pipeline = [] }) {
+  const removal = pipeline.findIndex(({ $set, $project }) => $set ?? $project);
+  const sets = ({ $set, $unwind, $lookup, $setWindowFields }) =>
+    $set ?? $unwind ?? $lookup ?? $setWindowFields;
+  return removal >= 0 && pipeline.slice(removal + 1).some(sets);
+}
+
+function withSortedFields(row) {
+  const sorted = (_name, value) =>
+    value?.constructor === Object
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : value;
+  return JSON.stringify(JSON.parse(canonical(row), sorted));
+}
+
 function rowsOf(command, { rows }) {
   if (!rows) return ['an error'];
   if (command.findAndModify) return [canonical(rows[0].value)];
-  return command.pipeline?.at(-1).$group ? rows.map(canonical).sort() : rows.map(canonical);
+  const texts = rows.map(hasLooseFieldOrder(command) ? withSortedFields : canonical);
+  return command.pipeline?.at(-1).$group ? texts.sort() : texts;
 }
 
 /** Prints the first row in which the answers differ; false if they agree. */
