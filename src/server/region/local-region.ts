@@ -271,6 +271,7 @@ export class LocalRegion {
     };
     const admits = () => this.#paused?.ended ?? (this.#isAdmitted && !this.#isGone);
     const apis = new RegionApis({ ...shared, apiAddressOf, admits });
+    apis.watchTtlIndexes();
     return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
   }
 

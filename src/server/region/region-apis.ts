@@ -14,7 +14,13 @@ import {
 import { type AccountKeys, refuseReboundPage } from '../../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Connection, ConnectionHandler, HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import type {
+  Cancel,
+  Connection,
+  ConnectionHandler,
+  HttpRequest,
+  HttpResponse,
+} from '../../runtime/index.ts';
 import { API_LOADERS } from '../listeners/protocols.ts';
 import { GatedConnection } from './gated-connection.ts';
 
@@ -39,6 +45,8 @@ export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime'
 /** The Table API's response when no region can take the request. */
 export const UNAVAILABLE = odataError(503, 'ServerBusy', 'The region is not serving requests.');
 
+const TTL_CHECK_MS = 5000;
+
 export class RegionApis {
   readonly #options: RegionApisOptions;
   readonly #apis = new Map<ApiName, Api | Promise<void>>();
@@ -46,6 +54,7 @@ export class RegionApis {
   readonly #requests = new Slots<(response: HttpResponse) => void>();
   #keys: { readonly source: AccountKeys; readonly list: readonly ApiKey[] } | undefined;
   #isClosed = false;
+  #cancelTtlCheck: Cancel | undefined;
 
   constructor(options: RegionApisOptions) {
     this.#options = options;
@@ -93,9 +102,23 @@ export class RegionApis {
       : api.runStatement(statement);
   };
 
+  /** Loads the MongoDB API, which sweeps TTL indexes, once a collection has one. */
+  watchTtlIndexes(): void {
+    const { engine, runtime, onFault } = this.#options;
+    this.#cancelTtlCheck = runtime.after(TTL_CHECK_MS, () => {
+      if (this.#apis.has('mongo')) return;
+      const isNeeded = Object.values(engine.account.containers).some(
+        ({ definition: { model } }) => model?.api === 'mongo' && model.schema?.hasTtlIndex === true,
+      );
+      if (isNeeded && this.#options.admits() === true) this.#load('mongo')?.catch(onFault);
+      else this.watchTtlIndexes();
+    });
+  }
+
   /** Drops every connection and pending request. */
   close(): void {
     this.#isClosed = true;
+    this.#cancelTtlCheck?.();
     for (const connection of this.#connections) connection.close();
     for (const respond of this.#requests.drain()) respond(UNAVAILABLE);
     for (const api of this.#apis.values()) if (!(api instanceof Promise)) api.close();

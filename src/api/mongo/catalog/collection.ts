@@ -41,7 +41,9 @@ const UNSHARDED: PartitionKey = [undefined];
 /** Stored as BSON, because validators and key patterns depend on types and field order. */
 export function encodeSchema({ options, indexes, shardKey, createdMs }: Schema): JsonObject {
   const stored = doc({ options, indexes: indexes.map(({ spec }) => spec), shardKey, createdMs });
-  return { bson: encodeDocument(stored).toString('base64') };
+  // Tells a region to load this API without waiting for a client.
+  const hasTtlIndex = indexes.some(({ expireAfterSeconds }) => expireAfterSeconds !== undefined);
+  return { bson: encodeDocument(stored).toString('base64'), hasTtlIndex };
 }
 
 export function nameOf({ database, container }: Namespace): string {

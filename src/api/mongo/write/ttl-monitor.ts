@@ -1,4 +1,4 @@
-import { takesWrites } from '../../../account/index.ts';
+import { servingRegions, takesWrites } from '../../../account/index.ts';
 import { DateTime, doc } from '../bson/index.ts';
 import { toMongoError } from '../error-reply.ts';
 import { Operation, type Services } from '../operation.ts';
@@ -8,7 +8,9 @@ import { writeMatches } from './matches.ts';
 /** Deletes the documents whose date in a TTL index has passed. The engine itself expires by `_ts`. */
 export async function deleteExpired(services: Services): Promise<void> {
   const { catalog, engine, runtime } = services;
-  if (!takesWrites(engine.account, engine.region)) return;
+  const { account, region } = engine;
+  // A delete wins over a concurrent update, so a lagging region would delete documents that were renewed.
+  if (servingRegions(account)[0]?.name !== region || !takesWrites(account, region)) return;
   for (const { path, indexes } of catalog.list()) {
     for (const {
       fields: [field],
