@@ -17,6 +17,8 @@ export class WriteBatch<Result> {
   readonly #operation: Operation;
   readonly #errors: Doc[] = [];
   #errorBytes = 0;
+  /** Set if this region stopped taking writes during the batch. */
+  #stepDown: MongoError | undefined;
 
   constructor(operation: Operation, field: string) {
     this.#operation = operation;
@@ -34,7 +36,9 @@ export class WriteBatch<Result> {
   /** Records a statement's error, or throws it if it concerns the whole command. */
   fail(position: number, reason: unknown): void {
     const error = toMongoError(reason, this.#operation.services);
-    if (isCommandError(error)) throw error;
+    const isStepDown = error.codeName === 'NotWritablePrimary' || error.codeName === 'ShutdownInProgress';
+    if (isStepDown && this.#operation.transaction === undefined) this.#stepDown = error;
+    else if (isCommandError(error)) throw error;
     const entry = writeError(
       position,
       this.#errorBytes < ERROR_BYTES_MAX ? error : new MongoError(error.code, ''),
@@ -70,6 +74,8 @@ export class WriteBatch<Result> {
   /** Adds `writeErrors` to the command's counts. */
   reply(counts: Doc): Doc {
     if (this.#errors.length === 0) return counts;
+    // Drivers retry a failed command in the next primary, which would repeat the finished statements.
+    if (this.#stepDown !== undefined && this.results.size === 0) throw this.#stepDown;
     return counts.set(
       'writeErrors',
       this.#errors.sort((a, b) => Number(a.get('index')) - Number(b.get('index'))),
