@@ -4,12 +4,14 @@ import { afterAll } from 'vitest';
 /** A factory of clients that close after the tests. Call it after `TestedServer.during`. */
 export function mongoClients() {
   const clients: MongoClient[] = [];
-  afterAll(() => Promise.all(clients.map((client) => client.close())));
-  return (uri: string, options: MongoClientOptions = {}) => {
+  const closeAll = () => Promise.all(clients.splice(0).map((client) => client.close()));
+  afterAll(closeAll);
+  const connect = (uri: string, options: MongoClientOptions = {}) => {
     const client = new MongoClient(uri, options);
     clients.push(client);
     return client;
   };
+  return Object.assign(connect, { closeAll });
 }
 
 /** The same endpoint as the seed of a replica set. */

@@ -38,15 +38,16 @@ async function collectionOf(documents = [], options = {}) {
 }
 
 describe('connections', () => {
-  test.each([{ authMechanism: 'SCRAM-SHA-1' }, { compressors: ['zlib'] }, { serverApi: '1' }])(
-    '%j',
-    async (options) => {
-      const { collectionName } = await collectionOf([{ _id: 1 }]);
-      expect(
-        await ids(connect(server.apis.mongo, options).db('shop').collection(collectionName).find()),
-      ).toEqual([1]);
-    },
-  );
+  test.each([
+    { authMechanism: 'SCRAM-SHA-1' },
+    { compressors: ['zlib'] },
+    { serverApi: { version: '1', strict: true } },
+  ])('%j', async (options) => {
+    const { collectionName } = await collectionOf([{ _id: 1 }]);
+    expect(
+      await ids(connect(server.apis.mongo, options).db('shop').collection(collectionName).find()),
+    ).toEqual([1]);
+  });
 
   test('a wrong or missing key is refused', async () => {
     const read = (user) =>

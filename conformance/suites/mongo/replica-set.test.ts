@@ -26,6 +26,25 @@ describe('several write regions, each in its own process', () => {
     for (const side of [west, east])
       expect(await side.findOne()).toEqual({ _id: 1, n: 3, west: new Date(1), east: true });
   });
+
+  test('over TLS, a majority write through the global port is in the other region', async () => {
+    const options = { tls: true, tlsAllowInvalidCertificates: true, w: 'majority' };
+    const [global, east] = [server.apis.mongo, server.region(1).apis.mongo].map((uri) =>
+      connect(uri, options).db('d').collection('secure'),
+    );
+    await global.insertOne({ _id: 1 });
+    expect(await east.findOne()).toEqual({ _id: 1 });
+  });
+
+  test('a TTL index is swept by a region that no client has connected to', { timeout: 90_000 }, async () => {
+    await connect.closeAll();
+    await server.faults.kill('West US');
+    await server.faults.start('West US');
+    const east = connect(server.region(1).apis.mongo).db('d').collection('expiring');
+    await east.createIndex({ at: 1 }, { expireAfterSeconds: 0 });
+    await east.insertOne({ at: new Date(0) });
+    await expect.poll(() => east.countDocuments(), { timeout: 60_000, interval: 500 }).toBe(0);
+  });
 });
 
 describe('one write region', () => {

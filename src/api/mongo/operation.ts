@@ -1,4 +1,4 @@
-import type { RequestContext } from '../../engine/index.ts';
+import type { PartitionScope, RequestContext, ResultHead } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
 import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/index.ts';
@@ -53,6 +53,12 @@ export interface Command {
 
 export type Commands = Readonly<Record<string, Command>>;
 
+/** A write, and how far its partition's log reached when it was acknowledged. */
+export interface WritePosition {
+  readonly scope: PartitionScope;
+  readonly head: Pick<ResultHead, 'rangeId' | 'sessionToken'>;
+}
+
 /** One run of a command: its fields, timeout and charge. A cursor keeps the operation that opened it. */
 export class Operation extends Fields {
   readonly services: Services;
@@ -68,6 +74,8 @@ export class Operation extends Fields {
   transaction: Transaction | undefined;
   /** For a retryable write: the results of its finished statements, by position. */
   completed: Map<number, unknown> | undefined;
+  /** The last write to each physical partition, including those of earlier attempts. */
+  written = new Map<string, WritePosition>();
   #deadlineMs = 0;
   #yield: (() => Promise<void>) | undefined;
 
@@ -89,6 +97,17 @@ export class Operation extends Fields {
 
   restartTimeout(): void {
     this.#deadlineMs = this.services.runtime.monotonicMs() + (this.count('maxTimeMS') || TIMEOUT_MS_DEFAULT);
+  }
+
+  /** The time until the command times out. */
+  get remainingMs(): number {
+    return Math.max(0, this.#deadlineMs - this.services.runtime.monotonicMs());
+  }
+
+  /** Charges a write, and notes its position for the write concern. */
+  recordWrite(scope: PartitionScope, { charge, containerRid, rangeId, sessionToken }: ResultHead): void {
+    this.charge += charge;
+    this.written.set(containerRid + rangeId, { scope, head: { rangeId, sessionToken } });
   }
 
   /** Yields to other clients if due, and enforces the timeout. */

@@ -13,6 +13,7 @@ import { explainCommand } from './explain.ts';
 import { readCommand } from './reads.ts';
 
 async function aggregate(operation: Operation): Promise<Doc> {
+  operation.flag('allowDiskUse');
   if (operation.flag('explain')) return explainCommand(operation, 'queryPlanner');
   const stages = operation.documents('pipeline') ?? operation.missing('pipeline');
   if (!operation.body.has('cursor'))

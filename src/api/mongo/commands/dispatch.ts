@@ -6,24 +6,28 @@ import {
   doc,
   double,
   encodeDocument,
+  isNumeric,
   MongoError,
   RawDocument,
   Timestamp,
+  toNumber,
   unsupported,
   type Value,
 } from '../bson/index.ts';
 import { errorReply } from '../error-reply.ts';
 import { type Client, type Command, Operation, type Services } from '../operation.ts';
 import { originOf, timestampAfter } from '../session/cluster-time.ts';
+import { onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
 import { DIAGNOSTIC_COMMANDS } from './diagnostics.ts';
 import { EXPLAIN_COMMANDS } from './explain.ts';
 import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
-import { HANDSHAKE_COMMANDS } from './handshake.ts';
+import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
 import { READ_COMMANDS } from './reads.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
+import { checkStableApi } from './stable-api.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
@@ -99,13 +103,15 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
     throw new MongoError('CommandNotFound', `no such command: '${action ?? name}'`);
   }
   if (command.fields !== 'any') operation.allow(command.fields ?? [], GENERIC_FIELDS);
-  if ((operation.string('apiVersion') ?? '1') !== '1')
-    throw new MongoError('APIVersionError', 'API version must be "1"');
+  checkStableApi(operation, command);
   if (command.access === 'write') operation.requireWriteAccess();
   if (command.isTransactional && isSecondary(services)) checkSecondary(operation, command);
   applyReadConcern(operation);
+  if (command.followsReadPreference) applyMaxStaleness(operation);
+  const concern = writeConcernOf(operation);
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
-  return hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  const reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  return concern === undefined ? reply : onceReplicated(operation, concern, reply);
 }
 
 function isSecondary({ engine: { account, region } }: Services): boolean {
@@ -137,6 +143,13 @@ function applyReadConcern(operation: Operation): void {
   const servedBy = servingRegions(account).find((one) => one.origin === origin)?.name ?? region;
   const hasAllWrites = !account.multipleWriteRegions && !isSecondary(operation.services);
   if (servedBy !== region && !hasAllWrites) operation.readContext = { ...operation.readContext, servedBy };
+}
+
+/** Members do not report their lag, so only the primary is known to meet `maxStalenessSeconds`. */
+function applyMaxStaleness(operation: Operation): void {
+  const seconds = operation.document('$readPreference')?.get('maxStalenessSeconds');
+  if (!isNumeric(seconds) || toNumber(seconds) <= 0) return;
+  operation.readContext = { servedBy: primaryRegion(operation), ...operation.readContext };
 }
 
 export function isCommandName(name: string): boolean {

@@ -32,6 +32,11 @@ function membersOf({ services, client }: Operation): Member[] {
   }));
 }
 
+/** The region that the command's client sees as the primary. */
+export function primaryRegion(operation: Operation): string | undefined {
+  return membersOf(operation).find(({ isPrimary }) => isPrimary)?.region;
+}
+
 function hello(operation: Operation): Doc {
   const { client, startedMs, services } = operation.refuse(['loadBalanced']);
   const { account, region } = services.engine;

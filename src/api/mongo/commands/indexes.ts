@@ -1,4 +1,5 @@
 /** Creating, changing, listing and dropping indexes. */
+import { servingRegions } from '../../../account/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, doc, MongoError, show, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
@@ -34,7 +35,20 @@ export async function buildIndexes(
   }
 }
 
+/** Every region builds its own indexes, and the command waits for the build in this region only. */
+function checkCommitQuorum(operation: Operation): void {
+  const quorum = operation.value('commitQuorum');
+  const members = servingRegions(operation.services.engine.account).length;
+  const isMet =
+    typeof quorum === 'string'
+      ? members === 1 && ['majority', 'votingMembers'].includes(quorum)
+      : (operation.count('commitQuorum') ?? 1) <= 1;
+  if (!isMet)
+    throw new MongoError('UnsatisfiableCommitQuorum', 'A commitQuorum beyond one region is not supported');
+}
+
 async function createIndexes(operation: Operation): Promise<Doc> {
+  checkCommitQuorum(operation);
   const {
     namespace,
     services: { catalog },

@@ -1,5 +1,14 @@
 /** `find`, `count` and `distinct`. */
-import { bsonSize, compareValues, type Doc, doc, keyOf, MongoError, type Value } from '../bson/index.ts';
+import {
+  bsonSize,
+  compareValues,
+  type Doc,
+  doc,
+  keyOf,
+  MongoError,
+  unsupported,
+  type Value,
+} from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
 import { distinctValues } from '../match/index.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
@@ -26,6 +35,10 @@ export function findResults(query: Query): Batches {
 async function find(operation: Operation): Promise<Doc> {
   const query = queryOf(operation.refuse(UNSUPPORTED_OPTIONS), 'filter');
   const { namespace, transaction, body } = operation;
+  operation.flag('allowDiskUse');
+  // An unsharded collection has no partial results: its one partition answers, or the query fails.
+  if (operation.flag('allowPartialResults') && query.collection?.shardKey !== undefined)
+    throw unsupported('allowPartialResults on a sharded collection');
   const isPointRead = query.plan?.key && !transaction && !SHAPING_OPTIONS.some((option) => body.has(option));
   if (isPointRead && operation.count('batchSize') !== 0)
     return cursorReply('firstBatch', await query.readByKey(), 0n, nameOf(namespace));

@@ -73,9 +73,9 @@ async function replaceAll(operation: Operation, collection: Collection, given: D
     return { key: collection.keyOf(document), document, change };
   });
   const scope = { path: collection.path, partitionKey: [undefined] };
-  const { charge } = await operation.services.engine.items.transact(scope, (items) => {
+  const head = await operation.services.engine.items.transact(scope, (items) => {
     for (const id of oldIds) items.write(id, { kind: 'delete' });
     for (const put of puts) insertInto(items, collection, put);
   });
-  operation.charge += charge;
+  operation.recordWrite(scope, head);
 }

@@ -11,6 +11,7 @@ interface Session {
   readonly startedMs: number;
   readonly transaction: Transaction | undefined;
   readonly completed: Map<number, unknown>;
+  readonly written: Operation['written'];
   /** The latest attempt of a retryable write, which a retry waits for. */
   attempt: Promise<Doc> | undefined;
 }
@@ -22,6 +23,7 @@ export class Sessions {
   /** Runs a command that has a `txnNumber`. */
   run(operation: Operation, command: Command): Promise<Doc> {
     const session = this.#sessionOf(operation);
+    operation.written = session.written;
     if (operation.body.has('autocommit')) return runInTransaction(operation, command, session.transaction);
     operation.completed = session.completed;
     const attempt = async () => command.run(operation);
@@ -54,10 +56,10 @@ export class Sessions {
     if (known === undefined && this.#sessions.size >= SESSIONS_MAX)
       throw new MongoError('TooManyLogicalSessions', `A region holds at most ${SESSIONS_MAX} sessions`);
     known?.transaction?.abort();
-    const { startedMs } = operation;
+    const { startedMs, written } = operation;
     const isStart = operation.flag('startTransaction');
     const transaction = isStart ? new Transaction(startedMs, this.#transactionMemory) : undefined;
-    const session = { txnNumber, startedMs, transaction, completed: new Map(), attempt: undefined };
+    const session = { txnNumber, startedMs, transaction, written, completed: new Map(), attempt: undefined };
     this.#sessions.set(id, session);
     return session;
   }

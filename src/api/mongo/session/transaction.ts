@@ -127,8 +127,8 @@ export class Transaction {
         }
       }
     };
-    const { charge } = await operation.services.engine.items.transact(collection.target(key), body);
-    operation.charge += charge;
+    const scope = collection.target(key);
+    operation.recordWrite(scope, await operation.services.engine.items.transact(scope, body));
   }
 
   #reserve(bytes: number): void {

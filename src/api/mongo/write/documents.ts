@@ -127,10 +127,11 @@ export async function modifyDocument(
     return;
   }
   try {
-    const { charge } = await services.engine.items.modify(collection.target(key), (item) =>
+    const target = collection.target(key);
+    const head = await services.engine.items.modify(target, (item) =>
       changeOf(item && fromItemText(item.body.toString())),
     );
-    operation.charge += charge;
+    operation.recordWrite(target, head);
   } catch (error) {
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
   }

@@ -34,7 +34,7 @@ async function insertInChunks(
       let inserted = 0;
       let failure: unknown;
       const scope = collection.target((chunk[0] as Insertion).key);
-      const { charge } = await operation.services.engine.items.transact(scope, (items) => {
+      const head = await operation.services.engine.items.transact(scope, (items) => {
         try {
           for (inserted = 0; inserted < chunk.length; inserted++)
             insertInto(items, collection, chunk[inserted] as Insertion);
@@ -43,7 +43,7 @@ async function insertInChunks(
           failure = error;
         }
       });
-      operation.charge += charge;
+      operation.recordWrite(scope, head);
       for (let at = 0; at < inserted; at++) batch.results.set(start + at);
       if (inserted < chunk.length) throw failure;
       await operation.pause();
