@@ -1,4 +1,4 @@
-/** Azure Monitor's metric alerts and action groups. An alert is stored as a rule of the account it watches. */
+/** Azure Monitor's metric alerts and action groups. An alert is stored as a rule of its account. */
 import type { JsonObject } from '../../../base/index.ts';
 import { type AlertRule, oneOf, parseAlertRule, parseWebhook } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
