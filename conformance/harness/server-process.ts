@@ -143,7 +143,8 @@ interface Output {
   readonly stderr: string[];
 }
 
-function launch(
+/** Starts any command of the program. It is ended with the test file. */
+export function launch(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): { child: ChildProcess; exited: Promise<Exit>; output: Output } {

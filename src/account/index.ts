@@ -5,6 +5,7 @@ export type { AccountLookups } from './account-view.ts';
 export { accessOf } from './commands/access.ts';
 export { applyCommand } from './commands/apply-command.ts';
 export type { Command, CommandResult, RangePosition } from './commands/command.ts';
+export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
 export {
@@ -54,6 +55,16 @@ export {
   type Security,
   securityOf,
 } from './security/security.ts';
+export { shardDirectory } from './shards/shard-directory.ts';
+export {
+  isInShard,
+  regionServing,
+  shardNumbers,
+  shardOf,
+  shardState,
+  shardsOf,
+  withoutShards,
+} from './shards/shard-state.ts';
 export type {
   AccessRecord,
   AccountState,

@@ -10,8 +10,10 @@ import type {
   ScriptDefinition,
   Throughput,
 } from '../resource/index.ts';
+import type { FailoverReport } from './commands/failover-reports.ts';
 import type { GeoFence } from './security/geo-fence.ts';
 import type { Security } from './security/security.ts';
+import type { ShardRecord } from './shards/shard-state.ts';
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
 
@@ -149,6 +151,8 @@ export interface ContainerRecord {
   readonly splits?: readonly SplitRecord[];
   /** Undefined if no merge was ever started. */
   readonly merges?: readonly MergeRecord[];
+  /** The shard of each initial partition, and so of its descendants. Undefined: all are in shard 0. */
+  readonly shards?: readonly number[];
 }
 
 export interface OfferRecord {
@@ -217,6 +221,12 @@ export interface AccountState {
   readonly security?: Security;
   /** A region can be added only if every fence allows it. */
   readonly geoFences?: readonly GeoFence[];
+  /** Undefined for an account with one shard. */
+  readonly shards?: readonly ShardRecord[];
+  /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
+  readonly shard?: number;
+  /** The latest forced failovers, oldest first. */
+  readonly failovers?: readonly FailoverReport[];
   /** Whether a lost write region is replaced without operator action. */
   readonly automaticFailover: boolean;
   /** Whether provisioned throughput is enforced; undefined leaves that to `--rate-limit`. */

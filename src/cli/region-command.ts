@@ -5,6 +5,15 @@ import { followSeeding } from './storage-status.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
 const REGION_OPTIONS = {
+  shard: {
+    type: 'integer',
+    placeholder: 'N',
+    default: undefined,
+    variable: false,
+    min: 0,
+    max: 63,
+    help: 'In a cluster: apply offline, online or failover to this shard alone.',
+  },
   force: {
     type: 'switch',
     default: false,
@@ -19,6 +28,7 @@ interface Changed {
   readonly region: string;
   readonly status: string;
   readonly isDrained?: boolean;
+  readonly atRisk?: { readonly writes: number; readonly isExact: boolean; readonly windowMs: number | null };
 }
 
 /** A row of `GET /regions`. */
@@ -48,10 +58,15 @@ export function regions(argv: readonly string[], terminal: Terminal): Promise<nu
 
 /** Runs `orrery failover REGION` and gives the exit code. */
 export function failover(argv: readonly string[], terminal: Terminal): Promise<number> {
-  return run(argv, terminal, (words, _, problems) => {
+  return run(argv, terminal, (words, { shard }, problems) => {
     const region = onlyRegion('failover', words, problems);
-    const tell = () => [`${region} is the write region`];
-    return { method: 'POST', path: '/regions/failover', body: { region }, tell };
+    const tell = () => [`${region} is the write region${forShard(shard)}`];
+    return {
+      method: 'POST',
+      path: '/regions/failover',
+      body: { region, ...(shard !== undefined && { shard }) },
+      tell,
+    };
   });
 }
 
@@ -79,10 +94,12 @@ async function run(
 
 function readRegionsOrder(
   [action, ...words]: readonly string[],
-  { force }: Values<typeof REGION_OPTIONS>,
+  { force, shard }: Values<typeof REGION_OPTIONS>,
   problems: string[],
 ): Order | undefined {
   if (force && action !== 'remove') problems.push('--force is for regions remove');
+  if (shard !== undefined && action !== 'offline' && action !== 'online')
+    problems.push('--shard is for regions offline, regions online and failover');
   if (action === undefined || action === 'list') {
     if (words.length > 0) problems.push(`unexpected argument '${words[0]}'`);
     return { method: 'GET', path: '/regions', tell: (answer) => describeList(answer as readonly Listed[]) };
@@ -97,8 +114,11 @@ function readRegionsOrder(
     return undefined;
   }
   const region = onlyRegion(`regions ${action}`, words, problems);
-  const body = force ? { region, force } : { region };
-  const tell = (answer: unknown) => [describeChange(answer as Changed)];
+  const body = { region, ...(force && { force }), ...(shard !== undefined && { shard }) };
+  const tell = (answer: unknown) => [
+    describeChange(answer as Changed) + forShard(shard),
+    ...describeRisk(answer as Changed),
+  ];
   return { method: 'POST', path: `/regions/${action}`, body, tell };
 }
 
@@ -106,6 +126,17 @@ function onlyRegion(command: string, [region, extra]: readonly string[], problem
   if (region === undefined) problems.push(`${command} needs a region`);
   if (extra !== undefined) problems.push(`unexpected argument '${extra}'; names with spaces need quotes`);
   return region ?? '';
+}
+
+function forShard(shard: number | undefined): string {
+  return shard === undefined ? '' : ` (shard ${shard})`;
+}
+
+function describeRisk({ atRisk }: Changed): string[] {
+  if (atRisk === undefined) return [];
+  const { writes, isExact, windowMs } = atRisk;
+  const time = windowMs === null ? 'an unknown time' : `the last ${windowMs} ms`;
+  return [`at risk: ${writes} ${isExact ? 'writes' : 'known writes, and any other writes'} from ${time}`];
 }
 
 function describeChange({ region, status, isDrained }: Changed): string {

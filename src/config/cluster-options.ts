@@ -14,6 +14,14 @@ function text(placeholder: string, help: string) {
 
 const ACCOUNT_OPTIONS = {
   ...shared('write', 'consistency', 'staleness', 'unsafeBounds', 'topology', 'automaticFailover', 'json'),
+  shards: {
+    type: 'integer',
+    placeholder: 'N',
+    default: 1,
+    min: 1,
+    max: 64,
+    help: "Shards over which each region's nodes share the partitions; fixed for the cluster's life.",
+  },
   lease: {
     type: 'integer',
     placeholder: 'MS',

@@ -128,6 +128,14 @@ export const OPTIONS = {
     default: 'none',
     help: 'All regions in one process, or one child process for each.',
   },
+  workers: {
+    type: 'integer',
+    placeholder: 'N',
+    default: 1,
+    min: 1,
+    max: 64,
+    help: "Processes that share each region's partitions. The number is stored, and can only grow.",
+  },
   key: {
     type: 'text',
     placeholder: 'BASE64',

@@ -40,6 +40,7 @@ describe('what is given', () => {
       restored: false,
       latency: { kind: 'none' },
       isolation: 'none',
+      workers: 1,
       key: 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==',
       log: 'file',
       directory: 'embedded',

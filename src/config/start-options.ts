@@ -48,6 +48,7 @@ export interface StartOptions {
   readonly restored: boolean;
   readonly latency: Latency;
   readonly isolation: 'none' | 'process';
+  readonly workers: number;
   /** Base64. */
   readonly key: string;
   readonly log: 'file';
@@ -134,6 +135,7 @@ export function readOptions(
     restored: values.restored,
     latency: Object.freeze(latency),
     isolation: values.isolation,
+    workers: values.workers,
     key: values.key,
     log: 'file',
     directory: 'embedded',

@@ -26,7 +26,7 @@ import { runBatch } from './items/item-batch.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
 import { ModelReads } from './models/model-reads.ts';
-import { modify, transact } from './models/model-writes.ts';
+import { modifyBy, transact } from './models/model-writes.ts';
 import { Deadlines } from './requests/deadlines.ts';
 import { MergedRanges } from './requests/merged-ranges.ts';
 import { Meter } from './requests/meter.ts';
@@ -105,7 +105,7 @@ export function createEngine(given: EngineOptions): EngineParts {
   const options = { ...given, seal: new TokenSeal(given.directory.state.tokenSecret) };
   const { directory, region, host } = options;
   const now = ({ rid }: ContainerRecord) => directory.state.containers[rid];
-  const partitions = new RegionPartitions(host, options.origin, now);
+  const partitions = new RegionPartitions(host, options.origin, now, directory.state.shard);
   const containers = new Containers(directory, partitions, options.settings?.strict);
   const deadlines = new Deadlines(options.runtime, options.operationTimeoutMs);
   const scripts = createScriptOperations(options, containers, options.forwarder);
@@ -248,7 +248,7 @@ function createItems(
     changes: (request) => changes.read(request),
     batch: (request) => runBatch(shared, request),
     deletePartitionKey: (scope) => deletePartitionKey(shared, scope),
-    modify: (target, change) => modify(shared, target, change),
+    modify: (target, change) => modifyBy((body) => transact(shared, target, body), target, change),
     transact: (scope, body) => transact(shared, scope, body),
     readMany: (request) => throughSplits(() => reads.readMany(request)),
     scan: (request) => throughSplits(() => reads.scan(request)),

@@ -265,7 +265,7 @@ export interface Resources {
   /** The partition key definition, for query plans. */
   containerOf(path: ContainerPath): ContainerRecord;
   /** The usage of a container, or of one of its ranges. */
-  usage(path: ContainerPath, rangeId?: string): ContainerUsage;
+  usage(path: ContainerPath, rangeId?: string): ContainerUsage | Promise<ContainerUsage>;
 }
 
 /** A container's storage usage in this region. */

@@ -59,4 +59,7 @@ export type {
   ScanResult,
 } from './model-operations.ts';
 export { isReadOperation, type OperationCounts } from './requests/meter.ts';
+export { createRoutedEngine } from './routing/routed-engine.ts';
+export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
+export { ShardServer } from './routing/shard-server.ts';
 export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';

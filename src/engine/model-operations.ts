@@ -106,8 +106,9 @@ export interface ScanResult extends FeedResult {
 }
 
 /**
- * Callbacks are synchronous and may run again after a split, so they must be repeatable. An error that a
- * callback throws aborts the operation and reaches the caller.
+ * Callbacks are synchronous and must be repeatable: only the last run counts, and with several shards earlier
+ * runs may see items as missing or outdated. An error of the last run aborts the operation and reaches the
+ * caller. Read the etag and time of a written item only after the operation has resolved.
  */
 export interface ModelOperations {
   /**

@@ -151,7 +151,7 @@ class Server {
         apis: apis.connections(name),
       }));
     const { deployment, globalPort, handleGlobal, sql } =
-      isolation === 'process'
+      isolation === 'process' || directory.state.shards !== undefined
         ? await this.#processes(directory, tls, apis, access)
         : await this.#inProcess(directory, tls, apis);
     const endpoints = () => ({
@@ -304,13 +304,14 @@ class Server {
       disk,
       directory,
       placesMax: this.#placesMax,
-      entry: terminal.entry,
       portOf: (region) => this.#portOf(region),
       onListening: ({ region, apiPorts, globalApiPorts }) => apis.setPorts(region, apiPorts, globalApiPorts),
       listenAt: (own, handle) =>
         listenHttp({ host, port: own, handler: handle, tls, bodyBytesMax: BODY_BYTES_MAX }),
       processConfigOf: (region, own) => ({
         region,
+        entry: terminal.entry,
+        shards: directory.state.shards?.length ?? 1,
         paths: data.region(region),
         host,
         port: own,
@@ -416,6 +417,11 @@ class Server {
     checkSameAccount(directory.state, this.#options);
     await applyAllowedRegions(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
+    const { workers: count } = this.#options;
+    if (count > (directory.state.shards?.length ?? 1)) {
+      await data.raiseFormat(2);
+      await directory.execute({ kind: 'addShards', count });
+    }
     // Before a region opens its log and numbers writes.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;

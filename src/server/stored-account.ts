@@ -57,6 +57,8 @@ export function checkSameAccount(state: AccountState, options: StartOptions): vo
   ) {
     refuse(`--write ${mode} --consistency ${level}`);
   }
+  const shards = state.shards?.length ?? 1;
+  if (given.includes('workers') && options.workers < shards) refuse(`--workers ${shards}`);
   const bound = `${stalenessOperations},${stalenessSeconds}`;
   if (given.includes('staleness') && bound !== `${staleness.operations},${staleness.seconds}`) {
     refuse(`--staleness ${bound}`);
@@ -72,6 +74,10 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
     staleness: state.consistency.level !== 'BoundedStaleness' && 'the level is not BoundedStaleness',
     unsafeBounds: !options.given.includes('staleness') && 'it applies to --staleness only',
     latency: options.latency.kind !== 'none' && state.regions.length === 1 && 'the account has one region',
+    isolation:
+      options.isolation === 'none' &&
+      (options.workers > 1 || state.shards !== undefined) &&
+      'workers are processes',
     restored: options.data === undefined && 'an ephemeral server starts empty',
     tlsNames: options.tls.files !== undefined && 'the names are those of --tls-cert',
   };

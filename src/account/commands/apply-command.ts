@@ -21,6 +21,8 @@ import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
+import { addShards, decideInAllShards, decideInShard } from '../shards/shard-commands.ts';
+import { placePartitions, shardsOf } from '../shards/shard-state.ts';
 import type {
   AccountState,
   ContainerRecord,
@@ -34,6 +36,7 @@ import { checkTopology } from '../topology/topology.ts';
 import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
 import type { Command, CommandResult } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
+import { reportFailover } from './failover-reports.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
@@ -49,7 +52,9 @@ const SHARED_CONTAINERS_MAX = 25;
 
 /** @throws DatabaseError when the command is not allowed in the view's state. */
 export function decide<C extends Command>(view: AccountView, command: C): Decision<CommandResult<C>> {
-  return decideAny(view, command) as Decision<CommandResult<C>>;
+  const decision =
+    view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
+  return decision as Decision<CommandResult<C>>;
 }
 
 function decideAny(view: AccountView, command: Command): Decision {
@@ -90,6 +95,12 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'beginWriteModeChange':
     case 'changeWriteMode':
       return decidePolicy(view.state, command);
+    case 'addShards':
+      return addShards(view.state, command.count);
+    case 'inShard':
+      return decideInShard(view.state, command, decideAny);
+    case 'reportFailover':
+      return reportFailover(view.state, command.report);
     case 'renewOrigin':
       return renewOrigin(view.state, command.region);
     case 'renewAllOrigins':
@@ -214,6 +225,7 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
     ...stamp(state, command),
     definition,
     partitions,
+    ...(state.shards && { shards: placeContainer(view, command, ranges.length, isShared) }),
   };
   const next = {
     ...state.next,
@@ -228,6 +240,21 @@ function createContainer(view: AccountView, command: Of<'createContainer'>): Dec
     offers: { put: offers },
   };
   return { change, result };
+}
+
+/**
+ * Containers that share throughput share a shard, which enforces it. A MongoDB collection stays in one, since
+ * its sorts, unique indexes and change streams read all partitions at once.
+ */
+function placeContainer(
+  view: AccountView,
+  { databaseRid: database, definition }: Of<'createContainer'>,
+  count: number,
+  isShared: boolean,
+): number[] {
+  const sibling = view.containersOf(database).find(({ rid }) => isShared && view.offerFor(rid) === undefined);
+  if (sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
+  return placePartitions(view.state, count, definition.model?.api === 'mongo' ? 1 : count);
 }
 
 function checkShared(view: AccountView, database: string): void {

@@ -21,6 +21,7 @@ import type {
 } from '../state.ts';
 import type { DrainedPartition } from '../topology/writer-terms.ts';
 import type { AccessCommand } from './access.ts';
+import type { FailoverReport } from './failover-reports.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
 
@@ -30,6 +31,9 @@ import type { PolicyCommand } from './policies.ts';
  * record by the time the command applies.
  */
 export type Command =
+  | { readonly kind: 'addShards'; readonly count: number }
+  | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
+  | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
   | {
       readonly kind: 'createDatabase';
       readonly id: string;
@@ -235,6 +239,9 @@ export function storesModel(command: Command): boolean {
 }
 
 export interface CommandResults {
+  readonly addShards: undefined;
+  readonly inShard: unknown;
+  readonly reportFailover: undefined;
   readonly createDatabase: DatabaseRecord;
   readonly createProbeContainer: undefined;
   readonly changeRateLimiting: undefined;

@@ -10,9 +10,11 @@
  *   told      what it has, which is at least what any token from before names that it gave or passed on
  *   reached   it has all that was told
  */
+
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { demandAtRest, listedAs, nextRangeId, rangeById, rangeIdOf, rangesOf } from '../ranges.ts';
+import { shardOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, MergeRecord, Positions } from '../state.ts';
 
 /** Each has its positions in every session token of the range. */
@@ -44,6 +46,8 @@ export function beginMerge(
   const lower = rangeById(container, rangeId);
   const upper = ranges[ranges.indexOf(lower) + 1];
   if (upper === undefined) throw refusal(rangeId, 'no range follows it');
+  if (shardOf(container, lower.partitions[0]) !== shardOf(container, upper.partitions[0]))
+    throw refusal(rangeId, 'the next range is in another shard');
   demandAtRest(container, lower);
   demandAtRest(container, upper);
   if (ranges.length - merges.length <= rangesMin)

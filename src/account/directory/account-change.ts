@@ -42,6 +42,8 @@ export interface AccountChange {
       | 'security'
       | 'geoFences'
       | 'multipleWriteRegions'
+      | 'shards'
+      | 'failovers'
       | 'automaticFailover'
     >
   >;

@@ -11,6 +11,8 @@ export interface Deployment {
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   readonly faults: Faults;
   readonly changes: RegionChanges;
+  /** The same operations on one shard. Absent or empty where shards cannot fail over alone. */
+  readonly shards?: readonly Deployment[];
   /**
    * @throws DatabaseError `Conflict` when the region is down already (kill, collect), up already (start), or
    * not down (wipe).
@@ -54,6 +56,8 @@ export interface RegionChanges {
   bringOnline(region: string): Promise<void>;
   /** Switches between one and several write regions without losing writes. */
   changeWriteMode(isMultiple: boolean): Promise<void>;
+  /** Makes the reports of forced failovers exact, where the lost region answers again. */
+  completeReports(): Promise<void>;
 }
 
 /** The active injected faults, each removable by its id. */
@@ -119,6 +123,7 @@ export interface RegionMetrics {
   readonly operations: readonly OperationCounts[];
   readonly usage: RegionUsage;
   readonly peers: readonly PeerMetrics[];
+  readonly exposure?: readonly Exposure[];
   /** The read lease; undefined at consistency levels that need none. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number } | undefined;
   /** The quorum set of a Strong account: the regions that every write waits for. */
@@ -135,6 +140,15 @@ export interface RegionMetrics {
   readonly storage?: StorageStatus | undefined;
   /** The process that hosts the region, possibly along with other regions. */
   readonly process: { readonly id: number; readonly residentBytes: number; readonly heapBytes: number };
+}
+
+/** What the loss of a peer would cost a region. */
+export interface Exposure {
+  readonly region: string;
+  /** The peer's writes that the region knew of, but lacked, at their last contact. */
+  readonly writes: number;
+  /** The region has all of the peer's writes that are older than this. */
+  readonly windowMs: number;
 }
 
 export interface PeerMetrics {

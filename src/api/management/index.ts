@@ -5,9 +5,11 @@ export type { ConsoleBackend } from './console-routes.ts';
 export type {
   ClockFault,
   Deployment,
+  Exposure,
   Fault,
   Faults,
   PartitionStatus,
+  PeerMetrics,
   RegionChanges,
   RegionMetrics,
   RegionStatus,

@@ -34,7 +34,7 @@ import {
 } from './monitor-routes.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, splitRange } from './range-routes.ts';
-import { changeRegion, regionRows } from './region-routes.ts';
+import { changeRegion, failoverRows, regionRows, shardRows } from './region-routes.ts';
 
 export interface ManagementOptions {
   readonly runtime: Runtime;
@@ -80,6 +80,8 @@ export const ROUTES: readonly Route[] = [
   { method: 'POST', pattern: /^\/split$/, isFault: false, run: split },
   { method: 'POST', pattern: /^\/merge$/, isFault: false, run: merge },
   { method: 'GET', pattern: /^\/regions$/, isFault: false, run: listRegions },
+  { method: 'GET', pattern: /^\/failovers$/, isFault: false, run: listFailovers },
+  { method: 'GET', pattern: /^\/shards$/, isFault: false, run: listShards },
   {
     method: 'POST',
     pattern: /^\/regions\/(add|remove|offline|online|failover)$/,
@@ -251,6 +253,14 @@ async function merge(options: ManagementOptions, request: HttpRequest): Promise<
 
 async function listRegions({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(200, await regionRows(deployment));
+}
+
+async function listFailovers({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, await failoverRows(deployment));
+}
+
+async function listShards({ deployment }: ManagementOptions): Promise<HttpResponse> {
+  return json(200, shardRows(deployment));
 }
 
 async function actOnRegion(

@@ -1,10 +1,14 @@
 /** Regions that come and go, and the write region that moves: what the management listener offers for it. */
 import {
   displayedRegionName,
+  type FailoverReport,
   findRegion,
   foldedRegionName,
   servingRegions,
+  shardNumbers,
+  shardState,
   takesWrites,
+  userContainers,
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -30,10 +34,12 @@ export async function regionRows(deployment: Deployment): Promise<JsonObject[]> 
 
 /** Does what `action` says to the region of the body; gives what there is to tell. */
 export async function changeRegion(
-  deployment: Deployment,
+  account: Deployment,
   action: string,
   body: Json | undefined,
 ): Promise<JsonObject> {
+  const deployment = scopeOf(account, action, body);
+  const { revision } = deployment.directory.state;
   const region = regionOf(deployment, body);
   switch (action) {
     case 'add':
@@ -55,7 +61,56 @@ export async function changeRegion(
       break;
   }
   const record = findRegion(deployment.directory.state, region);
-  return { region, status: record === undefined ? 'removed' : (record.phase ?? 'online') };
+  const status = record === undefined ? 'removed' : (record.phase ?? 'online');
+  const report = deployment.directory.state.failovers?.findLast(
+    (one) => one.id > revision && one.region === region,
+  );
+  return { region, status, ...(report && { atRisk: riskOf(report) }) };
+}
+
+/** The latest forced failovers, oldest first. */
+export async function failoverRows(deployment: Deployment): Promise<JsonObject[]> {
+  await Promise.all(
+    [deployment, ...(deployment.shards ?? [])].map(({ changes }) => changes.completeReports()),
+  );
+  return (deployment.directory.state.failovers ?? []).map((report) => {
+    const { atMs, region, successor, shard = null } = report;
+    return { at: new Date(atMs).toISOString(), region, shard, successor, atRisk: riskOf(report) };
+  });
+}
+
+/** Each shard with its containers, and its regions by priority. */
+export function shardRows({ directory: { state } }: Deployment): JsonObject[] {
+  return shardNumbers(state).map((shard) => {
+    const seen = shardState(state, shard);
+    const containers = userContainers(seen).map(
+      ({ databaseRid, definition }) => `${state.databases[databaseRid]?.id}/${definition.id}`,
+    );
+    const regions = seen.regions.map(({ name, phase = 'online' }) => ({
+      region: name,
+      status: phase,
+      role: takesWrites(seen, name) ? 'readWrite' : 'read',
+    }));
+    return { shard, containers, regions };
+  });
+}
+
+function riskOf({ writes, windowMs, replicated }: FailoverReport): JsonObject {
+  return { writes, isExact: replicated === undefined, windowMs };
+}
+
+/** The shard that the body names, or else the account. @throws DatabaseError `BadRequest` */
+function scopeOf(account: Deployment, action: string, body: Json | undefined): Deployment {
+  const number = isJsonObject(body) ? body.shard : undefined;
+  if (number === undefined) return account;
+  const { shards = [] } = account;
+  if (shards.length === 0)
+    throw new DatabaseError('BadRequest', 'A shard fails over alone only in a cluster with several shards.');
+  if (action === 'add' || action === 'remove')
+    throw new DatabaseError('BadRequest', 'A region is added or removed with all of its shards.');
+  const shard = typeof number === 'number' ? shards[number] : undefined;
+  if (shard !== undefined) return shard;
+  throw new DatabaseError('BadRequest', `shard must be a number from 0 to ${shards.length - 1}.`);
 }
 
 /** The region as the account has it, however it was written. @throws DatabaseError `BadRequest` */

@@ -17,6 +17,7 @@ export interface StartOptions {
   key?: string;
   latency?: 'none' | 'real' | number;
   isolation?: 'none' | 'process';
+  workers?: number;
   logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent';
   [flag: string]: string | number | boolean | readonly (string | number)[] | undefined;
 }

@@ -12,17 +12,19 @@ import type { ContainerPath } from '../engine.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
 
+type PartitionAccess = Pick<RegionPartitions, 'get' | 'requireOpen'>;
+
 /** From the paths that callers name to prepared containers and their partitions. */
 export class Containers {
   readonly #directory: Directory;
-  readonly #partitions: RegionPartitions;
+  readonly #partitions: PartitionAccess;
   readonly #isStrict: boolean;
   /** By container rid; replaced when the record changes. */
   readonly #handles = new Map<string, ContainerHandle>();
   /** The write mode that the handles were prepared for. */
   #isMultiWrite = false;
 
-  constructor(directory: Directory, partitions: RegionPartitions, isStrict = false) {
+  constructor(directory: Directory, partitions: PartitionAccess, isStrict = false) {
     this.#isStrict = isStrict;
     this.#directory = directory;
     this.#partitions = partitions;

@@ -1,4 +1,4 @@
-import type { ContainerRecord, PartitionRecord } from '../../account/index.ts';
+import { type ContainerRecord, type PartitionRecord, shardOf } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -6,6 +6,7 @@ import type { Indexer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Partition, PartitionHost, PartitionRules, SplitChild } from '../../partition/index.ts';
 import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
+import { redirectTo } from '../routing/redirect.ts';
 
 /** What a partition follows of its container's policies. */
 export interface PartitionPolicies {
@@ -23,6 +24,7 @@ export interface PartitionPolicies {
 export class RegionPartitions {
   readonly #host: PartitionHost;
   readonly #origin: Origin;
+  readonly #shard: number;
   readonly #now: (container: ContainerRecord) => ContainerRecord | undefined;
   readonly #opening = new Map<PartitionNumber, Promise<Partition>>();
 
@@ -31,7 +33,9 @@ export class RegionPartitions {
     host: PartitionHost,
     origin: Origin,
     now: (container: ContainerRecord) => ContainerRecord | undefined,
+    shard = 0,
   ) {
+    this.#shard = shard;
     this.#host = host;
     this.#origin = origin;
     this.#now = now;
@@ -60,6 +64,7 @@ export class RegionPartitions {
     const now = this.#now(container);
     const record = now?.partitions.find((one) => one.number === number);
     if (now === undefined || record === undefined) throw this.#absent(container);
+    if (shardOf(now, record) !== this.#shard) throw redirectTo(shardOf(now, record));
     const opening = this.#opening.get(number);
     if (opening !== undefined) return opening;
     const isHere = (one: PartitionNumber) => this.#host.get(one) !== undefined || this.#opening.has(one);
@@ -135,6 +140,7 @@ export class RegionPartitions {
    */
   async openAll(container: ContainerRecord, policiesNow: () => PartitionPolicies): Promise<void> {
     for (const record of this.#now(container)?.partitions ?? []) {
+      if (shardOf(container, record) !== this.#shard) continue;
       // It may have been split since.
       const isWanted = () => this.#now(container)?.partitions.some((one) => one.number === record.number);
       if (isWanted() !== true) continue;

@@ -45,7 +45,7 @@ export interface ResourcesOptions {
   readonly region: string;
   readonly directory: Directory;
   readonly containers: Containers;
-  readonly partitions: RegionPartitions;
+  readonly partitions: Pick<RegionPartitions, 'openAll' | 'servingOf'>;
 }
 
 export function createResources(options: ResourcesOptions): Resources {
@@ -57,7 +57,7 @@ class AccountResources implements Resources {
   readonly #region: string;
   readonly #directory: Directory;
   readonly #containers: Containers;
-  readonly #partitions: RegionPartitions;
+  readonly #partitions: ResourcesOptions['partitions'];
 
   constructor(options: ResourcesOptions) {
     this.#runtime = options.runtime;

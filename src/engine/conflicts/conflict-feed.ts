@@ -2,7 +2,7 @@
  * Concurrent writes that lost, in containers whose conflicts are for somebody to decide: a view of the items'
  * merge state, the same in every region that has the same writes. Deleting an entry is a replicated write.
  */
-import type { Directory } from '../../account/index.ts';
+import { type Directory, isInShard } from '../../account/index.ts';
 import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -64,6 +64,7 @@ export function createConflictFeed(options: {
     const entries: Entry[] = [];
     if (handle.keepsConflicts !== true) return entries;
     for (const record of handle.record.partitions) {
+      if (!isInShard(options.directory.state, handle.record, record)) continue;
       const partition = await containers.partition(handle, record);
       containers.requireOpen(handle, record, partition);
       const { conflicts, basedOn } = openConflicts(partition, epk);

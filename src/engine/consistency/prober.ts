@@ -54,6 +54,8 @@ export class Prober {
   async tick(): Promise<void> {
     const { runtime, directory, region, intervalMs } = this.#options;
     if (intervalMs === 0 || runtime.monotonicMs() < this.#dueMs) return;
+    // The probe container lies in shard 0.
+    if ((directory.state.shard ?? 0) !== 0) return;
     if (!takesWrites(directory.state, region) || userContainers(directory.state).length === 0) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     try {

@@ -1,5 +1,5 @@
 /** Lists and queries: pages over one range after the other, each read from one snapshot of its partition. */
-import type { Directory, PartitionRecord } from '../../account/index.ts';
+import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Partition, SourceView } from '../../partition/index.ts';
@@ -168,6 +168,8 @@ export class Feeds {
     let answer: FeedResult | undefined;
     for (let place = 0; place < stepsMax; place++) {
       const step = steps[place] as FeedStep<PartitionRecord>;
+      // A page ends at the edge of its shard.
+      if (answer !== undefined && !isInShard(directory.state, handle.record, step.records[0])) break;
       const parts: Part[] = [];
       for (const record of step.records) {
         const partition = await containers.partition(handle, record);

@@ -27,15 +27,15 @@ export interface ModelWritesOptions {
   readonly items: ItemOperations;
 }
 
-/** See `ModelOperations.modify`. */
-export async function modify(
-  options: ModelWritesOptions,
+/** `ModelOperations.modify` as a transaction, which `run` commits. */
+export async function modifyBy(
+  run: (body: (transaction: ItemTransaction) => void) => Promise<ResultHead>,
   target: ModifyTarget,
   decide: (current: Item | undefined) => Change,
 ): Promise<ItemResult> {
   let status: ItemResult['status'] = 304;
   let item: Item | undefined;
-  const head = await transact(options, target, (transaction) => {
+  const head = await run((transaction) => {
     const current = transaction.get(target.id);
     const change = decide(current);
     status = statusOf(change, current !== undefined);

@@ -3,6 +3,7 @@ import {
   applyCommand,
   type ContainerRecord,
   type PartitionRecord,
+  withoutShards,
 } from '../../account/index.ts';
 import { type HybridTime, hybridTime, VersionVector } from '../../causality/index.ts';
 import { type BlobStore, type Log, type Lsn, readBlocks, verifyBlocks } from '../../log/index.ts';
@@ -62,7 +63,7 @@ export async function planRestore(
   const momentMs = atMs ?? chain.untilMs;
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
   const partitions: PartitionPlan[] = [];
-  let { state } = account;
+  let state = withoutShards(account.state);
   for (const container of Object.values(state.containers)) {
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;

@@ -24,7 +24,7 @@ export interface ClientRouterOptions {
   readonly region: string;
   readonly apiPorts: ApiPorts;
   readonly shard: () => Shard | undefined;
-  /** The address of the shard's leader, if that is another node. */
+  /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
@@ -41,7 +41,7 @@ export class ClientRouter {
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
-  #target: { readonly to: unknown; readonly apis: ApiTarget } | undefined;
+  #target: { readonly to: unknown; readonly first: unknown; readonly apis: ApiTarget } | undefined;
 
   constructor(options: ClientRouterOptions) {
     const { runtime, region, isGone } = options;
@@ -64,14 +64,23 @@ export class ClientRouter {
   /** The other APIs. The result is another object after a takeover, which ends the old connections. */
   readonly apis = (): ApiTarget | undefined => {
     const { runtime, network, shard, leader } = this.#options;
-    const to = shard()?.leased?.apis ?? leader();
+    const own = shard()?.leased?.apis;
+    const first = leader();
+    const to = own ?? first;
     if (to === undefined) return undefined;
-    if (this.#target?.to !== to) {
-      const accept: ApiTarget['accept'] = (api, client) =>
-        typeof to === 'string'
-          ? openTunnel(runtime, network.connect(`${to}/${TUNNEL_SERVICE}`), api, client)
-          : to.accept(api, client);
-      this.#target = { to, apis: { accept, handle: (_api, request) => this.#route('table', request) } };
+    if (this.#target?.to !== to || this.#target.first !== first) {
+      const accept: ApiTarget['accept'] = (api, client) => {
+        // MongoDB's cursors and transactions span connections, so one node of the region holds them all.
+        const host = api === 'mongo' ? (first ?? to) : to;
+        return typeof host === 'string'
+          ? openTunnel(runtime, network.connect(`${host}/${TUNNEL_SERVICE}`), api, client)
+          : host.accept(api, client);
+      };
+      this.#target = {
+        to,
+        first,
+        apis: { accept, handle: (_api, request) => this.#route('table', request) },
+      };
     }
     return this.#target.apis;
   };

@@ -1,4 +1,4 @@
-import { type Directory, findRegion } from '../../account/index.ts';
+import { type Directory, findRegion, shardDirectory, shardNumbers } from '../../account/index.ts';
 import type {
   BackupRequest,
   Deployment,
@@ -13,8 +13,11 @@ import { AutomaticFailover } from '../deployment/automatic-failover.ts';
 import { RegionChanges } from '../deployment/region-changes.ts';
 import { waitAtMost } from '../deployment/start-timeout.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/admission.ts';
+import { combineMetrics, combineStatus } from '../shards/combine.ts';
+import { ShardBackup } from '../shards/shard-backup.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
-import { reasonOf } from './cluster-error.ts';
+import { problemReporter, reasonOf } from './cluster-error.ts';
+import { Loop } from './loop.ts';
 import type { Member, Members } from './members.ts';
 import type { Peers } from './peers.ts';
 import { WRITE_FENCE_MS } from './write-lease.ts';
@@ -27,14 +30,19 @@ export interface ClusterDeploymentOptions {
   readonly peers: Peers;
   /** The latest moment at which a node of the region may have been granted the write lease. */
   readonly grantedAtMs: (region: string) => number;
+  /** Set for the deployment of one shard, whose `directory` is its view of the account in `whole`. */
+  readonly shard?: number;
+  readonly whole?: ClusterDeployment;
 }
 
 const FENCE_POLL_MS = 50;
+const HANDOVER_POLL_MS = 1_000;
 
 /** The regions of a cluster, as the coordinator manages them during one term. */
 export class ClusterDeployment implements Deployment {
   readonly directory: Directory;
   readonly changes: RegionChanges;
+  readonly shards: readonly ClusterDeployment[];
   readonly faults: Faults = { list: () => [], add: refuse, remove: refuse, clear: refuse };
   readonly kill = refuse;
   readonly start = refuse;
@@ -43,14 +51,26 @@ export class ClusterDeployment implements Deployment {
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
   readonly #latest = new Map<string, RegionStatus | undefined>();
+  readonly #backup = new ShardBackup();
+  #handovers: Loop | undefined;
   #isStopped = false;
 
   constructor(options: ClusterDeploymentOptions) {
     this.#options = options;
     this.directory = options.directory;
+    this.shards = (this.directory.state.shards ?? []).map(
+      (_, shard) =>
+        new ClusterDeployment({
+          ...options,
+          shard,
+          whole: this,
+          directory: shardDirectory(this.directory, shard),
+        }),
+    );
     const status = (region: string) => this.status(region);
     this.changes = new RegionChanges({
       ...options,
+      observer: this,
       hosts: {
         status,
         join: (region) => waitAtMost(options.runtime, this.#admit(region)),
@@ -62,9 +82,10 @@ export class ClusterDeployment implements Deployment {
     });
     this.#failover = new AutomaticFailover({
       ...options,
-      status,
+      status: (region) => this.#anyStatus(region),
       metrics: (region) => this.metrics(region),
-      replace: (region, isLost) => this.changes.takeOffline(region, isLost),
+      replace: (region, isLost) =>
+        this.changes.takeOffline(region, async () => (await isLost()) && this.#isLostAlone(region)),
     });
   }
 
@@ -75,7 +96,20 @@ export class ClusterDeployment implements Deployment {
   /** Continues the changes that the previous coordinator left unfinished. */
   resume(): void {
     this.#failover.start();
-    for (const work of [this.changes.resume(), ...this.regions.map((region) => this.#admit(region))]) {
+    const { runtime, logger, whole, shard } = this.#options;
+    for (const one of this.shards) one.resume();
+    if (whole !== undefined) {
+      // Taking a read region offline also moves the shards that had failed over to it.
+      const finish = async () => whole.directory.state.handover ?? this.changes.resumeHandover();
+      this.#handovers = new Loop(
+        runtime,
+        HANDOVER_POLL_MS,
+        finish,
+        problemReporter(logger, `shard ${shard}`),
+      );
+    }
+    const changes = whole === undefined ? [this.changes.resume()] : [];
+    for (const work of [...changes, ...this.regions.map((region) => this.#admit(region))]) {
       work.catch((error: unknown) => {
         if (!this.#isStopped) this.#options.logger.warn(`coordinator: ${reasonOf(error)}`);
       });
@@ -86,26 +120,30 @@ export class ClusterDeployment implements Deployment {
     this.#isStopped = true;
     this.changes.stop();
     this.#failover.stop();
+    void this.#handovers?.stop();
+    for (const shard of this.shards) shard.stop();
   }
 
   async status(region: string): Promise<RegionStatus | undefined> {
-    const status = await this.#ask(region, 'status');
+    const status = combineStatus(await this.#ask(region, 'status'));
     this.#latest.set(region, status);
     return status;
   }
 
-  metrics(region: string): Promise<RegionMetrics | undefined> {
-    return this.#ask(region, 'metrics');
+  async metrics(region: string): Promise<RegionMetrics | undefined> {
+    return combineMetrics(await this.#ask(region, 'metrics'));
   }
 
   async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
-    const leader = this.#leaderOf(region);
-    return (
-      leader &&
-      this.#options.peers
-        .call(leader.address, 'backup', { shard: 0, request }, RELAY_TIMEOUT_MS)
-        .catch(() => undefined)
-    );
+    return this.#backup.serve(request, shardNumbers(this.directory.state), async (shard) => {
+      const leader = this.#leaderOf(region, shard);
+      return (
+        leader &&
+        this.#options.peers
+          .call(leader.address, 'backup', { shard, request }, RELAY_TIMEOUT_MS)
+          .catch(() => undefined)
+      );
+    });
   }
 
   /** A damaged shard is reported by its node's log. */
@@ -113,17 +151,39 @@ export class ClusterDeployment implements Deployment {
     return undefined;
   }
 
-  #leaderOf(region: string): Member | undefined {
-    return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, 0);
+  #leaderOf(region: string, shard: number): Member | undefined {
+    return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, shard);
   }
 
   async #ask<N extends 'status' | 'metrics'>(region: string, name: N) {
-    const leader = this.#leaderOf(region);
-    return leader && this.#options.peers.call(leader.address, name, 0).catch(() => undefined);
+    const { peers, shard: only } = this.#options;
+    const answers = (only === undefined ? shardNumbers(this.directory.state) : [only]).map((shard) => {
+      const leader = this.#leaderOf(region, shard);
+      return leader && peers.call(leader.address, name, shard).catch(() => undefined);
+    });
+    return Promise.all(answers);
+  }
+
+  /** A region is not lost while it serves a shard. */
+  async #anyStatus(region: string): Promise<RegionStatus | undefined> {
+    const { state } = this.directory;
+    const origin = findRegion(state, region)?.origin ?? 0;
+    const all = await this.#ask(region, 'status');
+    return all.find(
+      (status, shard) => status?.isServing && state.shards?.[shard]?.phases[origin] === undefined,
+    );
+  }
+
+  /** A shard leaves it to the account to replace the account's write region, if all of that is lost. */
+  async #isLostAlone(region: string): Promise<boolean> {
+    const { whole } = this.#options;
+    return whole?.regions[0] !== region || (await whole.#failover.lostWriter()) !== region;
   }
 
   /** A cluster never wipes a region in place, so a region has caught up unless it is joining. */
-  #admit(region: string): Promise<void> {
+  async #admit(region: string): Promise<void> {
+    const { whole } = this.#options;
+    if (whole !== undefined && findRegion(whole.directory.state, region)?.phase !== undefined) return;
     const recordOf = (name: string) => findRegion(this.directory.state, name);
     const admission: AdmissionOptions = {
       ...this.#options,

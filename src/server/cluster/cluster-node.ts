@@ -1,11 +1,14 @@
 /** One process of a cluster. All I/O is injected, so the simulator runs exactly this. */
+
 import {
   type AccountState,
+  type Directory,
   DirectoryReplica,
   findRegion,
   isGone,
   loggedAccount,
   type RegionEndpoint,
+  shardNumbers,
 } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { Log } from '../../log/index.ts';
@@ -21,6 +24,7 @@ import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import { type Member, Members } from './members.ts';
 import { describeCluster } from './node-management.ts';
+import { NodeShards } from './node-shards.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
 import { ServiceNetwork } from './service-network.ts';
 import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
@@ -63,6 +67,7 @@ export class ClusterNode {
   readonly #coordinator: Coordinator;
   readonly #link: CoordinatorLink;
   readonly #loop: Loop;
+  readonly #placement: NodeShards;
   #origin: Origin | undefined;
 
   /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
@@ -110,23 +115,32 @@ export class ClusterNode {
     });
     const account = copy && new DirectoryReplica(log, copy);
     this.#link = new CoordinatorLink({ ...common, members, log, account, coordinator: home.leader });
+    this.#placement = new NodeShards({
+      ...common,
+      region,
+      address,
+      members,
+      shards: this.shards,
+      account: () => this.account,
+    });
     this.router = new ClientRouter({
       ...common,
       region,
       apiPorts: options.apiPorts,
-      shard: () => this.shards.get(0),
-      leader: () => {
-        const leader = members.leaderOf(this.#origin, 0)?.address;
-        return leader === address ? undefined : leader;
-      },
+      shard: () => this.#placement.front(),
+      leader: () => this.#placement.firstLeader(),
       isGone: () => this.account !== undefined && isGone(this.account, region),
     });
     this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#reconcile(), problemReporter(logger, 'node'));
   }
 
   /** The node's copy; undefined until a new node has reached the coordinator. */
+  get directory(): Directory | undefined {
+    return this.#link.account;
+  }
+
   get account(): AccountState | undefined {
-    return this.#link.account?.state;
+    return this.directory?.state;
   }
 
   /** The coordinator's address, as far as it is known. */
@@ -157,6 +171,7 @@ export class ClusterNode {
         request.target === '/cluster' ? describeCluster(this) : this.#coordinator.handlers.manage(request),
       backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
       request: this.router.serveRequest,
+      operate: this.#placement.serve,
       gossip: (caller) => {
         this.members.hear(caller);
         return this.#self();
@@ -180,7 +195,8 @@ export class ClusterNode {
       term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
     );
     const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
-    return { address, region, endpoint, apiPorts, leads };
+    const isWarm = this.shards.size > 1 && [...this.shards.values()].every((shard) => shard.isWarm);
+    return { address, region, endpoint, apiPorts, leads, ...(isWarm && { isWarm }) };
   }
 
   #membersChanged(): void {
@@ -190,16 +206,21 @@ export class ClusterNode {
 
   /** Keeps the shards in step with the region's origin. */
   async #reconcile(): Promise<void> {
-    const { shared, data, shardHome } = this.#options;
-    const { account, lease: writeLease } = this.#link;
+    const { shared } = this.#options;
+    const { account } = this.#link;
     if (account === undefined) return;
     const origin = findRegion(account.state, shared.region)?.origin;
     if (origin !== this.#origin) await this.#closeShards();
     this.#origin = origin;
     if (origin === undefined)
       throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
-    const number = 0;
-    if (this.shards.has(number)) return;
+    for (const number of shardNumbers(account.state))
+      if (!this.shards.has(number)) this.#openShard(number, origin, account);
+    this.#placement.rebalance(account.state);
+  }
+
+  #openShard(number: number, origin: Origin, account: Directory): void {
+    const { data, shardHome } = this.#options;
     const stream = streamOf(origin, number);
     const shard = new Shard({
       ...this.#options,
@@ -207,7 +228,9 @@ export class ClusterNode {
       number,
       origin,
       account,
-      writeLease,
+      writeLease: this.#link.lease,
+      transport: this.#placement,
+      mayClaim: (vacantMs) => this.#placement.mayClaim(number, vacantMs),
       root: `${data}/${stream}`,
       home: shardHome(stream),
       members: this.members,

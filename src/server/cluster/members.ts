@@ -15,6 +15,8 @@ export interface Member {
   /** The URL of the region's SQL API. */
   readonly endpoint: string;
   readonly apiPorts: ApiPorts;
+  /** With several shards: whether the node could take one over without a long replay. */
+  readonly isWarm?: boolean;
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
 }
 

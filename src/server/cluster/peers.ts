@@ -1,5 +1,7 @@
 /** Calls between nodes. */
+
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
+import type { ShardCall, ShardOutcome } from '../../engine/index.ts';
 import {
   answerCalls,
   Caller,
@@ -17,6 +19,7 @@ import type { CollectedHorizon } from './standby.ts';
 export interface NodeCalls {
   /** Exchanges the two nodes' own records. */
   gossip(caller: Member): Member;
+  operate(call: ShardCall): ShardOutcome;
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;

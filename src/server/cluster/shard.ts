@@ -7,11 +7,13 @@ import {
 } from '../../account/index.ts';
 import { AssertionError } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
+import type { ShardTransport } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Store } from '../../store/index.ts';
-import { LocalRegion, type LocalRegionOptions } from '../region/local-region.ts';
+import type { LocalRegion, LocalRegionOptions } from '../region/local-region.ts';
 import { regionDamage } from '../region/region-damage.ts';
 import type { RegionAddresses } from '../region/region-interface.ts';
+import { ShardRegion } from '../shards/shard-region.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
 import { type Leadership, type LogHome, lend } from './log-home.ts';
 import { Loop } from './loop.ts';
@@ -40,6 +42,7 @@ export interface ShardOptions {
   readonly writeLease: WriteLease;
   readonly members: Members;
   readonly peers: Peers;
+  readonly transport: ShardTransport;
   /** Registers a new log with the coordinator. */
   readonly bind: (identity: string) => Promise<void>;
   readonly openStore: (path: string, isDamaged: boolean) => Promise<Store>;
@@ -54,6 +57,7 @@ export interface ShardTerm {
   readonly leadership: Leadership;
   readonly account: Directory;
   readonly local: LocalRegion;
+  readonly shard: ShardRegion;
 }
 
 const POLL_MS = 250;
@@ -70,6 +74,7 @@ export class Shard {
   #warmStore: Store | undefined;
   #term: ShardTerm | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
+  #isLeading = false;
   #yieldUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ShardOptions) {
@@ -86,6 +91,11 @@ export class Shard {
   /** The region, while no other node can be leading the shard. */
   get leased(): LocalRegion | undefined {
     return this.#term?.leadership.holdsLease() ? this.#term.local : undefined;
+  }
+
+  /** Whether this node leads the shard, or could do so at once. */
+  get isWarm(): boolean {
+    return !this.#loop.isStopped && (this.#isLeading || this.#standby?.isWarm === true);
   }
 
   /** Flushes, and releases the log to the other nodes. */
@@ -111,11 +121,13 @@ export class Shard {
       return;
     }
     try {
+      this.#isLeading = true;
       if (!this.#loop.isStopped) await this.#lead(leadership);
     } catch (error) {
       this.#judge(error, leadership);
       throw error;
     } finally {
+      this.#isLeading = false;
       await leadership.log.close();
       await this.#takeWarmStore()?.close();
       this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
@@ -146,13 +158,14 @@ export class Shard {
     void account.closed.then(endTerm);
     try {
       await account.follow(this.#options.account);
-      const local = this.#createRegion(leadership, account, endTerm);
+      const shard = this.#createRegion(leadership, account, endTerm);
+      const { local } = shard;
       await local.open();
-      this.#begin({ leadership, account, local });
+      this.#begin({ leadership, account: shard.directory, local, shard });
       const failure = await ended;
       this.#term = undefined;
       this.#options.members.announce();
-      if (failure === undefined) return await local.close();
+      if (failure === undefined) return await shard.close();
       await local.kill().catch(() => undefined);
       throw failure;
     } finally {
@@ -184,15 +197,18 @@ export class Shard {
     return new DirectoryReplica(log, state);
   }
 
-  #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): LocalRegion {
+  #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {
     const { shared, number, address, root, members, writeLease, openStore } = this.#options;
     const paths = { root, log: `${root}/log`, store: `${root}/store` };
     const mayWrite = () => {
-      const { multipleWriteRegions, regions, revision } = account.state;
+      const { multipleWriteRegions, regions, revision } = shard.directory.state;
       return multipleWriteRegions || regions[0]?.name !== shared.region || writeLease.isHeld(revision);
     };
-    return new LocalRegion({
+    const shard: ShardRegion = new ShardRegion({
       ...shared,
+      shard: number,
+      transport: this.#options.transport,
+      holdsLease: () => leadership.holdsLease(),
       directory: account,
       paths,
       onFatal,
@@ -214,6 +230,7 @@ export class Shard {
         return leader && shardAddresses(leader.address, number);
       },
     });
+    return shard;
   }
 
   #takeWarmStore(): Store | undefined {
@@ -227,6 +244,7 @@ export class Shard {
     if (home.follow === undefined) return undefined;
     return new Standby({
       ...shared,
+      shard: number,
       origin,
       follow: home.follow,
       openStore: (isDamaged) => openStore(`${root}/store`, isDamaged),

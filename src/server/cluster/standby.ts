@@ -3,6 +3,7 @@ import {
   DIRECTORY_PARTITION,
   DirectoryReplica,
   loggedAccount,
+  shardState,
 } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { HybridClock, type Origin, VersionVector } from '../../causality/index.ts';
@@ -34,6 +35,7 @@ export interface StandbyOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly origin: Origin;
+  readonly shard: number;
   readonly follow: () => StandbyLog;
   /** `isDamaged`: delete it first. */
   readonly openStore: (isDamaged: boolean) => Promise<Store>;
@@ -54,6 +56,8 @@ const MEMORY = { cacheBytesMax: 16 << 20, dirtyBytesMax: 32 << 20 };
 
 /** Applies a shard's log to this node's store, so that a takeover replays only the last moments. */
 export class Standby {
+  /** Whether the last step reached the log and applied all of it. */
+  isWarm = false;
   readonly #options: StandbyOptions;
   readonly #log: StandbyLog;
   readonly #loop: Loop;
@@ -86,12 +90,17 @@ export class Standby {
 
   async #step(): Promise<void> {
     // The shard reports an unreachable log.
-    await this.#log.refresh().catch(() => undefined);
+    const isReached = await this.#log.refresh().then(
+      () => true,
+      () => false,
+    );
     try {
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#views?.accountLsn !== this.#log.tail(DIRECTORY_PARTITION)) await this.#openViews();
       if (this.#views !== undefined) await this.#advance(this.#views);
+      this.isWarm = isReached;
     } catch (error) {
+      this.isWarm = false;
       await this.#closeViews();
       if (error instanceof StoreFailedError) {
         await this.#store?.close();
@@ -107,7 +116,8 @@ export class Standby {
     const { runtime, origin, openStore } = this.#options;
     const log = this.#log;
     await this.#closeViews();
-    const account = await loggedAccount(log);
+    const logged = await loggedAccount(log);
+    const account = logged && shardState(logged, this.#options.shard);
     if (account === undefined) return;
     this.#store ??= await openStore(this.#isStoreDamaged);
     this.#isStoreDamaged = false;

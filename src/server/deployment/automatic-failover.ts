@@ -73,7 +73,7 @@ export class AutomaticFailover {
 
   async #look(): Promise<void> {
     const { runtime, directory, replace, logger } = this.#options;
-    const writer = await this.#lostWriter();
+    const writer = await this.lostWriter();
     if (writer === undefined) {
       this.#lost = undefined;
       return;
@@ -82,7 +82,7 @@ export class AutomaticFailover {
     if (this.#lost?.name !== writer) this.#lost = { name: writer, sinceMs: nowMs };
     if (nowMs - this.#lost.sinceMs < DETECTION_MS || this.#isStopped) return;
     try {
-      await replace(writer, async () => (await this.#lostWriter()) === writer);
+      await replace(writer, async () => (await this.lostWriter()) === writer);
       const [successor] = directory.state.regions;
       logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} takes the writes`);
     } catch {
@@ -91,7 +91,7 @@ export class AutomaticFailover {
   }
 
   /** The write region, if it is lost and the account wants it replaced: both can change while one waits. */
-  async #lostWriter(): Promise<string | undefined> {
+  async lostWriter(): Promise<string | undefined> {
     const { automaticFailover, multipleWriteRegions, handover } = this.#options.directory.state;
     if (!automaticFailover || multipleWriteRegions || handover !== null) return undefined;
     const sights = await this.#sights();

@@ -3,9 +3,10 @@
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import type { Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
+import type { ShardCall, ShardOutcome } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
-import type { Caller } from '../../runtime/index.ts';
+import type { Caller, Channel, Network } from '../../runtime/index.ts';
 import type { ApiListenOptions, ApiPorts } from '../listeners/api-listeners.ts';
 import type { LoggingOptions } from '../logging.ts';
 import type { LocalRegionOptions } from '../region/local-region.ts';
@@ -32,6 +33,12 @@ export interface RegionProcessConfig {
   readonly logging: LoggingOptions;
   /** Between regions. */
   readonly latency: StartOptions['latency'];
+  /** The script of the processes, and how many each region has. */
+  readonly entry: string;
+  readonly shards: number;
+  /** Only for a worker: its shard, and where it listened before a restart. */
+  readonly shard?: number;
+  readonly listenAddresses?: RegionAddresses | undefined;
 }
 
 export type ControlRequest =
@@ -49,6 +56,7 @@ export type ControlRequest =
   | { readonly kind: 'status' }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'collect' }
+  | { readonly kind: 'operate'; readonly call: ShardCall }
   | { readonly kind: 'backup'; readonly request: BackupRequest }
   | { readonly kind: 'close' };
 
@@ -59,6 +67,8 @@ export interface RegionLocation {
   /** Where the global ports forward to. */
   readonly globalApiPorts: ApiPorts;
   readonly addresses: RegionAddresses;
+  /** The addresses of the shards from 1 on. */
+  readonly workers?: readonly RegionAddresses[];
 }
 
 export type ControlResult =
@@ -66,6 +76,8 @@ export type ControlResult =
   | { readonly kind: 'status'; readonly status: RegionStatus }
   | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
   | { readonly kind: 'bytes'; readonly base64: string }
+  | { readonly kind: 'opened'; readonly addresses: RegionAddresses | undefined }
+  | { readonly kind: 'outcome'; readonly outcome: ShardOutcome }
   | { readonly kind: 'done' }
   /** See RegionDamagedError; the process ends after it. */
   | { readonly kind: 'damaged'; readonly finding: string }
@@ -91,4 +103,14 @@ export async function ask(
     throw new DatabaseError('InternalServerError', message, { cause });
   }
   return answer;
+}
+
+/** Listens for the control channel of a new child. */
+export async function awaitControl(network: Network) {
+  let accept: (channel: Channel) => void = () => undefined;
+  const control = new Promise<Channel>((resolve) => {
+    accept = resolve;
+  });
+  const listener = await network.listen('127.0.0.1:0', (channel) => accept(channel));
+  return { control, address: listener.address, listener };
 }

@@ -72,7 +72,7 @@ export class LocalDeployment implements Deployment {
     this.#links = new LinkConditions({ runtime, latencyMs });
     this.#network = createLocalNetwork(runtime);
     for (const region of this.regions) this.#found(region);
-    this.changes = new RegionChanges({ ...options, hosts: this.#hosts() });
+    this.changes = new RegionChanges({ ...options, hosts: this.#hosts(), observer: this });
     this.#failover = new AutomaticFailover({
       ...options,
       status: (region) => this.status(region),

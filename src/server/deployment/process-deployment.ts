@@ -26,7 +26,13 @@ import { type AdmissionOptions, awaitAdmission, marksOn } from '../region/admiss
 import { damageReport, openUndamaged, RegionDamagedError } from '../region/region-damage.ts';
 import { wipeRegion } from '../region/region-files.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
-import { ask, type ControlRequest, type RegionLocation, type RegionProcessConfig } from './control.ts';
+import {
+  ask,
+  awaitControl,
+  type ControlRequest,
+  type RegionLocation,
+  type RegionProcessConfig,
+} from './control.ts';
 import { FaultRegistry } from './fault-registry.ts';
 import { latencyOf } from './latency.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
@@ -38,8 +44,7 @@ export interface ProcessDeploymentOptions {
   readonly directory: Directory;
   /** See RegionChangesOptions. */
   readonly placesMax?: number | undefined;
-  /** Script that takes `region-process` as its argument. */
-  readonly entry: string;
+
   readonly processConfigOf: (
     region: string,
     port: number,
@@ -125,7 +130,7 @@ export class ProcessDeployment implements Deployment {
       },
       ask: (region) => this.status(region),
     };
-    this.changes = new RegionChanges({ ...options, hosts: this.#hosts() });
+    this.changes = new RegionChanges({ ...options, hosts: this.#hosts(), observer: this });
     this.#failover = new AutomaticFailover({
       ...options,
       status: (region) => this.status(region),
@@ -265,9 +270,9 @@ export class ProcessDeployment implements Deployment {
   }
 
   async #launch(region: string): Promise<void> {
-    const { entry, processConfigOf, portOf } = this.#options;
+    const { processConfigOf, portOf } = this.#options;
     assert(this.#directoryListener !== undefined, 'the directory is served before regions start');
-    const { control, address, listener } = await this.#awaitControl();
+    const { control, address, listener } = await awaitControl(this.#tcp);
     const port = this.#ports.get(region) ?? portOf(region);
     const processConfig: RegionProcessConfig = {
       ...processConfigOf(region, port),
@@ -275,8 +280,9 @@ export class ProcessDeployment implements Deployment {
       controlAddress: address,
       networkSecret: this.#networkSecret,
     };
+    const { entry, shards } = processConfig;
     // The name is for whoever looks at processes from outside, as `ps` does.
-    const child = startChild(entry, ['region-process', region], JSON.stringify(processConfig));
+    const child = startChild(entry, ['region-process', region], JSON.stringify(processConfig), shards > 1);
     this.#children.add(child);
     // Closing a listener ends its channels too, so it stays for as long as the child does.
     void child.exited.then(() => {
@@ -325,15 +331,6 @@ export class ProcessDeployment implements Deployment {
     for (const { id, fault } of now.filter((one) => !told.some((old) => old.id === one.id)))
       await ask(control, { kind: 'add-fault', id, fault }, ORDER_TIMEOUT_MS);
     await ask(control, { kind: 'clock', error: this.faults.clockErrorOf(region) }, ORDER_TIMEOUT_MS);
-  }
-
-  async #awaitControl() {
-    let accept: (channel: Channel) => void = () => undefined;
-    const control = new Promise<Channel>((resolve) => {
-      accept = resolve;
-    });
-    const listener = await this.#tcp.listen('127.0.0.1:0', (channel) => accept(channel));
-    return { control, address: listener.address, listener };
   }
 
   #exited(region: string, child: Child, how: string): void {

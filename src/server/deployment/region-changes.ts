@@ -20,6 +20,7 @@ import { type Logger, SerialQueue } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/catching-up.ts';
+import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
 
 /** How things are done to regions, wherever they run. */
 export interface RegionHosts {
@@ -38,7 +39,7 @@ export interface RegionHosts {
   dismiss(region: string): Promise<void>;
 }
 
-export interface RegionChangesOptions {
+export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observer' | 'shard'> {
   readonly runtime: Runtime;
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   readonly hosts: RegionHosts;
@@ -218,6 +219,7 @@ export class RegionChanges {
       await directory.execute({ kind: 'takeOffline', region, successor });
       if (successor === undefined) {
         await hosts.fence(region);
+        if (multipleWriteRegions) await reportRisk(this.#options, region);
         return;
       }
       await this.#takeOver(successor);
@@ -226,10 +228,12 @@ export class RegionChanges {
 
   /** What others still have of the old write region's the new one should know before it writes. */
   async #takeOver(successor: string): Promise<void> {
-    const { regions } = this.#options.directory.state;
+    const { regions, handover } = this.#options.directory.state;
     const others = regions.map(({ name }) => name).filter((name) => name !== successor);
     await this.#hasAllOf(successor, () => this.#ask(others), INHERIT_MS);
     await this.#open();
+    const lost = regions.find(({ name, phase }) => name === handover?.from && phase === 'offline');
+    if (lost !== undefined) await reportRisk(this.#options, lost.name);
   }
 
   async #successorOf(region: string): Promise<string> {
@@ -276,9 +280,14 @@ export class RegionChanges {
     });
   }
 
+  completeReports(): Promise<void> {
+    return completeReports(this.#options);
+  }
+
   bringOnline(region: string): Promise<void> {
     const { directory, hosts } = this.#options;
     return this.#turns.take(async () => {
+      if (directory.state.failovers !== undefined) await this.completeReports();
       await directory.execute({ kind: 'bringOnline', region });
       await hosts.join(region);
     });
@@ -287,12 +296,7 @@ export class RegionChanges {
   /** Goes on with what was under way when the account's server ended. Call it once the regions are open. */
   async resume(): Promise<void> {
     const { directory, logger } = this.#options;
-    await this.#turns.take(async () => {
-      const { handover, regions } = directory.state;
-      if (handover === null) return;
-      if (regions[0]?.name === handover.from) await directory.execute({ kind: 'cancelHandover' });
-      else await this.#takeOver(handover.to);
-    });
+    await this.resumeHandover();
     const leaving = directory.state.regions.filter(({ phase }) => phase === 'leaving');
     for (const { name } of leaving) {
       const removal = this.remove(name, { isForced: false });
@@ -301,6 +305,17 @@ export class RegionChanges {
           logger.warn(`region ${name}: ${error instanceof Error ? error.message : String(error)}`);
       });
     }
+  }
+
+  /** Cancels or completes a handover that no change in progress is driving. */
+  resumeHandover(): Promise<void> {
+    const { directory } = this.#options;
+    return this.#turns.take(async () => {
+      const { handover, regions } = directory.state;
+      if (handover === null) return;
+      if (regions[0]?.name === handover.from) await directory.execute({ kind: 'cancelHandover' });
+      else await this.#takeOver(handover.to);
+    });
   }
 
   /** What waits gives up; nothing more is changed. */

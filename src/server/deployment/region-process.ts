@@ -4,7 +4,7 @@
  */
 
 import { connectDirectory } from '../../account/index.ts';
-import { assert } from '../../base/index.ts';
+import { assert, type Logger } from '../../base/index.ts';
 import { LinkConditions } from '../../replication/index.ts';
 import {
   answerCalls,
@@ -24,8 +24,11 @@ import { type ApiListeners, behindGlobalPorts, listenApis } from '../listeners/a
 import { endpointsFor } from '../listeners/endpoints.ts';
 import { BODY_BYTES_MAX } from '../listeners/limits.ts';
 import { createLogger } from '../logging.ts';
-import { LocalRegion } from '../region/local-region.ts';
+import type { LocalRegion } from '../region/local-region.ts';
 import { regionDamage } from '../region/region-damage.ts';
+import type { RegionAddresses } from '../region/region-interface.ts';
+import { ShardRegion } from '../shards/shard-region.ts';
+import { Workers } from '../shards/workers.ts';
 import type {
   ControlRequest,
   ControlResult,
@@ -52,7 +55,9 @@ class RegionProcess {
   readonly #tcp: Network;
   readonly #links: LinkConditions;
   #places: readonly RegionLocation[] = [];
-  #region: LocalRegion | undefined;
+  readonly #logger: Logger;
+  readonly #workers: Workers | undefined;
+  #shard: ShardRegion | undefined;
   #listener: HttpListener | undefined;
   #globalListeners: ApiListeners | undefined;
   #apiListeners: ApiListeners | undefined;
@@ -61,14 +66,37 @@ class RegionProcess {
     this.#processConfig = processConfig;
     this.#tcp = createTcpNetwork(processConfig.networkSecret);
     this.#links = new LinkConditions({ runtime: this.#runtime, latencyMs: latencyOf(processConfig.latency) });
+    this.#logger = createLogger(processConfig.logging, (line) => process.stderr.write(`${line}\n`));
+    if (processConfig.shards === 1 || processConfig.shard !== undefined) return;
+    this.#workers = new Workers(
+      {
+        runtime: this.#runtime,
+        network: this.#tcp,
+        logger: this.#logger,
+        config: processConfig,
+        onFatal: this.#fail,
+      },
+      (request) => this.#answer(request),
+    );
   }
+
+  get #region(): LocalRegion | undefined {
+    return this.#shard?.local;
+  }
+
+  readonly #fail = (reason: unknown): void => {
+    const { region } = this.#processConfig;
+    this.#logger.error(`region ${region} stops: ${describe(reason)}`, { region });
+    process.exit(1);
+  };
 
   async begin(): Promise<void> {
     const control = await this.#tcp.connect(this.#processConfig.controlAddress);
+    const answer = (request: ControlRequest) => this.#workers?.answer(request) ?? this.#answer(request);
     answerCalls(
       control,
       (question) =>
-        this.#answer(question as ControlRequest).catch((error: unknown): ControlResult => {
+        answer(question as ControlRequest).catch((error: unknown): ControlResult => {
           const damage = regionDamage(this.#processConfig.region, error);
           if (damage !== undefined) return { kind: 'damaged', finding: damage.finding };
           return { kind: 'failed', message: describe(error), cause: portFailure(error) };
@@ -83,7 +111,9 @@ class RegionProcess {
         for (const { id, fault } of question.faults) this.#links.add(fault, id);
         this.#clocks.adjust(question.clock);
         await this.#open();
-        return { kind: 'done' };
+        return { kind: 'opened', addresses: this.#region?.region?.addresses };
+      case 'operate':
+        return { kind: 'outcome', outcome: (await this.#shard?.serve(question.call)) ?? 'unreached' };
       case 'listen':
         return { kind: 'place', place: await this.#listen() };
       case 'admit':
@@ -136,8 +166,14 @@ class RegionProcess {
     });
     // Without the directory this process cannot hear of new containers: it must not go on as if nothing were.
     void directory.closed.then(() => process.exit(1));
-    const logger = createLogger(this.#processConfig.logging, (line) => process.stderr.write(`${line}\n`));
-    const local = new LocalRegion({
+    const { shard = 0, listenAddresses } = this.#processConfig;
+    const opened: ShardRegion = new ShardRegion({
+      shard,
+      holdsLease: () => true,
+      transport: {
+        isLocal: (_region, number) => number === shard,
+        send: (_region, call) => this.#workers?.serve(call) ?? opened.serve(call),
+      },
       runtime: this.#runtime,
       disk: createNodeDisk(),
       network: this.#links.network(region, this.#tcp, (address) => this.#regionAt(address)),
@@ -145,8 +181,8 @@ class RegionProcess {
       region,
       runner: createScriptPool({ runtime: this.#runtime }),
       paths,
-      listenAddresses: { replication: '127.0.0.1:0', forwarding: '127.0.0.1:0' },
-      addressesOf: (name) => this.#places.find((place) => place.region === name)?.addresses,
+      listenAddresses: listenAddresses ?? { replication: '127.0.0.1:0', forwarding: '127.0.0.1:0' },
+      addressesOf: (name) => this.#addressesAt(this.#places.find((place) => place.region === name)),
       keys,
       endpoints: (origin) =>
         endpointsFor(
@@ -160,14 +196,11 @@ class RegionProcess {
       }),
       regionsInProcess: () => 1,
       settings: this.#processConfig.settings,
-      logger,
-      onFatal: (reason) => {
-        logger.error(`region ${region} stops: ${describe(reason)}`, { region });
-        process.exit(1);
-      },
+      logger: this.#logger,
+      onFatal: this.#fail,
     });
-    await local.open();
-    this.#region = local;
+    await opened.local.open();
+    this.#shard = opened;
   }
 
   async #listen(): Promise<RegionLocation> {
@@ -191,9 +224,15 @@ class RegionProcess {
     return { region, port: this.#listener.port, apiPorts, globalApiPorts, addresses: local.region.addresses };
   }
 
+  /** Each shard replicates with the same shard of the other regions. */
+  #addressesAt(place: RegionLocation | undefined): RegionAddresses | undefined {
+    const { shard } = this.#processConfig;
+    return shard === undefined ? place?.addresses : place?.workers?.[shard - 1];
+  }
+
   #regionAt(address: string): string {
-    const found = this.#places.find(
-      ({ addresses }) => addresses.replication === address || addresses.forwarding === address,
+    const found = this.#places.find((place) =>
+      Object.values(this.#addressesAt(place) ?? {}).includes(address),
     );
     assert(found !== undefined, 'only addresses of known places are connected to');
     return found.region;

@@ -3,9 +3,11 @@ import {
   type ContainerRecord,
   changeOf,
   type Directory,
+  isInShard,
   type ListedRange,
   rangesOf,
   type SplitRecord,
+  shardsOf,
 } from '../../account/index.ts';
 import type { Settings } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
@@ -162,8 +164,10 @@ export class Splits {
   async #holdOrFinish(): Promise<void> {
     const { directory, runtime, origin } = this.#options;
     const underWay = new Set<string>();
-    for (const { rid: containerRid, splits = NONE } of Object.values(directory.state.containers)) {
+    for (const container of Object.values(directory.state.containers)) {
+      const { rid: containerRid, splits = NONE } = container;
       for (const split of splits) {
+        if (!split.children.some((child) => isInShard(directory.state, container, child))) continue;
         const { parent: rangeId, ready } = split;
         const name = `${containerRid} ${rangeId}`;
         underWay.add(name);
@@ -205,11 +209,15 @@ export class Splits {
     // Nearly always there is nothing to do, and there may be thousands of containers.
     const isTooLarge = (range: ListedRange) => bytesIn(range) > rangeBytesMax;
     if (lacking <= 0 && !ranges.some(isTooLarge)) return NONE;
+    // Shards know only their own sizes, and have to agree on which ranges throughput calls for.
+    const weightOf = shardsOf(container).length > 1 ? () => 0 : bytesIn;
     const whole = ranges
       .filter((range) => changeOf(container, range) === undefined)
-      .sort((a, b) => bytesIn(b) - bytesIn(a) || a.parents.length - b.parents.length)
+      .sort((a, b) => weightOf(b) - weightOf(a) || a.parents.length - b.parents.length)
       .map((range, place) => ({ ...range, isForSize: place >= lacking }));
-    return whole.filter((one) => !one.isForSize || isTooLarge(one));
+    return whole
+      .filter(({ partitions }) => isInShard(directory.state, container, partitions[0]))
+      .filter((one) => !one.isForSize || isTooLarge(one));
   }
 
   /** Others may have come first, and what nobody knows the outcome of is looked at again. */

@@ -53,6 +53,8 @@ import type { Region, RegionAddresses, RegionOptions } from './region-interface.
 
 export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'leases'> {
   readonly media?: RegionMedia;
+  /** The engine for the APIs, where the region's own has only one of several shards. */
+  readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
   readonly runtime: Runtime;
   /** Of regions that share a process. */
   readonly spareTime?: SpareTime;
@@ -269,6 +271,7 @@ export class LocalRegion {
         else this.#options.logger.error(`region ${this.name}: ${describe(error)}`);
       },
     };
+    shared.engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
     const admits = () => this.#paused?.ended ?? (this.#isAdmitted && !this.#isGone);
     const apis = new RegionApis({ ...shared, apiAddressOf, admits });
     apis.watchTtlIndexes();

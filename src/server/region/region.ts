@@ -33,6 +33,7 @@ import { RANGE_BYTES_MAX, Splits } from '../jobs/splits.ts';
 import { RegionStorage } from '../storage/region-storage.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
 import { partitionStatuses } from './partition-status.ts';
+import { PeerExposure } from './peer-exposure.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
 import { RegionClock } from './region-clock.ts';
 import type {
@@ -81,6 +82,7 @@ class RegionNode implements Region {
   readonly #levels: Levels;
   readonly #takeover: Takeover;
   readonly #clock: RegionClock;
+  readonly #exposure: PeerExposure;
   readonly #hybridClock: HybridClock;
   readonly runtime: Runtime;
   readonly #removals: (() => void)[] = [];
@@ -102,6 +104,7 @@ class RegionNode implements Region {
     this.runtime = this.#clock.runtime;
     const { runtime } = this;
     this.#hybridClock = new HybridClock(runtime);
+    this.#exposure = new PeerExposure(runtime);
     this.name = region;
     this.origin = originOf(directory.state, region);
     this.storage = storage;
@@ -384,6 +387,7 @@ class RegionNode implements Region {
 
   #scheduleCollection(): void {
     this.#cancelCollection = this.#options.runtime.after(COLLECT_EVERY_MS, () => {
+      this.#exposure.sample(this.#replication);
       const news = this.#clock.news();
       if (news !== undefined) this.#options.warn?.(`region ${this.name}: ${news}`);
       // That this region decides conflicts from now on may rest on what others reported.
@@ -435,6 +439,7 @@ class RegionNode implements Region {
       operations: this.#parts.meter.snapshot(),
       usage: this.#parts.usage(),
       peers: this.#replication?.status().peers ?? [],
+      exposure: this.#exposure.sample(this.#replication),
       lease: this.#levels.needsLeases ? this.#levels.lease() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
       clockCorrectionMs: this.#clock.peers.correctionMs,

@@ -1,4 +1,4 @@
-import { type Directory, mustTakeOver, type RangePosition } from '../../account/index.ts';
+import { type Directory, isInShard, mustTakeOver, type RangePosition } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { servingPartition } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -95,7 +95,10 @@ export class Takeover {
   #positions(): RangePosition[] | undefined {
     const { directory, host, origin } = this.#options;
     const positions: RangePosition[] = [];
-    for (const record of Object.values(directory.state.containers).flatMap(({ partitions }) => partitions)) {
+    const records = Object.values(directory.state.containers).flatMap((container) =>
+      container.partitions.filter((record) => isInShard(directory.state, container, record)),
+    );
+    for (const record of records) {
       const partition = servingPartition(host, record);
       if (partition === undefined) return undefined;
       const { family, vector, applied } = partition;

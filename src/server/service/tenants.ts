@@ -41,6 +41,7 @@ function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): St
     topology: { kind: 'auto' },
     automaticFailover: false,
     isolation: 'none',
+    workers: 1,
     port: portAt(0),
     apis: options.apis.map(({ api }, at) => ({
       api,

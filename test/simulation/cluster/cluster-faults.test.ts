@@ -57,6 +57,17 @@ const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => 
   },
 };
 
+function shardFailover(cluster: SimulatedCluster, node: string) {
+  const { random } = cluster;
+  const body = { region: random.pick(['A', ...REGIONS]), shard: random.pick([0, 1, 2]) };
+  const order = (action: string) =>
+    cluster
+      .manage(node, 'POST', `/regions/${action}`, body)
+      .then(({ status }) => cluster.note(`${action} ${JSON.stringify(body)}: ${status}`));
+  const ordered = order(random.pick(['offline', 'failover']));
+  return () => ordered.then(() => order('online'));
+}
+
 /** Two series of faults overlap, never at the same node. */
 async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise<void> {
   const { random } = cluster;
@@ -73,7 +84,7 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
       if (busy.has(node)) continue;
       busy.add(node);
       cluster.note(`${kind} at ${node}`);
-      const end = FAULTS[kind](cluster, node);
+      const end = { ...FAULTS, shardFailover }[kind](cluster, node);
       await cluster.sleep(random.between(1_000, 12_000));
       await end();
       cluster.note(`end of ${kind} at ${node}`);
@@ -119,13 +130,25 @@ async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = O
   });
 }
 
-test.each(Array.from({ length: LAST - FIRST + 1 }, (_, index) => FIRST + index))(
-  'seed %i loses nothing',
+const SEEDS = Array.from({ length: LAST - FIRST + 1 }, (_, index) => FIRST + index);
+
+test.each(SEEDS)('seed %i loses nothing', async (seed) => {
+  const isStrong = seed % 2 === 0;
+  const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session');
+  await playWorld(cluster, isStrong);
+  expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
+});
+
+test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))(
+  'seed %i loses nothing with three shards',
   async (seed) => {
     const isStrong = seed % 2 === 0;
-    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session');
-    await playWorld(cluster, isStrong);
-    expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
+    const kinds = [...Object.keys(FAULTS), ...Array(isStrong ? 4 : 0).fill('shardFailover')];
+    await playWorld(
+      new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', { shards: 3 }),
+      isStrong,
+      kinds,
+    );
   },
 );
 

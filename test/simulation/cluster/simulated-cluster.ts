@@ -1,6 +1,11 @@
 import { createHmac } from 'node:crypto';
 import { expect } from 'vitest';
-import { type AccountPlan, initialAccountState, logAccount } from '../../../src/account/index.ts';
+import {
+  type AccountPlan,
+  applyCommand,
+  initialAccountState,
+  logAccount,
+} from '../../../src/account/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { createMemoryLog } from '../../../src/log/index.ts';
 import { loadCluster } from '../../../src/server/index.ts';
@@ -33,12 +38,16 @@ export class SimulatedCluster {
   readonly lines: string[] = [];
   readonly fatal: unknown[] = [];
   /** Plants a bug in the home of a shard's log. */
-  tamper = (home) => home;
+  tamper = (home, _stream: string) => home;
   readonly #disks = new Map();
   readonly #account;
   #lives = 0;
 
-  constructor(seed: number, level = 'Session', plan: Partial<AccountPlan> = {}) {
+  constructor(
+    seed: number,
+    level = 'Session',
+    { shards = 1, ...plan }: Partial<AccountPlan> & { shards?: number } = {},
+  ) {
     this.random = new SeededRandom(seed);
     this.runtime = new SimulatedRuntime({ random: this.random.split('runtime'), trace: new Trace() });
     this.network = new SimulatedNetwork({ runtime: this.runtime, random: this.random.split('network') });
@@ -55,6 +64,7 @@ export class SimulatedCluster {
       consistency,
       ...plan,
     });
+    if (shards > 1) this.#account = applyCommand(this.#account, { kind: 'addShards', count: shards }).state;
   }
 
   /** Starts the nodes in a random order, creates a container, and plays `story` in simulated time. */
@@ -87,10 +97,16 @@ export class SimulatedCluster {
     );
     await this.until(() => NODES.every((name) => this.running.get(name).node.isReady));
     expect((await this.request('A1', 'POST', '/dbs', { id: 'd' })).body).toMatchObject({ id: 'd' });
-    const made = await this.request('A1', 'POST', '/dbs/d/colls', {
-      id: 'c',
-      partitionKey: { paths: ['/id'] },
-    });
+    const made = await this.request(
+      'A1',
+      'POST',
+      '/dbs/d/colls',
+      {
+        id: 'c',
+        partitionKey: { paths: ['/id'] },
+      },
+      this.#account.shards && { 'x-ms-offer-throughput': String(6_000 * this.#account.shards.length) },
+    );
     expect(made.status, made.body?.message).toBe(201);
   }
 
@@ -144,7 +160,7 @@ export class SimulatedCluster {
       log,
       seed,
       directoryHome: homeIn(this.directory, 'directory', COORDINATOR_LEASE_MS),
-      shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000)),
+      shardHome: (stream) => this.tamper(homeIn(engine, stream, 2_000), stream),
       openStore: async (path) => {
         if (!stores.has(path)) stores.set(path, new MemoryStoreState());
         return createMemoryStore({ state: stores.get(path), runtime });
@@ -163,9 +179,9 @@ export class SimulatedCluster {
     if (losesDisk) this.#disks.delete(name);
   }
 
-  leader(region: string): string | undefined {
+  leader(region: string, shard = 0): string | undefined {
     return [...this.running].find(
-      ([name, { node }]) => name[0] === region && node.shards.get(0)?.leased,
+      ([name, { node }]) => name[0] === region && node.shards.get(shard)?.leased,
     )?.[0];
   }
 
@@ -258,7 +274,7 @@ export class SimulatedCluster {
           ...request,
           body: Buffer.from(JSON.stringify(request.body) ?? ''),
         });
-        resolve({ ...response, body: JSON.parse(Buffer.from(response.body ?? 'null').toString()) });
+        resolve({ ...response, body: JSON.parse(Buffer.from(response.body ?? '').toString() || 'null') });
       });
     });
   }

@@ -84,15 +84,16 @@ function listCollections(operation: Operation): Promise<Doc> {
   return cursors.open(operation, '$cmd.listCollections', sourceOf([listed(operation, entries)]));
 }
 
-function listDatabases(operation: Operation): Doc {
+async function listDatabases(operation: Operation): Promise<Doc> {
   const { catalog, engine } = operation.services;
-  const entries = Object.values(engine.account.databases).flatMap(({ id, model }) => {
+  const entries = Object.values(engine.account.databases).map(async ({ id, model }) => {
     const collections = catalog.list(id);
     if (collections.length === 0 && model?.api !== 'mongo') return [];
-    const bytes = collections.reduce((sum, { path }) => sum + engine.resources.usage(path).itemBytes, 0);
+    const usages = await Promise.all(collections.map(({ path }) => engine.resources.usage(path)));
+    const bytes = usages.reduce((sum, { itemBytes }) => sum + itemBytes, 0);
     return doc({ name: id, sizeOnDisk: BigInt(bytes), empty: collections.length === 0 });
   });
-  const databases = listed(operation, entries);
+  const databases = listed(operation, (await Promise.all(entries)).flat());
   if (operation.flag('nameOnly')) return doc({ databases });
   const totalSize = databases.reduce((sum, entry) => sum + (entry.get('sizeOnDisk') as bigint), 0n);
   return doc({ databases, totalSize, totalSizeMb: totalSize >> 20n });

@@ -27,7 +27,7 @@ export async function storageStats(
     filter: new Map(),
     context: operation.contextFor(collection),
   }).count();
-  const { itemBytes } = operation.services.engine.resources.usage(collection.path);
+  const { itemBytes } = await operation.services.engine.resources.usage(collection.path);
   const scaleFactor = scale || 1;
   const size = Math.floor(itemBytes / scaleFactor);
   const avgObjSize = Math.floor(itemBytes / (count || 1));
@@ -45,9 +45,9 @@ export async function storageStats(
 }
 
 /** The running index builds: the only operations that `currentOp` lists. */
-export function indexBuilds({ catalog, engine }: Services): Doc[] {
-  return catalog.list().flatMap(({ path }) => {
-    const done = engine.resources.usage(path).indexPercent;
+export async function indexBuilds({ catalog, engine }: Services): Promise<Doc[]> {
+  const builds = catalog.list().map(async ({ path }) => {
+    const done = (await engine.resources.usage(path)).indexPercent;
     if (done === 100) return [];
     const command = { createIndexes: path.container, $db: path.database };
     return doc({
@@ -59,6 +59,7 @@ export function indexBuilds({ catalog, engine }: Services): Doc[] {
       progress: { done, total: 100 },
     });
   });
+  return (await Promise.all(builds)).flat();
 }
 
 async function collStats(operation: Operation): Promise<Doc> {
@@ -109,13 +110,13 @@ function getParameter({ body }: Operation): Doc {
   return new Map(found);
 }
 
-function currentOp(operation: Operation): Doc {
+async function currentOp(operation: Operation): Promise<Doc> {
   const isCondition = (field: string) => !/^(\$(?!and|or)|currentOp$|lsid$|comment$|maxTimeMS$)/.test(field);
   const matcher = compileFilter(
     new Map([...operation.body].filter(([field]) => isCondition(field))),
     operation.contextFor(undefined),
   );
-  return doc({ inprog: indexBuilds(operation.services).filter((build) => matcher.test(build)) });
+  return doc({ inprog: (await indexBuilds(operation.services)).filter((build) => matcher.test(build)) });
 }
 
 const BUILD_INFO: Command = {

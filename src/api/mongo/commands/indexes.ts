@@ -27,7 +27,7 @@ export async function buildIndexes(
     throw asDuplicateKey(error, { path, indexes: added });
   }
   while (
-    engine.resources.usage(path).indexPercent < 100 &&
+    (await engine.resources.usage(path)).indexPercent < 100 &&
     runtime.nowMs() - operation.startedMs < BUILD_WAIT_MS
   ) {
     await sleep(runtime, BUILD_POLL_MS);

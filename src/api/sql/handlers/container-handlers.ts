@@ -30,14 +30,8 @@ export function handleContainer(exchange: Exchange): Reply {
   const path = containerPath(route);
   switch (request.method) {
     case 'GET':
-    case 'HEAD': {
-      const container = resources.readContainer(path);
-      if (isSet(request, 'x-ms-documentdb-populatepartitionstatistics'))
-        container.statistics = statistics(exchange, path);
-      const wantsQuota = isSet(request, 'x-ms-documentdb-populatequotainfo');
-      const quota = wantsQuota ? quotaHeaders(exchange, path, indexingModeOf(container)) : [];
-      return readResponse(exchange, container, [...ownerHeaders(exchange), ...quota]);
-    }
+    case 'HEAD':
+      return readContainer(exchange, path);
     case 'PUT':
       return resources
         .replaceContainer(path, objectBody(request), headerOf(request, 'if-match'))
@@ -51,6 +45,16 @@ export function handleContainer(exchange: Exchange): Reply {
   }
 }
 
+async function readContainer(exchange: Exchange, path: ContainerPath) {
+  const { request, service } = exchange;
+  const container = service.engine.resources.readContainer(path);
+  if (isSet(request, 'x-ms-documentdb-populatepartitionstatistics'))
+    container.statistics = await Promise.all(statistics(exchange, path));
+  const wantsQuota = isSet(request, 'x-ms-documentdb-populatequotainfo');
+  const quota = wantsQuota ? await quotaHeaders(exchange, path, indexingModeOf(container)) : [];
+  return readResponse(exchange, container, [...ownerHeaders(exchange), ...quota]);
+}
+
 /** From this protocol version on, a container needs a partition key. */
 const KEY_REQUIRED_SINCE = '2018-12-31';
 
@@ -61,10 +65,10 @@ function containerToCreate(request: HttpRequest): JsonObject {
 }
 
 /** Sizes by range. The largest partition keys are not tracked. */
-function statistics({ service }: Exchange, path: ContainerPath): JsonObject[] {
+function statistics({ service }: Exchange, path: ContainerPath): Promise<JsonObject>[] {
   const { resources } = service.engine;
-  return rangesOf(resources.containerOf(path)).map(({ id }) => {
-    const { itemCount, itemBytes } = resources.usage(path, id);
+  return rangesOf(resources.containerOf(path)).map(async ({ id }) => {
+    const { itemCount, itemBytes } = await resources.usage(path, id);
     return { id, sizeInKB: Math.ceil(itemBytes / 1024), documentCount: itemCount, partitionKeys: [] };
   });
 }
@@ -78,8 +82,12 @@ function ownerHeaders({ route, service }: Exchange): string[] {
 /** What a container may hold, as the hosted service tells it, in KB: 10 GB, whatever is provisioned. */
 const COLLECTION_KB = 10_485_760;
 
-function quotaHeaders({ service }: Exchange, path: ContainerPath, indexingMode: string): string[] {
-  const { itemCount, itemBytes, indexPercent } = service.engine.resources.usage(path);
+async function quotaHeaders(
+  { service }: Exchange,
+  path: ContainerPath,
+  indexingMode: string,
+): Promise<string[]> {
+  const { itemCount, itemBytes, indexPercent } = await service.engine.resources.usage(path);
   const usedKb = Math.ceil(itemBytes / 1024);
   const fixed = 'functions=25;storedProcedures=100;triggers=25;';
   const room = `documentsSize=${COLLECTION_KB};documentsCount=-1;collectionSize=${COLLECTION_KB};`;

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type AccountState, logAccount, type RegionEndpoint } from '../../../account/index.ts';
+import { type AccountState, applyCommand, logAccount, type RegionEndpoint } from '../../../account/index.ts';
 import type { StartOptions } from '../../../config/index.ts';
 import type { Durability } from '../../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../../runtime/index.ts';
@@ -19,6 +19,7 @@ export interface ClusterPlan {
   readonly start: StartOptions;
   readonly key: string | undefined;
   readonly lease: number;
+  readonly shards?: number;
   readonly logDurability: Durability;
   /** A data directory to import, and one line `[REGION=]URL` for each log that receives it. */
   readonly from?: string | undefined;
@@ -46,17 +47,25 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
     endpoints,
   };
   const context = { runtime, disk, cluster, owner: 'init', data: folder };
-  if (from === undefined) return publish(context, newAccount(start, runtime.uuid()), {});
+  if (from === undefined) return publish(context, withShards(newAccount(start, runtime.uuid()), plan), {});
   const source = await ImportSource.open(context, from);
   try {
+    if (source.account.shards !== undefined)
+      throw new ClusterError(
+        `${from} was used with --workers; back it up, and import the restored directory`,
+      );
     checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });
     const bindings = await source.copyLogs(plan.log?.split('\n') ?? [], plan.logDurability);
-    const files = await publish(context, source.account, bindings);
+    const files = await publish(context, withShards(source.account, plan), bindings);
     await source.markMoved();
     return files;
   } finally {
     await source.close();
   }
+}
+
+function withShards(account: AccountState, { shards: count = 1 }: ClusterPlan): AccountState {
+  return count === 1 ? account : applyCommand(account, { kind: 'addShards', count }).state;
 }
 
 async function publish(context: HomeContext, account: AccountState, bindings: Bindings): Promise<string[]> {

@@ -1,0 +1,145 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { TableClient } from '@azure/data-tables';
+import { describe, expect, test } from 'vitest';
+import * as graphs from '../gremlin-judges/graphs.mjs';
+import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import { codeOf, mongoClients } from '../harness/mongo.ts';
+import { connect, KEY, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
+import { launch, makeDataFolder, runCommand, ServerProcess } from '../harness/server-process.ts';
+import { TestedServer } from '../harness/tested-server.ts';
+
+const [{ sdk }] = SDKS;
+const NUMBERS = [...Array(12).keys()];
+const SLOW = { timeout: 120_000 };
+const eventually = (work) => expect.poll(work, { timeout: 60_000, interval: 200 });
+const spreadContainer = async (endpoint) =>
+  makeContainer(await makeDatabase(connect(sdk, { endpoint })), { throughput: 12_000 });
+const fill = (container, more = 0) =>
+  Promise.all(NUMBERS.map((n) => container.items.upsert({ id: `${n}`, pk: `${n}`, n: n + more })));
+const sorted = async (container) =>
+  (await container.items.query('SELECT VALUE c.n FROM c ORDER BY c.n').fetchAll()).resources;
+
+describe('--workers 2', SLOW, () => {
+  const server = TestedServer.during({ flags: ['--regions=A,B', '--workers=2'] });
+  const mongo = mongoClients();
+  const cassandra = cassandraClients();
+  /** Consecutive containers go to different shards. */
+  const NAMES = ['first', 'second'];
+
+  test('the other four APIs write to both shards', async () => {
+    const db = mongo(server.apis.mongo).db('shop');
+    for (const collection of NAMES.map((name) => db.collection(name))) {
+      await collection.createIndex({ mail: 1 }, { unique: true });
+      const documents = [1, 2].map((_id) => ({ _id, mail: 'a' }));
+      expect(await codeOf(collection.insertMany(documents))).toBe(11000);
+      await Promise.all([1, 2, 3].map((n) => collection.updateOne({ _id: 1 }, { $inc: { n } })));
+      expect(await collection.find().toArray()).toEqual([{ _id: 1, mail: 'a', n: 6 }]);
+    }
+    const cql = cassandra(server.apis.cassandra);
+    await cql.execute(CREATE_KEYSPACE);
+    await cql.execute(
+      'CREATE TABLE ks.hits (k int PRIMARY KEY, n counter) WITH cosmosdb_provisioned_throughput=12000',
+    );
+    for (const k of [...NUMBERS, ...NUMBERS])
+      await cql.execute(`UPDATE ks.hits SET n = n + 1 WHERE k = ${k}`);
+    expect((await cql.execute('SELECT n FROM ks.hits')).rows.map(({ n }) => Number(n))).toEqual(
+      NUMBERS.map(() => 2),
+    );
+    for (const name of NAMES) {
+      const table = TableClient.fromConnectionString(server.apis.table, name, {
+        allowInsecureConnection: true,
+      });
+      await table.createTable();
+      const { subResponses } = await table.submitTransaction([
+        ['create', { partitionKey: 'p', rowKey: 'r' }],
+      ]);
+      expect((await table.getEntity('p', 'r')).etag).toBe(subResponses[0].etag);
+    }
+    for (const name of NAMES) {
+      await graphs.createGraph(server.endpoint, name, '/pk');
+      const client = graphs.connect(server.apis.gremlin, name, { mimeType: graphs.GRAPHSON_2 });
+      await graphs.submit(client, "g.addV().property('pk', 'p').iterate(); g.V().property('n', 1)");
+      expect(await graphs.submit(client, "g.V().values('n')").finally(() => client.close())).toEqual([1]);
+    }
+    const shards = await (await fetch(`${server.management}/shards`)).json();
+    for (const { containers } of shards) expect(containers).toContain('ks/hits');
+  });
+
+  test('a spread container survives a dead worker, a wiped region, and a restore', async () => {
+    const container = await spreadContainer(server.endpoint);
+    await fill(container);
+    const childOf = (pid, name) => Number(execFileSync('pgrep', ['-P', `${pid}`, '-f', name]));
+    process.kill(childOf(childOf(server.process.pid, 'region-process A'), 'shard-1'), 'SIGKILL');
+    await eventually(() => sorted(container)).toEqual(NUMBERS);
+    await server.faults.add({ kind: 'pause', region: 'B' });
+    await server.faults.kill('B');
+    await server.faults.wipe('B');
+    for (const view of await server.viewsOf(sdk, container)) expect(await sorted(view)).toEqual(NUMBERS);
+
+    const [backup, data] = [await makeDataFolder(), await makeDataFolder()];
+    expect(await runCommand(['backup', `--management=${server.management}`, `--to=${backup}`])).toMatchObject(
+      {
+        code: 0,
+      },
+    );
+    expect(await runCommand(['restore', `--from=${backup}`, `--data=${data}`])).toMatchObject({ code: 0 });
+    // The restored account has one shard, and gains a second.
+    const restored = await ServerProcess.start({ data, flags: ['--workers=2'] });
+    expect(
+      await sorted(connect(sdk, restored).database(container.database.id).container(container.id)),
+    ).toEqual(NUMBERS);
+    expect(await restored.stop()).toMatchObject({ code: 0 });
+    const fewer = await runCommand(['start', '--port=0', `--data=${data}`, '--workers=1']);
+    expect(fewer.stderr).toContain('holds an account with --workers 2');
+  });
+});
+
+/** Below the range that other tests get for port 0. */
+async function freePort(): Promise<number> {
+  const port = 20_000 + Math.floor(Math.random() * 10_000);
+  const listener = createServer().listen(port, '127.0.0.1');
+  return once(listener, 'listening').then(() => once(listener.close(), 'close').then(() => port), freePort);
+}
+
+test('an SDK client follows the failover of one shard between nodes', SLOW, async () => {
+  const root = await makeDataFolder();
+  const regions = await Promise.all(
+    ['A', 'B'].map(async (name) => ({
+      name,
+      port: await freePort(),
+      address: `127.0.0.1:${await freePort()}`,
+    })),
+  );
+  await runCommand([
+    ...['cluster', 'init', root, '--shards=2', '--write=single', `--key=${KEY}`],
+    `--directory=node://${regions[0].address}`,
+    ...regions.map(({ name, port }) => `--region=${name}=http://127.0.0.1:${port}`),
+  ]);
+  const nodes = regions.map(({ name, port, address }) =>
+    launch([
+      ...['node', '--json', '--log=file', '--apis=sql', `--port=${port}`, '--management-port=0'],
+      ...[`--advertise=${address}`, `--cluster=${root}/${name}.json`, `--data=${root}/${name}`],
+    ]),
+  );
+  for (const { output } of nodes)
+    await eventually(() => output).toMatchObject({ stdout: [expect.any(String)] });
+  const { endpoint, management } = JSON.parse(nodes[0].output.stdout[0]);
+  await eventually(async () => (await fetch(`${management}readyz`)).status).toBe(200);
+  const order = async (...words) =>
+    (await runCommand([...words, 'A', '--shard=1', `--management=${management}`])).stdout;
+  const container = await spreadContainer(endpoint);
+  await fill(container, 100);
+  expect(await order('regions', 'offline')).toMatch(
+    /A is offline \(shard 1\)\nat risk: .*writes from the last \d+ ms/,
+  );
+  await fill(container);
+  expect(await sorted(container)).toEqual(NUMBERS);
+  const rows = await (await fetch(`${management}replication`)).json();
+  expect(rows.filter(({ region, vector }) => region === 'B' && vector.B > 0)).toHaveLength(1);
+  expect(await order('regions', 'online')).toContain('A is online');
+  expect(await order('failover')).toBe('A is the write region (shard 1)');
+  await fill(container, 1);
+  expect(await sorted(container)).toEqual(NUMBERS.map((n) => n + 1));
+});

@@ -1,0 +1,32 @@
+import type { Origin } from '../../causality/index.ts';
+import type { AccountState } from '../state.ts';
+import { type Decision, step } from './decision.ts';
+
+/** What a forced failover put at risk: the writes of the lost region that its successor lacked. */
+export interface FailoverReport {
+  /** The account's revision at the failover. */
+  readonly id: number;
+  readonly atMs: number;
+  readonly region: string;
+  readonly origin: Origin;
+  readonly successor: string;
+  /** Absent if the whole region failed over. */
+  readonly shard?: number | undefined;
+  /** While `replicated` is present, only those that were known at the last contact. */
+  readonly writes: number;
+  /** The time before `atMs` in which those writes were made; null if the successor cannot tell. */
+  readonly windowMs: number | null;
+  /** Until the lost region answers: how many of its writes the successor had, by container rid and range. */
+  readonly replicated?: Readonly<Record<string, number>> | undefined;
+}
+
+const REPORTS_MAX = 20;
+
+/** Adds a report, or replaces its earlier version. */
+export function reportFailover(state: AccountState, report: FailoverReport): Decision<undefined> {
+  const others = (state.failovers ?? []).filter(
+    ({ id, shard }) => id !== report.id || shard !== report.shard,
+  );
+  const failovers = [...others, report].sort((a, b) => a.id - b.id).slice(-REPORTS_MAX);
+  return { change: { ...step(state), fields: { failovers } }, result: undefined };
+}

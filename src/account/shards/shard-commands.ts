@@ -1,0 +1,113 @@
+/** The rules for regions apply to each shard's view of the account; see decision 151. */
+import { DatabaseError } from '../../errors/index.ts';
+import { AccountView } from '../account-view.ts';
+import type { Command } from '../commands/command.ts';
+import { type Decision, step } from '../commands/decision.ts';
+import { NO_FENCING } from '../commands/fencing.ts';
+import type { AccountState } from '../state.ts';
+import { wholeQuorum } from '../topology/quorum.ts';
+import { findRegion, hasAllAnswered, servingRegions } from '../topology/region-roles.ts';
+import { SHARDS_MAX, shardNumbers, shardRecord, shardState } from './shard-state.ts';
+
+type Decide = (view: AccountView, command: Command) => Decision;
+type Kinds = readonly Command['kind'][];
+
+const HANDOVER_STEPS: Kinds = ['passHandover', 'completeHandover', 'cancelHandover'];
+const FAILOVERS: Kinds = ['beginHandover', 'takeOffline'];
+/** The commands that concern only the shard that sends them. */
+export const SHARD_COMMANDS: Kinds = [
+  ...FAILOVERS,
+  ...HANDOVER_STEPS,
+  'bringOnline',
+  'admitRegion',
+  'changeQuorum',
+  'takeOver',
+];
+
+/** Adds empty shards, up to `count`. */
+export function addShards(state: AccountState, count: number): Decision<undefined> {
+  const present = state.shards ?? [shardRecord(state, state.regions)];
+  if (count <= present.length || count > SHARDS_MAX)
+    throw new DatabaseError(
+      'BadRequest',
+      `The account can grow from ${present.length} to ${SHARDS_MAX} shards.`,
+    );
+  const quorum = wholeQuorum(state.regions, state.quorum.epoch);
+  const empty = shardRecord({ ...state, quorum, fencing: NO_FENCING }, state.regions);
+  const shards = Array.from({ length: count }, (_, shard) => present[shard] ?? empty);
+  return { change: { ...step(state), fields: { shards } }, result: undefined };
+}
+
+/** Applies a command to one shard. */
+export function decideInShard(
+  state: AccountState,
+  { shard, command }: Extract<Command, { kind: 'inShard' }>,
+  decide: Decide,
+): Decision {
+  const seen = shardNumbers(state).map((number) => shardState(state, number));
+  const own = seen[shard];
+  if (own === undefined) throw new DatabaseError('NotFound', `The account has no shard ${shard}.`);
+  if (state.handover !== null && [...FAILOVERS, ...HANDOVER_STEPS].includes(command.kind)) throw moving();
+  const region = 'region' in command ? findRegion(state, command.region) : undefined;
+  if (region?.phase !== undefined)
+    throw new DatabaseError('Conflict', `The whole region '${region.name}' is ${region.phase}.`);
+  const { change, result } = decide(new AccountView(own), command);
+  seen[shard] = { ...own, ...change.fields };
+  if (command.kind === 'takeOffline' && seen.every((one) => findRegion(one, command.region)?.phase))
+    throw new DatabaseError(
+      'Conflict',
+      `This is the last shard of '${command.region}'; take the region offline.`,
+    );
+  return { change: { ...step(state), fields: fieldsOf(state, seen) }, result };
+}
+
+/** Applies a command to the account, and to every shard if it changes what shards have of their own. */
+export function decideInAllShards(view: AccountView, command: Command, decide: Decide): Decision {
+  const { state } = view;
+  const { change, result } = decide(view, command);
+  const { fields = {} } = change;
+  const isLeaving = command.kind === 'takeOffline' || command.kind === 'beginRemoval';
+  const isShared = ['quorum', 'fencing', 'handover', 'consistency'].some((name) => name in fields);
+  if ('shards' in fields || !(isLeaving || isShared)) return { change, result };
+  const seen = shardNumbers(state).map((shard) => {
+    const own = shardState(state, shard);
+    if (own.handover !== null && FAILOVERS.includes(command.kind)) throw moving();
+    const adapted = adapt(command, state, own);
+    return adapted === undefined ? own : { ...own, ...decide(new AccountView(own), adapted).change.fields };
+  });
+  return { change: { ...change, fields: { ...fields, ...fieldsOf({ ...state, ...fields }, seen) } }, result };
+}
+
+/** The account's command for a shard that may have failed over; undefined if it does not apply. */
+function adapt(command: Command, account: AccountState, own: AccountState): Command | undefined {
+  if (HANDOVER_STEPS.includes(command.kind)) return own.handover === null ? undefined : command;
+  const isAtHome = own.regions[0]?.name === account.regions[0]?.name;
+  if (command.kind === 'beginWriteModeChange' && !isAtHome)
+    throw new DatabaseError(
+      'Conflict',
+      `Shard ${own.shard} has a write region of its own; move it back first.`,
+    );
+  if (command.kind === 'beginHandover') return isAtHome ? command : undefined;
+  if (command.kind !== 'takeOffline') return command;
+  const { region } = command;
+  if (findRegion(own, region)?.phase !== findRegion(account, region)?.phase) return undefined;
+  const fit = servingRegions(own).filter((one) => one.name !== region && hasAllAnswered(own, one));
+  return { ...command, successor: (fit.find(({ name }) => name === command.successor) ?? fit[0])?.name };
+}
+
+/** The account's quorum set has the regions that are in the sets of all shards. */
+function fieldsOf(account: AccountState, seen: readonly AccountState[]) {
+  const origins = account.regions
+    .map(({ origin }) => origin)
+    .filter((origin) => seen.every(({ quorum }) => quorum.origins.includes(origin)));
+  return {
+    shards: seen.map((one) => shardRecord(one, account.regions)),
+    epoch: Math.max(account.epoch, ...seen.map(({ epoch }) => epoch)),
+    quorum: { epoch: Math.max(...seen.map(({ quorum }) => quorum.epoch)), origins },
+    fencing: NO_FENCING,
+  };
+}
+
+function moving(): DatabaseError {
+  return new DatabaseError('Conflict', 'A write region is moving; try again after that.');
+}

@@ -1,0 +1,115 @@
+/** A shard sees the account as if it had only that shard's containers, write region and quorum set. */
+
+import type { Origin } from '../../causality/index.ts';
+import { userContainers } from '../probe-container.ts';
+import type { AccountState, ContainerRecord, PartitionRecord, RegionRecord } from '../state.ts';
+import { inOrder } from '../topology/region-roles.ts';
+
+export const SHARDS_MAX = 64;
+
+/** What each shard has of its own. */
+export interface ShardRecord extends Pick<AccountState, 'quorum' | 'fencing' | 'handover'> {
+  /** The shard's write region, if that is not the account's. */
+  readonly writer?: string | undefined;
+  /** The regions that serve the account, but not this shard. */
+  readonly phases: Readonly<Record<Origin, RegionRecord['phase']>>;
+}
+
+/** 0, 1, … for the account's shards. */
+export function shardNumbers({ shards }: AccountState): number[] {
+  return shards === undefined ? [0] : [...shards.keys()];
+}
+
+/** The shard that holds a partition, in every region. */
+export function shardOf({ shards }: ContainerRecord, { id, parents }: PartitionRecord): number {
+  return shards?.[Number(parents[0] ?? id)] ?? 0;
+}
+
+/** The shards that hold a part of the container, in key order. */
+export function shardsOf({ shards = [0] }: ContainerRecord): number[] {
+  return [...new Set(shards)];
+}
+
+/** Whether the shard with this view of the account holds the partition. */
+export function isInShard(
+  { shard = 0 }: AccountState,
+  container: ContainerRecord,
+  partition: PartitionRecord,
+): boolean {
+  return shardOf(container, partition) === shard;
+}
+
+/** The account as one shard sees it. */
+export function shardState(state: AccountState, shard: number): AccountState {
+  const { shards, ...account } = state;
+  const record = shards?.[shard];
+  if (record === undefined) return state;
+  const { writer, phases, ...own } = record;
+  const regions = state.regions.map((region) => {
+    const phase = region.phase ?? phases[region.origin];
+    return phase === undefined ? region : { ...region, phase };
+  });
+  regions.sort((a, b) => Number(b.name === writer) - Number(a.name === writer));
+  const containers = Object.entries(state.containers).filter(([, container]) =>
+    shardsOf(container).includes(shard),
+  );
+  return { ...account, ...own, shard, regions: inOrder(regions), containers: Object.fromEntries(containers) };
+}
+
+/** The inverse of `shardState`: how `seen` differs from the account's `regions`. */
+export function shardRecord(seen: AccountState, regions: AccountState['regions']): ShardRecord {
+  const { quorum, fencing, handover } = seen;
+  const writer = seen.regions[0]?.name;
+  const serving = regions.filter(({ phase }) => phase === undefined).map(({ name }) => name);
+  const absent = seen.regions.filter(({ name, phase }) => phase !== undefined && serving.includes(name));
+  const phases = Object.fromEntries(absent.map(({ origin, phase }) => [origin, phase]));
+  return { quorum, fencing, handover, phases, ...(writer !== regions[0]?.name && { writer }) };
+}
+
+/**
+ * The region whose copy of a shard serves the clients of `region`. That is the shard's own write region for
+ * clients of the account's write region, and where the local copy is offline.
+ */
+export function regionServing(state: AccountState, shard: number, region: string): string {
+  const first = state.regions[0]?.name ?? region;
+  const { writer = first, phases } = state.shards?.[shard] ?? {};
+  const origin = state.regions.find(({ name }) => name === region)?.origin ?? 0;
+  const isWriteRegion = region === first && !state.multipleWriteRegions;
+  return isWriteRegion || phases?.[origin] !== undefined ? writer : region;
+}
+
+/** Spreads `count` partitions, in contiguous runs, over at most `width` of the emptiest shards. */
+export function placePartitions(state: AccountState, count: number, width: number): number[] {
+  const taken = userContainers(state).flatMap((container) =>
+    container.partitions.map((partition) => shardOf(container, partition)),
+  );
+  const loads = shardNumbers(state).map((shard) => ({
+    shard,
+    load: taken.filter((one) => one === shard).length,
+  }));
+  const chosen = loads.sort((a, b) => a.load - b.load).slice(0, width);
+  return Array.from(
+    { length: count },
+    (_, index) => chosen[Math.floor((index * chosen.length) / count)]?.shard ?? 0,
+  );
+}
+
+/** The same account with all containers in one shard. */
+export function withoutShards(state: AccountState): AccountState {
+  const { shards, ...account } = state;
+  if (shards === undefined) return state;
+  const containers = Object.values(state.containers).map(({ shards: _, ...record }) => [record.rid, record]);
+  const all = shards.map(({ fencing }) => fencing);
+  const fencing = {
+    isDue: all.some(({ isDue }) => isDue),
+    generation: Math.max(...all.map(({ generation }) => generation)),
+    origins: [...new Set(all.flatMap(({ origins }) => origins))],
+    fences: Object.assign({}, ...all.map(({ fences }) => fences)),
+  };
+  const origins = new Set([
+    ...state.regions.slice(0, 1).map(({ origin }) => origin),
+    ...state.quorum.origins,
+  ]);
+  const quorum = { ...state.quorum, origins: [...origins] };
+  return { ...account, fencing, quorum, containers: Object.fromEntries(containers) };
+}

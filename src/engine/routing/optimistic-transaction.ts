@@ -1,0 +1,142 @@
+/**
+ * A transaction whose callback runs in another process than its shard. The callback runs on assumptions, at
+ * first that no item exists and no write fails. The shard replays its steps in one transaction and commits
+ * only if every assumption held; otherwise it corrects them, and the callback runs again.
+ */
+
+import { createHash } from 'node:crypto';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Items, ResultHead } from '../engine.ts';
+import type { Change, Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { demandFit } from './message-size.ts';
+import { decodeError, encodeError, type WireError } from './wire-error.ts';
+
+/** A read, or with `change` a write. `assumed` is the fingerprint of its outcome. */
+interface Step {
+  readonly id: string;
+  readonly change?: Change;
+  readonly assumed: string;
+}
+
+/** One run of a callback. If it threw, the shard only checks that it had reason to. */
+export interface Attempt {
+  readonly steps: readonly Step[];
+  readonly isAborted: boolean;
+}
+
+interface StepOutcome {
+  readonly item?: Item | undefined;
+  readonly error?: WireError;
+}
+
+/** The maps are keyed by the index of a step. */
+export interface Verdict {
+  /** Present if the transaction committed. */
+  readonly head?: ResultHead;
+  readonly written?: ReadonlyMap<number, Item | undefined>;
+  readonly corrections: ReadonlyMap<number, StepOutcome>;
+}
+
+const ABORT = Symbol('the optimistic transaction is aborted');
+
+/** An etag alone would not do: a merge of concurrent edits changes the body under the winner's etag. */
+function fingerprint({ item, error }: StepOutcome): string {
+  if (error !== undefined) return JSON.stringify([error.code, error.message, error.unique]);
+  return item === undefined ? '' : createHash('sha256').update(item.etag).update(item.body).digest('base64');
+}
+
+/** The shard's side. */
+export async function replay(items: Items, scope: PartitionScope, attempt: Attempt): Promise<Verdict> {
+  const written = new Map<number, Item | undefined>();
+  const corrections = new Map<number, StepOutcome>();
+  const body = (transaction: ItemTransaction) => {
+    corrections.clear();
+    const changed = new Set<string>();
+    for (const [index, { id, change, assumed }] of attempt.steps.entries()) {
+      // The write before this read was assumed to fail, so the attempt is already wrong.
+      if (change === undefined && changed.has(id)) continue;
+      let outcome: StepOutcome = {};
+      try {
+        if (change === undefined) outcome = { item: transaction.get(id) };
+        else {
+          written.set(index, transaction.write(id, change));
+          changed.add(id);
+        }
+      } catch (error) {
+        if (!(error instanceof DatabaseError)) throw error;
+        outcome = { error: encodeError(error) };
+      }
+      if (fingerprint(outcome) !== assumed) corrections.set(index, outcome);
+    }
+    if (corrections.size > 0 || attempt.isAborted) throw ABORT;
+  };
+  try {
+    return { head: await items.transact(scope, body), written, corrections };
+  } catch (error) {
+    if (error !== ABORT) throw error;
+    demandFit([...corrections.values()].map(({ item }) => item?.body));
+    return { corrections };
+  }
+}
+
+/** The caller's side. */
+export class OptimisticTransaction implements ItemTransaction {
+  /** An item that another writer changed between two attempts. */
+  contendedId: string | undefined;
+  /** What the shard has corrected, by the key of a step. */
+  readonly #known = new Map<string, StepOutcome>();
+  #steps: { readonly step: Step; readonly key: string; readonly item: Item | undefined }[] = [];
+  readonly #visible = new Map<string, Item | undefined>();
+  readonly #writeCounts = new Map<string, number>();
+
+  /** Runs the callback once. Resolves with undefined if it has to run again. */
+  async attempt(
+    body: (transaction: ItemTransaction) => void,
+    send: (attempt: Attempt) => Promise<Verdict>,
+  ): Promise<ResultHead | undefined> {
+    this.#steps = [];
+    this.#visible.clear();
+    this.#writeCounts.clear();
+    let thrown: { readonly error: unknown } | undefined;
+    try {
+      body(this);
+    } catch (error) {
+      thrown = { error };
+    }
+    demandFit(this.#steps.map(({ item }) => item?.body));
+    const steps = this.#steps.map(({ step }) => step);
+    const { head, written, corrections } = await send({ steps, isAborted: thrown !== undefined });
+    if (thrown !== undefined && corrections.size === 0) throw thrown.error;
+    for (const [index, { step, key, item }] of this.#steps.entries()) {
+      if (item !== undefined) Object.assign(item, written?.get(index));
+      const correction = corrections.get(index);
+      if (correction === undefined) continue;
+      if (this.#known.has(key)) this.contendedId ??= step.id;
+      this.#known.set(key, correction);
+    }
+    return head;
+  }
+
+  get(id: string): Item | undefined {
+    if (!this.#visible.has(id)) this.#visible.set(id, this.#record(`read ${id}`, { id }, undefined).item);
+    return this.#visible.get(id);
+  }
+
+  write(id: string, change: Change): Item | undefined {
+    if (change.kind === 'keep') return this.get(id);
+    const count = (this.#writeCounts.get(id) ?? 0) + 1;
+    this.#writeCounts.set(id, count);
+    // The commit fills in the etag, the time and the system properties.
+    const item = change.kind === 'put' ? { body: change.body, etag: '', time: 0 } : undefined;
+    this.#record(`${count} ${id}`, { id, change }, item);
+    this.#visible.set(id, item);
+    return item;
+  }
+
+  #record(key: string, step: Omit<Step, 'assumed'>, item: Item | undefined): StepOutcome {
+    const outcome = this.#known.get(key) ?? {};
+    this.#steps.push({ step: { ...step, assumed: fingerprint(outcome) }, key, item });
+    if (outcome.error !== undefined) throw decodeError(outcome.error);
+    return outcome;
+  }
+}

@@ -1,0 +1,24 @@
+/** How a shard sends the router to the shard that holds a partition. */
+import { DatabaseError } from '../../errors/index.ts';
+import type { WireError } from './wire-error.ts';
+
+const MESSAGE = 'The partition belongs to another shard.';
+
+/** Its target survives forwarding between regions, which keeps `additionalInfo`. */
+export function redirectTo(shard: number): DatabaseError {
+  return new DatabaseError('BadRequest', MESSAGE, { additionalInfo: String(shard) });
+}
+
+/** The shard that an error redirects to, if it does. */
+export function redirectionOf({ message, details }: WireError): number | undefined {
+  return message === MESSAGE ? Number(details.additionalInfo) : undefined;
+}
+
+/** A request that is redirected twice needs partitions of several shards at once. */
+export function spansShards(): DatabaseError {
+  return new DatabaseError(
+    'BadRequest',
+    'This request reads several partition key ranges as one, and they lie in different shards. ' +
+      'Name a partition key, or read range by range as the SDKs do.',
+  );
+}

@@ -1,0 +1,81 @@
+import { AssertionError } from '../../base/index.ts';
+import type { Partition } from '../../partition/index.ts';
+import { AccessResources } from '../catalog/access-resources.ts';
+import { Containers } from '../catalog/containers.ts';
+import { createResources } from '../catalog/resources.ts';
+import { createScriptResources } from '../catalog/script-resources.ts';
+import type { Engine, Items } from '../engine.ts';
+import { modifyBy } from '../models/model-writes.ts';
+import { TokenSeal } from '../requests/token-seal.ts';
+import { listConflicts, readMany, scan, usage, whereFound } from './scatter-gather.ts';
+import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
+import { decodeError } from './wire-error.ts';
+
+function noPartition(): never {
+  throw new AssertionError('only shards open partitions');
+}
+
+const NO_PARTITIONS = {
+  get: noPartition,
+  requireOpen: noPartition,
+  openAll: async () => undefined,
+  servingOf: () => new Set<Partition>(),
+};
+
+/** The engine of a region with several shards: it serves metadata itself, and routes everything else. */
+export function createRoutedEngine(options: ShardRouterOptions): Engine {
+  const { directory, region } = options;
+  const router = new ShardRouter(options);
+  const containers = new Containers(directory, NO_PARTITIONS);
+  const resources = createResources({ ...options, containers, partitions: NO_PARTITIONS });
+  resources.usage = (path, rangeId) => usage(router, path, rangeId);
+  resources.replaceContainer = async (path, ...rest) => {
+    containers.container(path);
+    return router.call('replaceContainer', { path }, ...rest);
+  };
+  return {
+    get account() {
+      return directory.state;
+    },
+    region,
+    resources,
+    items: routedItems(router),
+    access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
+    scripts: {
+      ...createScriptResources({ ...options, containers }),
+      execute: (execution) => router.call('execute', execution),
+    },
+    conflicts: {
+      list: (path) => listConflicts(router, path),
+      read: (path, id, key) => whereFound(router, path, (one) => router.call('readConflict', one, id, key)),
+      delete: (path, id, key) =>
+        whereFound(router, path, (one) => router.call('deleteConflict', one, id, key)),
+    },
+  };
+}
+
+function routedItems(router: ShardRouter): Items {
+  return {
+    read: (target) => router.call('read', target),
+    list: (scope) => router.call('list', scope),
+    query: (request) => router.call('query', request),
+    changes: (request) => router.call('changes', request),
+    scan: (request) => scan(router, request),
+    readMany: (request) => readMany(router, request),
+    create: (write) => router.call('create', write),
+    upsert: (write) => router.call('upsert', write),
+    replace: (target, body) => router.call('replace', target, body),
+    patch: (target, body) => router.call('patch', target, body),
+    delete: (target) => router.call('delete', target),
+    deletePartitionKey: (scope) => router.call('deletePartitionKey', scope),
+    transact: (scope, body) => router.transact(scope, body),
+    modify: (target, decide) => modifyBy((body) => router.transact(target, body), target, decide),
+    async batch(request) {
+      const result = await router.call('batch', request);
+      const results = result.results.map((one) =>
+        typeof one === 'object' && 'error' in one ? { error: decodeError(one.error) } : one,
+      );
+      return { ...result, results };
+    },
+  };
+}

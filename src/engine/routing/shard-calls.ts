@@ -1,0 +1,115 @@
+/** The operations that only the shard of a container can serve. */
+
+import type { JsonObject } from '../../base/index.ts';
+import type { ContainerModel, PartitionKey } from '../../resource/index.ts';
+import type {
+  BatchRequest,
+  ChangeRequest,
+  ContainerPath,
+  Engine,
+  FeedScope,
+  ItemTarget,
+  ItemWrite,
+  QueryRequest,
+  RequestContext,
+  ScriptExecution,
+} from '../engine.ts';
+import type { ItemTransaction, PartitionScope, ReadManyRequest, ScanRequest } from '../model-operations.ts';
+import { demandFit } from './message-size.ts';
+import { type Attempt, replay } from './optimistic-transaction.ts';
+import { encodeError, type WireError } from './wire-error.ts';
+
+/** The first argument of every operation. */
+export interface Addressed extends RequestContext {
+  readonly path: ContainerPath;
+  readonly partitionKey?: PartitionKey | undefined;
+  readonly rangeId?: string;
+  /** Overrides the shard that the key or the range points to. */
+  readonly shard?: number;
+}
+
+/** Arguments and results are plain data, except for `transact`, which stays within a process. */
+export function shardOperations({ items, scripts, resources, conflicts }: Engine) {
+  return {
+    read: (target: ItemTarget) => items.read(target),
+    list: (scope: FeedScope) => items.list(scope),
+    query: (request: QueryRequest) => items.query(request),
+    changes: (request: ChangeRequest) => items.changes(request),
+    scan: (request: ScanRequest) => items.scan(request),
+    async readMany(request: ReadManyRequest) {
+      const result = await items.readMany(request);
+      demandFit(result.rows);
+      return result;
+    },
+    usage: ({ path }: Addressed, rangeId?: string) => resources.usage(path, rangeId),
+    async listConflicts({ path }: Addressed) {
+      const rows = await conflicts.list(path);
+      demandFit(rows.map((row) => JSON.stringify(row)));
+      return rows;
+    },
+    readConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.read(path, id, key),
+    deleteConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.delete(path, id, key),
+    create: (write: ItemWrite) => items.create(write),
+    upsert: (write: ItemWrite) => items.upsert(write),
+    replace: (target: ItemTarget, body: Buffer) => items.replace(target, body),
+    patch: (target: ItemTarget, body: Buffer) => items.patch(target, body),
+    delete: (target: ItemTarget) => items.delete(target),
+    deletePartitionKey: (scope: FeedScope) => items.deletePartitionKey(scope),
+    execute: (execution: ScriptExecution) => scripts.execute(execution),
+    transact: (scope: PartitionScope, body: (transaction: ItemTransaction) => void) =>
+      items.transact(scope, body),
+    replay: (scope: PartitionScope, attempt: Attempt) => replay(items, scope, attempt),
+    replaceContainer: ({ path }: Addressed, body: JsonObject, ifMatch?: string, model?: ContainerModel) =>
+      resources.replaceContainer(path, body, ifMatch, model),
+    async batch(request: BatchRequest) {
+      const result = await items.batch(request);
+      const results = result.results.map((one) =>
+        typeof one === 'object' && 'error' in one ? { error: encodeError(one.error) } : one,
+      );
+      return { ...result, results };
+    },
+  };
+}
+
+export type ShardOperations = ReturnType<typeof shardOperations>;
+export type OperationName = keyof ShardOperations;
+
+/** The operations that are safe to repeat after an unknown outcome. */
+export const READS: ReadonlySet<OperationName> = new Set([
+  'read',
+  'list',
+  'query',
+  'changes',
+  'scan',
+  'readMany',
+  'usage',
+  'listConflicts',
+  'readConflict',
+]);
+
+export interface ShardCall {
+  readonly shard: number;
+  readonly name: OperationName;
+  readonly request: Addressed;
+  readonly rest: readonly unknown[];
+  /** How much of its timeout the request has used: monotonic clocks differ between processes. */
+  readonly elapsedMs: number;
+  /** The revision of the account by which the call was routed. */
+  readonly revision: number;
+}
+
+export type ShardOutcome =
+  | { readonly result: unknown; readonly revision: number }
+  | { readonly error: WireError }
+  /** The shard was not reached, so the call had no effect. */
+  | 'unreached'
+  /** The call may have had its effect. */
+  | 'unknown';
+
+/** How calls reach the leaders of shards. */
+export interface ShardTransport {
+  /** Whether this process leads the region's copy of the shard. */
+  isLocal(region: string, shard: number): boolean;
+  /** Never rejects. */
+  send(region: string, call: ShardCall): Promise<ShardOutcome>;
+}

@@ -1,0 +1,205 @@
+import {
+  type ContainerRecord,
+  type Directory,
+  demandWriteRole,
+  formerRangesOf,
+  rangeIdOf,
+  regionServing,
+  shardOf,
+  takesWrites,
+} from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { partitionKeyRange } from '../../resource/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import { ownerNotFound } from '../catalog/region-partitions.ts';
+import type { ContainerPath, ResultHead } from '../engine.ts';
+import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { Deadlines } from '../requests/deadlines.ts';
+import { OptimisticTransaction } from './optimistic-transaction.ts';
+import { redirectionOf, spansShards } from './redirect.ts';
+import {
+  type Addressed,
+  type OperationName,
+  READS,
+  type ShardCall,
+  type ShardOperations,
+  type ShardOutcome,
+  type ShardTransport,
+} from './shard-calls.ts';
+import { awaitRevision } from './shard-server.ts';
+import { decodeError } from './wire-error.ts';
+
+export interface ShardRouterOptions {
+  readonly runtime: Runtime;
+  readonly region: string;
+  /** The whole account. */
+  readonly directory: Directory;
+  readonly transport: ShardTransport;
+  readonly operationTimeoutMs: number;
+}
+
+type Result<N extends OperationName> = Awaited<ReturnType<ShardOperations[N]>>;
+type Body = (transaction: ItemTransaction) => void;
+
+/** A request waits for a leader, or repeats a transaction, during this share of its timeout. */
+const RETRY_SHARE = 0.8;
+const RETRY_MS = 50;
+/** The shard's own timeout comes first, if the shard is alive. */
+const GRACE_MS = 1_000;
+const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
+
+/** Sends each operation to the leader of its shard, and follows that shard when it moves. */
+export class ShardRouter {
+  readonly #options: ShardRouterOptions;
+  readonly #deadlines: Deadlines;
+  /** The last transaction in the queue of each contended item. */
+  readonly #queues = new Map<string, Promise<unknown>>();
+
+  constructor(options: ShardRouterOptions) {
+    this.#options = options;
+    this.#deadlines = new Deadlines(options.runtime, options.operationTimeoutMs + GRACE_MS);
+  }
+
+  /** @throws DatabaseError `RequestTimeout` for a write of unknown outcome, which is never sent twice. */
+  async call<N extends OperationName>(name: N, ...all: Parameters<ShardOperations[N]>): Promise<Result<N>> {
+    const { runtime, directory } = this.#options;
+    const [request, ...rest] = all as [Addressed, ...unknown[]];
+    const startMs = request.requestedAtMs ?? runtime.monotonicMs();
+    for (;;) {
+      const outcome = await this.#send({ name, request, rest }, startMs);
+      if (outcome !== undefined) {
+        if (name === 'replaceContainer') await awaitRevision(runtime, directory, outcome.revision);
+        return outcome.result as Result<N>;
+      }
+      if (this.#isLate(startMs))
+        throw new DatabaseError('ServiceUnavailable', 'No node serves the shard of this request now.');
+      await sleep(runtime, RETRY_MS);
+    }
+  }
+
+  /** Runs the callback inside a shard that this process leads, and otherwise optimistically. */
+  async transact(given: PartitionScope, body: Body): Promise<ResultHead> {
+    const { runtime, transport } = this.#options;
+    const startMs = given.requestedAtMs ?? runtime.monotonicMs();
+    const scope = { ...given, requestedAtMs: startMs };
+    const { region, shard } = this.#placeOf(scope);
+    let head = transport.isLocal(region, shard) ? await this.#transactHere(scope, body, startMs) : undefined;
+    const transaction = new OptimisticTransaction();
+    const attempt = () => {
+      if (!this.#isLate(startMs)) return transaction.attempt(body, (one) => this.call('replay', scope, one));
+      const message = 'The transaction could not be validated in time, and had no effect.';
+      throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_MS });
+    };
+    while (head === undefined && transaction.contendedId === undefined) head = await attempt();
+    return (
+      head ?? this.#inTurn(JSON.stringify([scope.path, scope.partitionKey, transaction.contendedId]), attempt)
+    );
+  }
+
+  async #transactHere(request: PartitionScope, body: Body, startMs: number): Promise<ResultHead | undefined> {
+    let thrown: unknown;
+    const guarded: Body = (transaction) => {
+      try {
+        body(transaction);
+      } catch (error) {
+        thrown = error;
+        throw CALLBACK_FAILED;
+      }
+    };
+    try {
+      return (await this.#send({ name: 'transact', request, rest: [guarded] }, startMs))?.result as
+        | ResultHead
+        | undefined;
+    } catch (error) {
+      throw error instanceof DatabaseError && error.message === CALLBACK_FAILED.message ? thrown : error;
+    }
+  }
+
+  /** Transactions on a contended item take turns: at once, all but one would fail in every round. */
+  async #inTurn(key: string, attempt: () => Promise<ResultHead | undefined>): Promise<ResultHead> {
+    const repeat = async (): Promise<ResultHead> => (await attempt()) ?? repeat();
+    const turn = Promise.resolve(this.#queues.get(key)).then(repeat, repeat);
+    this.#queues.set(key, turn);
+    try {
+      return await turn;
+    } finally {
+      if (this.#queues.get(key) === turn) this.#queues.delete(key);
+    }
+  }
+
+  /** Undefined if the call had no effect and is worth repeating. */
+  async #send(
+    { name, request, rest }: Pick<ShardCall, 'name' | 'request' | 'rest'>,
+    startMs: number,
+  ): Promise<Extract<ShardOutcome, { result: unknown }> | undefined> {
+    const { runtime, directory, transport, region: here } = this.#options;
+    const { region, shard } = this.#placeOf(request);
+    // A read region must not take writes just because its copy of the shard is offline.
+    if (region !== here && !READS.has(name)) demandWriteRole(directory.state, here);
+    const elapsedMs = runtime.monotonicMs() - startMs;
+    const call = { shard, name, request, rest, elapsedMs, revision: directory.state.revision };
+    const outcome = await new Promise<ShardOutcome>((resolve) => {
+      // Checking a new unique key takes as long as the container is large.
+      const deadline =
+        name === 'replaceContainer' ? undefined : this.#deadlines.begin(startMs, () => resolve('unknown'));
+      void transport.send(region, call).then((answer) => {
+        deadline?.end();
+        resolve(answer);
+      });
+    });
+    if (outcome === 'unknown' && !READS.has(name))
+      throw new DatabaseError(
+        'RequestTimeout',
+        `Shard ${shard} did not answer; whether a write took effect is unknown.`,
+      );
+    if (typeof outcome === 'string') return undefined;
+    if ('result' in outcome) return outcome;
+    const other = redirectionOf(outcome.error);
+    if (other !== undefined && request.shard !== undefined) throw spansShards();
+    // A callback cannot follow a redirect; its optimistic run can.
+    if (other !== undefined)
+      return name === 'transact'
+        ? undefined
+        : this.#send({ name, request: { ...request, shard: other }, rest }, startMs);
+    const { code } = outcome.error;
+    const isFailingOver =
+      code === 'RegionGone' || (code === 'WriteForbidden' && takesWrites(directory.state, here));
+    if (isFailingOver) return undefined;
+    throw decodeError(outcome.error);
+  }
+
+  /** @throws DatabaseError `OwnerNotFound` */
+  containerOf({ database, container }: ContainerPath): ContainerRecord {
+    const record = this.#options.directory.findContainer(database, container);
+    if (record === undefined) throw ownerNotFound();
+    return record;
+  }
+
+  #placeOf(request: Addressed): { readonly region: string; readonly shard: number } {
+    const { directory, region } = this.#options;
+    const shard = request.shard ?? shardFor(this.containerOf(request.path), request);
+    return { shard, region: regionServing(directory.state, shard, region) };
+  }
+
+  #isLate(startMs: number): boolean {
+    const { runtime, operationTimeoutMs } = this.#options;
+    return runtime.monotonicMs() - startMs >= operationTimeoutMs * RETRY_SHARE;
+  }
+}
+
+/** The shard of a request's key or range. Without either it is the first, which redirects if it is wrong. */
+export function shardFor(
+  container: ContainerRecord,
+  { partitionKey, rangeId }: Omit<Addressed, 'path'>,
+): number {
+  const { shards, partitions, definition } = container;
+  const first = shards?.[0] ?? 0;
+  if (shards === undefined || first === shards.at(-1)) return first;
+  const key = partitionKey === undefined ? '' : partitionKeyRange(definition.partitionKey, partitionKey).min;
+  const partition = partitions.find((one) =>
+    rangeId === undefined
+      ? key < one.range.max
+      : rangeIdOf(one) === rangeId || formerRangesOf(one).includes(rangeId),
+  );
+  return partition === undefined ? first : shardOf(container, partition);
+}

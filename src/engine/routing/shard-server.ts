@@ -1,0 +1,82 @@
+import { type Directory, isGone } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { Engine } from '../engine.ts';
+import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
+import { encodeError } from './wire-error.ts';
+
+export interface ShardServerOptions {
+  readonly runtime: Runtime;
+  /** The shard's own view of the account, and its engine. */
+  readonly directory: Directory;
+  readonly engine: Engine;
+  /** Whether the engine is open and admitted, and no other process can be leading the shard. */
+  readonly isServing: () => boolean;
+  readonly onFault: (error: unknown) => void;
+}
+
+const REVISION_WAIT_MS = 1_000;
+const DRAIN_MS = 3_000;
+const POLL_MS = 2;
+
+/** Waits briefly for a change of the account that another process has already seen. */
+export async function awaitRevision(runtime: Runtime, directory: Directory, revision: number): Promise<void> {
+  const endMs = runtime.monotonicMs() + REVISION_WAIT_MS;
+  while (directory.state.revision < revision && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
+}
+
+/** Answers the calls that are routed to one shard. */
+export class ShardServer {
+  readonly #options: ShardServerOptions;
+  readonly #operations: ShardOperations;
+  /** A shard that is cut from the directory waits only once for each revision. */
+  #awaitedRevision = 0;
+  #running = 0;
+  #isDraining = false;
+
+  constructor(options: ShardServerOptions) {
+    this.#options = options;
+    this.#operations = shardOperations(options.engine);
+  }
+
+  /** Never rejects. */
+  async serve(call: ShardCall): Promise<ShardOutcome> {
+    const { runtime, directory, isServing, onFault } = this.#options;
+    const requestedAtMs = runtime.monotonicMs() - call.elapsedMs;
+    if (call.revision > Math.max(directory.state.revision, this.#awaitedRevision)) {
+      await awaitRevision(runtime, directory, call.revision);
+      this.#awaitedRevision = Math.max(this.#awaitedRevision, call.revision);
+    }
+    if (!this.#accepts(call)) return 'unreached';
+    const operation = this.#operations[call.name] as (...all: unknown[]) => unknown;
+    this.#running++;
+    try {
+      const result = await operation({ ...call.request, requestedAtMs }, ...call.rest);
+      return { result, revision: directory.state.revision };
+    } catch (error) {
+      if (error instanceof DatabaseError)
+        return error.kind.status < 500 || isServing() ? { error: encodeError(error) } : 'unknown';
+      onFault(error);
+      return 'unknown';
+    } finally {
+      this.#running--;
+    }
+  }
+
+  /** Takes no more calls, and waits briefly for those in flight. */
+  async drain(): Promise<void> {
+    const { runtime } = this.#options;
+    this.#isDraining = true;
+    const endMs = runtime.monotonicMs() + DRAIN_MS;
+    while (this.#running > 0 && runtime.monotonicMs() < endMs) await sleep(runtime, POLL_MS);
+  }
+
+  #accepts({ request: { path }, revision }: ShardCall): boolean {
+    const { directory, engine, isServing } = this.#options;
+    if (this.#isDraining || !isServing() || isGone(directory.state, engine.region)) return false;
+    return (
+      directory.state.revision >= revision ||
+      directory.findContainer(path.database, path.container) !== undefined
+    );
+  }
+}

@@ -1,0 +1,42 @@
+import {
+  DatabaseError,
+  type ErrorCode,
+  type ErrorDetails,
+  UniqueViolation,
+  uniqueViolationOf,
+} from '../../errors/index.ts';
+import type { ResultHead } from '../engine.ts';
+import { ResultError } from '../requests/result-error.ts';
+
+/** A DatabaseError as plain data. */
+export interface WireError {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly details: ErrorDetails;
+  readonly head: ResultHead | undefined;
+  readonly unique: readonly [keyName: string, holderId: string] | undefined;
+}
+
+/** Keeps all that an API reads of an error. */
+export function encodeError(error: DatabaseError): WireError {
+  const { code, message, additionalInfo, retryAfterMs, substatus } = error;
+  const violation = uniqueViolationOf(error);
+  return {
+    code,
+    message,
+    details: {
+      substatus,
+      ...(additionalInfo !== undefined && { additionalInfo }),
+      ...(retryAfterMs !== undefined && { retryAfterMs }),
+    },
+    head: error instanceof ResultError ? error.head : undefined,
+    unique: violation && [violation.keyName, violation.holderId],
+  };
+}
+
+/** The inverse of `encodeError`. */
+export function decodeError({ code, message, details, head, unique }: WireError): DatabaseError {
+  const error =
+    unique === undefined ? new DatabaseError(code, message, details) : new UniqueViolation(...unique);
+  return head === undefined ? error : ResultError.at(error, head);
+}

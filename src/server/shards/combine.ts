@@ -1,0 +1,127 @@
+/** The status and metrics of a region from those of its shards. */
+import type { PeerMetrics, RegionMetrics, RegionStatus, StorageStatus } from '../../api/management/index.ts';
+import type { HistogramSnapshot } from '../../base/index.ts';
+import type { ContainerConsumption, OperationCounts, RegionUsage } from '../../engine/index.ts';
+
+/** Undefined unless every shard answers: a region with a silent shard can vouch for nothing. */
+export function combineStatus(shards: readonly (RegionStatus | undefined)[]): RegionStatus | undefined {
+  return shards.reduce((a, b) => a && b && addStatus(a, b));
+}
+
+function addStatus(a: RegionStatus, b: RegionStatus): RegionStatus {
+  return {
+    ...a,
+    role: a.role === 'readWrite' ? a.role : b.role,
+    revision: Math.min(a.revision, b.revision),
+    isServing: a.isServing && b.isServing,
+    isSettled: a.isSettled && b.isSettled,
+    isIdle: a.isIdle && b.isIdle,
+    partitions: [...a.partitions, ...b.partitions],
+    storage: either(a.storage, b.storage, addStorage),
+  };
+}
+
+/** Undefined unless every shard answers: a partial sum would make counters fall. */
+export function combineMetrics(shards: readonly (RegionMetrics | undefined)[]): RegionMetrics | undefined {
+  const total = shards.reduce((a, b) => a && b && addMetrics(a, b));
+  if (total === undefined) return undefined;
+  const processes = new Map(shards.flatMap((one) => (one ? [[one.process.id, one.process]] : [])));
+  return { ...total, process: { ...[...processes.values()].reduce(addFields), id: total.process.id } };
+}
+
+function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
+  return {
+    ...a,
+    operations: byKey([...a.operations, ...b.operations], (one) => one.operation, addOperations),
+    peers: byKey([...a.peers, ...b.peers], (one) => one.region, addPeers),
+    exposure: [...(a.exposure ?? []), ...(b.exposure ?? [])],
+    usage: addUsage(a.usage, b.usage),
+    lease: a.lease?.held === false ? a.lease : b.lease,
+    quorum: either(a.quorum, b.quorum, (one, other) => (one.size <= other.size ? one : other)),
+    clockRefusals: a.clockRefusals + b.clockRefusals,
+    cachedBytes: a.cachedBytes + b.cachedBytes,
+    dirtyBytes: a.dirtyBytes + b.dirtyBytes,
+    log: addFields(a.log, b.log),
+    storage: either(a.storage, b.storage, addStorage),
+  };
+}
+
+function addOperations(a: OperationCounts, b: OperationCounts): OperationCounts {
+  return {
+    ...addFields(a, b),
+    outcomes: addFields(a.outcomes, b.outcomes),
+    latencyMs: addHistograms(a.latencyMs, b.latencyMs),
+  };
+}
+
+function addUsage(a: RegionUsage, b: RegionUsage): RegionUsage {
+  return {
+    startedMs: Math.max(a.startedMs, b.startedMs),
+    containers: byKey([...a.containers, ...b.containers], ({ rid }) => rid, addConsumption),
+    rateLimited: a.rateLimited + b.rateLimited,
+    pointLatencyMs: {
+      read: addHistograms(a.pointLatencyMs.read, b.pointLatencyMs.read),
+      write: addHistograms(a.pointLatencyMs.write, b.pointLatencyMs.write),
+    },
+    probes: [...a.probes, ...b.probes],
+  };
+}
+
+/** Each shard lists all ranges of a container, those of other shards as empty. */
+function addConsumption(a: ContainerConsumption, b: ContainerConsumption): ContainerConsumption {
+  return {
+    rid: a.rid,
+    requests: byKey(
+      [...a.requests, ...b.requests],
+      ({ operation, status }) => `${operation} ${status}`,
+      (one, other) => ({ ...addFields(one, other), status: one.status }),
+    ),
+    ranges: byKey(
+      [...a.ranges, ...b.ranges],
+      ({ id }) => id,
+      (one, other) => ({ ...addFields(one, other), provisioned: one.provisioned }),
+    ),
+  };
+}
+
+function addPeers(a: PeerMetrics, b: PeerMetrics): PeerMetrics {
+  return {
+    region: a.region,
+    isConnected: a.isConnected || b.isConnected,
+    lag: { operations: a.lag.operations + b.lag.operations, ms: Math.max(a.lag.ms, b.lag.ms) },
+    roundTripMs: either(a.roundTripMs, b.roundTripMs, Math.max),
+    unacknowledgedBytes: a.unacknowledgedBytes + b.unacknowledgedBytes,
+    visibility: either(a.visibility, b.visibility, addHistograms),
+    missing: addHistograms(a.missing, b.missing),
+  };
+}
+
+function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
+  return {
+    checkpointBytes: a.checkpointBytes + b.checkpointBytes,
+    trimHeldBy: [...new Set([...a.trimHeldBy, ...b.trimHeldBy])],
+    hasBackup: a.hasBackup || b.hasBackup,
+    isDiskFull: a.isDiskFull || b.isDiskFull,
+    seeding: either(a.seeding, b.seeding, addFields),
+  };
+}
+
+function addHistograms(a: HistogramSnapshot, b: HistogramSnapshot): HistogramSnapshot {
+  return { ...addFields(a, b), counts: a.counts.map((count, index) => count + (b.counts[index] ?? 0)) };
+}
+
+/** Adds the fields that are numbers, and takes the others from `a`. */
+function addFields<T extends object>(a: T, b: T): T {
+  const numbers = Object.entries(a).filter(([, value]) => typeof value === 'number');
+  return { ...a, ...Object.fromEntries(numbers.map(([name, value]) => [name, value + b[name as keyof T]])) };
+}
+
+function either<T>(a: T | undefined, b: T | undefined, add: (a: T, b: T) => T): T | undefined {
+  return a === undefined || b === undefined ? (a ?? b) : add(a, b);
+}
+
+function byKey<T>(rows: readonly T[], keyOf: (row: T) => string, add: (a: T, b: T) => T): T[] {
+  const sums = new Map<string, T>();
+  for (const row of rows) sums.set(keyOf(row), either(sums.get(keyOf(row)), row, add) ?? row);
+  return [...sums.values()];
+}

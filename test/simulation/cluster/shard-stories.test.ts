@@ -1,0 +1,211 @@
+import { expect, test } from 'vitest';
+import { createRoutedEngine, uniqueViolationOf } from '../../../src/engine/index.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+
+const PATH = { database: 'd', container: 'c' };
+const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`).sort();
+const put = (item) => ({ kind: 'put', body: Buffer.from(JSON.stringify(item)) });
+const idsOf = (rows) => rows.map((row) => JSON.parse(String(row)).id);
+
+/** How many shards each of the nodes leads. */
+function loads(cluster: SimulatedCluster, ...names: string[]): string {
+  const led = (name) => [...cluster.running.get(name).node.shards.values()].filter((shard) => shard.leased);
+  return names
+    .map((name) => led(name).length)
+    .sort()
+    .join();
+}
+
+/** The distinct statuses of upserting every item. */
+async function writeAll(cluster: SimulatedCluster, node: string, value: number) {
+  return [...new Set(await Promise.all(IDS.map((id) => cluster.client(node).upsert({ id, value }))))];
+}
+
+/** An engine in region A that reaches every shard over the wire. */
+function remoteEngine(cluster: SimulatedCluster) {
+  const { node, machine } = cluster.running.get('A1');
+  const send = (region, call) => node.peers.call(`${cluster.leader(region, call.shard)}:1`, 'operate', call);
+  const transport = { isLocal: () => false, send };
+  return createRoutedEngine({
+    runtime: machine,
+    region: 'A',
+    directory: node.directory,
+    transport,
+    operationTimeoutMs: 5_000,
+  });
+}
+
+test('shards follow nodes that join and leave without a failed request, and survive a crash', async () => {
+  const cluster = new SimulatedCluster(1, 'Session', { shards: 4 });
+  await cluster.play(async () => {
+    await cluster.until(() => loads(cluster, 'A1', 'A2') === '2,2');
+    expect(await writeAll(cluster, 'A1', 0)).toEqual([201]);
+    let value = 0;
+    const writeUntil = (isDone) =>
+      cluster.until(async () => {
+        expect(await writeAll(cluster, 'A1', ++value)).toEqual([200]);
+        return isDone();
+      });
+    await cluster.start('A3');
+    await writeUntil(() => loads(cluster, 'A1', 'A2', 'A3') === '1,1,2');
+    const leaving = cluster.running.get('A2').node.close();
+    await writeUntil(() => loads(cluster, 'A1', 'A3') === '2,2');
+    await leaving;
+    cluster.crash('A1', { losesDisk: true });
+    expect(await cluster.until(() => loads(cluster, 'A3') === '4')).toBeLessThan(5_000);
+    expect((await cluster.items('A3')).map((item) => item.value)).toEqual(IDS.map(() => value));
+  });
+});
+
+test('reads combine the shards of a container, or are refused', async () => {
+  const cluster = new SimulatedCluster(2, 'Session', { shards: 2 });
+  await cluster.play(async () => {
+    await cluster.until(() => loads(cluster, 'A1', 'A2') === '1,1');
+    await writeAll(cluster, 'A1', 1);
+    const { items, resources } = remoteEngine(cluster);
+    expect(resources.containerOf(PATH).shards.toSorted()).toEqual([0, 1]);
+    const merge = await cluster.manage('A1', 'POST', '/merge', { container: 'c' });
+    expect(merge.body.message).toContain('another shard');
+    const [offer] = resources.listOffers();
+    await resources.replaceOffer(offer.id, { ...offer, content: { offerThroughput: 50_000 } });
+    await cluster.sleep(8_000);
+    expect(resources.listPartitionKeyRanges(PATH)).toHaveLength(5);
+    const scanAll = async (order, continuation?) => {
+      const page = await items.scan({ path: PATH, order, itemCountMax: 5, continuation });
+      return [...idsOf(page.rows), ...(page.continuation ? await scanAll(order, page.continuation) : [])];
+    };
+    expect((await scanAll(undefined)).sort()).toEqual(IDS);
+    expect((await scanAll({})).sort()).toEqual(IDS);
+    expect(await scanAll({ isDescending: true })).toEqual((await scanAll({})).reverse());
+    expect(await items.scan({ path: PATH, order: [{ path: ['value'] }] })).toMatchObject({
+      isOrdered: false,
+      rows: [],
+    });
+    const many = await items.readMany({
+      path: PATH,
+      keys: ['none', ...IDS].map((id) => ({ id, partitionKey: [id] })),
+    });
+    expect([idsOf(many.rows), many.keyIndexes]).toEqual([IDS, IDS.map((_, index) => index + 1)]);
+    expect(await resources.usage(PATH)).toMatchObject({ itemCount: IDS.length });
+    const query = (text) =>
+      items.query({ path: PATH, spec: { query: text, parameters: [] }, mergesRanges: true });
+    for (const id of IDS.slice(0, 6))
+      expect(idsOf((await query(`SELECT * FROM c WHERE c.id = '${id}'`)).rows)).toEqual([id]);
+    await expect(query('SELECT * FROM c ORDER BY c.id')).rejects.toThrow('different shards');
+    await expect(items.changes({ path: PATH, mode: 'latest', start: { kind: 'now' } })).rejects.toThrow(
+      'different shards',
+    );
+  });
+});
+
+test('callbacks that run on another node are atomic, and see unique violations', async () => {
+  const cluster = new SimulatedCluster(3, 'Session', { shards: 2 });
+  await cluster.play(async () => {
+    await cluster.until(() => loads(cluster, 'A1', 'A2') === '1,1');
+    const [one, other] = [remoteEngine(cluster), remoteEngine(cluster)];
+    const uniqueKeyPolicy = { uniqueKeys: [{ paths: ['/n'] }] };
+    await one.resources.createContainer('d', { id: 'u', partitionKey: { paths: ['/pk'] }, uniqueKeyPolicy });
+    const scope = { path: { database: 'd', container: 'u' }, partitionKey: ['p'] };
+    const increment = ({ items }) =>
+      items.modify({ ...scope, id: 'a' }, (item) =>
+        put({ id: 'a', pk: 'p', n: item ? JSON.parse(item.body).n + 1 : 0 }),
+      );
+    const results = await Promise.all(IDS.map((_, index) => increment(index % 2 ? one : other)));
+    expect(results.map(({ body }) => JSON.parse(body).n).sort((a, b) => a - b)).toEqual([...IDS.keys()]);
+    const seen = {};
+    await one.items.transact(scope, (items) => {
+      seen.written = items.write('b', put({ id: 'b', pk: 'p', n: -1 }));
+      try {
+        items.write('c', put({ id: 'c', pk: 'p', n: IDS.length - 1 }));
+      } catch (error) {
+        seen.holder = uniqueViolationOf(error).holderId;
+      }
+    });
+    const refusal = new Error('a exists');
+    const aborted = one.items.transact(scope, (items) => {
+      items.write('b', { kind: 'delete' });
+      if (items.get('a')) throw refusal;
+    });
+    await expect(aborted).rejects.toBe(refusal);
+    const { etag, body } = await one.items.read({ ...scope, id: 'b' });
+    expect(seen).toMatchObject({ holder: 'a', written: { etag, body } });
+    expect(idsOf((await one.items.list(scope)).rows)).toEqual(['a', 'b']);
+  });
+});
+
+test.each(['Session', 'BoundedStaleness', 'Strong'])(
+  'at %s a lost shard fails over alone, and clients stay where they are',
+  async (level) => {
+    const cluster = new SimulatedCluster(4, level, {
+      shards: 2,
+      multipleWriteRegions: false,
+      automaticFailover: true,
+    });
+    let isBroken = false;
+    cluster.tamper = (home, stream) => ({
+      ...home,
+      poll: (mayClaim) => home.poll((ms) => !(isBroken && stream === 'origin-1/shard-0') && mayClaim(ms)),
+    });
+    const ask = async (method, path, body?) => (await cluster.manage('C1', method, path, body)).body;
+    const writers = async () =>
+      (await ask('GET', '/shards'))
+        .map(({ regions }) => regions.find(({ role }) => role === 'readWrite')?.region)
+        .join();
+    await cluster.play(async () => {
+      await cluster.sleep(5_000);
+      expect(await writeAll(cluster, 'A1', 1)).toEqual([201]);
+      await cluster.sleep(500);
+      isBroken = true;
+      cluster.running.get(cluster.leader('A')).node.shards.get(0).resign();
+      await cluster.until(async () => (await writers()) === 'B,A');
+      for (const node of ['A1', 'A2']) expect(await writeAll(cluster, node, 2)).toEqual([200]);
+      expect(await writeAll(cluster, 'C1', 9)).toEqual([403]);
+      expect((await cluster.items('A1')).map(({ value }) => value)).toEqual(IDS.map(() => 2));
+      expect(await ask('GET', '/failovers')).toMatchObject([
+        { region: 'A', shard: 0, successor: 'B', atRisk: { writes: 0 } },
+      ]);
+      expect((await ask('POST', '/regions/offline', { region: 'A', shard: 1 })).message).toContain(
+        'last shard',
+      );
+      expect((await ask('POST', '/regions/remove', { region: 'B' })).message).toContain('write region');
+      isBroken = false;
+      expect(await ask('POST', '/regions/online', { region: 'A', shard: 0 })).toMatchObject({
+        status: 'online',
+      });
+      await cluster.sleep(3_000);
+      // The shard's new write region is only a read region of the account.
+      await ask('POST', '/regions/offline', { region: 'B' });
+      await cluster.until(async () => (await writers()) === 'A,A');
+      expect(await writeAll(cluster, 'A2', 3)).toEqual([200]);
+    });
+  },
+);
+
+test.each([1, 2])(
+  'a forced failover with %i shards reports the writes and the time at risk',
+  async (shards) => {
+    const cluster = new SimulatedCluster(5, 'Session', { shards, multipleWriteRegions: false });
+    const risk = async () => (await cluster.manage('B1', 'GET', '/failovers')).body[0].atRisk;
+    await cluster.play(async () => {
+      await cluster.sleep(5_000);
+      await writeAll(cluster, 'A1', 1);
+      await cluster.sleep(1_000);
+      const heal = cluster.isolate(['A1', 'A2']);
+      const cutAtMs = cluster.runtime.elapsedMs;
+      expect(await writeAll(cluster, 'A1', 2)).toEqual([200]);
+      await cluster.sleep(8_000);
+      const { atRisk } = (await cluster.manage('B1', 'POST', '/regions/offline', { region: 'A' })).body;
+      expect(atRisk).toMatchObject({ writes: 0, isExact: false });
+      expect(Math.abs(atRisk.windowMs - (cluster.runtime.elapsedMs - cutAtMs))).toBeLessThan(1_500);
+      await writeAll(cluster, 'B1', 3);
+      heal();
+      await cluster.until(async () => (await risk()).isExact);
+      expect(await risk()).toEqual({ ...atRisk, writes: IDS.length, isExact: true });
+      const feed = '/dbs/d/colls/c/conflicts';
+      const conflicts = async () => (await cluster.request('B1', 'GET', feed)).body.Conflicts;
+      await cluster.until(async () => (await conflicts()).length === IDS.length);
+      for (const { id } of await conflicts()) await cluster.request('B2', 'DELETE', `${feed}/${id}`);
+      expect(await conflicts()).toEqual([]);
+    });
+  },
+);
