@@ -68,7 +68,7 @@ export class MemoryMeter {
     if (this.#bytes > MEMORY_BYTES_MAX)
       fail(
         'QueryExceededMemoryLimitNoDiskUseAllowed',
-        `${this.#stage} exceeded the memory limit of 100 MiB; spilling to disk (allowDiskUse) is not supported`,
+        `${this.#stage} exceeded the memory limit of 100 MiB; allowDiskUse is not supported`,
       );
   }
 }
