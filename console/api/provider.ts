@@ -10,7 +10,9 @@ const POLL_MS = 400;
 
 /** Undefined if the deployment has no resource-provider API. */
 export async function resourceId(): Promise<string | undefined> {
-  return (await manage<Endpoints>('GET', 'apis')).resourceId;
+  // Each account's console is also served below its resource id.
+  const fromAddress = /^(\/subscriptions\/.+)\/management\//.exec(location.pathname)?.[1];
+  return fromAddress ?? (await manage<Endpoints>('GET', 'apis')).resourceId;
 }
 
 /** Calls a route below the account, and waits for the long-running operation if it starts one. */

@@ -49,7 +49,8 @@ function optionsOf(host: HTMLElement, { lines, unit, isDelay }: Props): Plot.Opt
       {
         ...axis,
         size: 28,
-        space: 90,
+        space: 66,
+        gap: 9,
         grid: { show: false },
         values: (_plot, ticks) => ticks.map((tick) => tick && formatX(tick)),
       },

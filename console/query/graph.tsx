@@ -26,7 +26,7 @@ interface Node {
 }
 
 const ELEMENTS_MAX = 300;
-const [WIDTH, HEIGHT, MARGIN] = [900, 400, 45];
+const [WIDTH, HEIGHT, MARGIN] = [900, 480, 45];
 const TONES = ['info', 'warn', 'good', 'bad', 'plain'];
 
 /** Finds elements at any depth: in paths, maps and lists. */

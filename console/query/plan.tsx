@@ -21,7 +21,9 @@ interface Explanation {
 /** The operators from the page down to the indexes. */
 export function Plan({ explanation }: { explanation: Explanation }) {
   const { totalMs, retrievedCount, operators = [], plan, missingIndexes = [] } = explanation;
-  const tree = operators.reduceRight(
+  // The server also lists the time that the query yielded to other requests, which is no step of the plan.
+  const steps = operators.filter(({ operator }) => operator !== 'turns of others');
+  const tree = steps.reduceRight(
     (below, { operator, rows, ms }) => (
       <li>
         <strong>{operator}</strong>{' '}

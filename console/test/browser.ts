@@ -26,7 +26,7 @@ export function launchBrowser(): Promise<Browser> {
 /** A page at the smallest supported width. `problems` gets its errors and policy violations. */
 export async function openPage(browser: Browser, problems: string[]): Promise<Page> {
   const page = await browser.newPage({
-    viewport: { width: 1024, height: 720 },
+    viewport: { width: 1024, height: 690 },
     reducedMotion: 'reduce',
     permissions: ['clipboard-read', 'clipboard-write'],
   });
@@ -42,7 +42,9 @@ export async function openPage(browser: Browser, problems: string[]): Promise<Pa
 /** Saves a screenshot if ORRERY_SCREENSHOTS names a folder. */
 export async function screenshot(page: Page, name: string): Promise<void> {
   const folder = process.env.ORRERY_SCREENSHOTS;
-  if (folder) await page.screenshot({ path: join(folder, `${name}.png`), fullPage: true });
+  if (!folder) return;
+  // The map's picture is the one in the docs, and leaves out the tables.
+  await page.screenshot({ path: join(folder, `${name}.png`), fullPage: name !== 'map' });
 }
 
 /** Checks the screen for accessibility, horizontal overflow and injected markup. */

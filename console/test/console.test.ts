@@ -185,15 +185,15 @@ test('an edit keeps markup as text, keeps long integers, and checks the ETag', a
   await other.goto(page.url());
   await type('Item', item('from another tab'), other);
   await click('Save in West US', other);
-  await see('Done', other);
+  await other.getByText(await page.getByText('ETag').textContent()).waitFor({ state: 'detached' });
   await type('Item', item('stale'));
   await click('Save in West US');
   await see('Another client changed this');
+  await click('Dismiss');
   await click('Reload');
   await see('from another tab');
   await see('9007199254740993');
   await inspect(page, 'item');
-  await click('Dismiss');
   await act('Delete');
   await page.getByRole('link', { name: MARKUP }).waitFor({ state: 'detached' });
 });
@@ -294,6 +294,7 @@ test('the map adds a region, breaks and heals links, and restarts a region', asy
   await act('Cut Brazil South – Southeast Asia');
   await page.getByTitle('Brazil South – Southeast Asia: Cut').waitFor();
   await page.locator('.tasks .card').waitFor({ state: 'detached' });
+  await page.evaluate(() => scrollTo(0, 0));
   await inspect(page, 'map');
   await click('Heal North Europe – West US');
   await page.getByTitle('Delayed').waitFor({ state: 'detached' });

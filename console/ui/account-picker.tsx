@@ -12,7 +12,7 @@ export function AccountPicker({ current }: { current: string }) {
       label="Account"
       value={value}
       options={accounts.map(({ id, name }) => [id, name])}
-      onChange={(id) => location.assign(`${id}/management/${href(route.value.page)}`)}
+      onChange={(id) => location.assign(`${id}/management/index.html${href(route.value.page)}`)}
     />
   );
 }

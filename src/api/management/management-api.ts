@@ -63,7 +63,12 @@ const QUIESCE_POLL_MS = 25;
 const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
 export const ROUTES: readonly Route[] = [
-  { method: 'GET', pattern: /^\/(?:assets\/([\w-]+\.(?:js|css|svg)))?$/, isFault: false, run: showConsole },
+  {
+    method: 'GET',
+    pattern: /^\/(?:index\.html|assets\/([\w-]+\.(?:js|css|svg)))?$/,
+    isFault: false,
+    run: showConsole,
+  },
   ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].map((method) => ({
     method,
     pattern: /^\/sql\/([^/]+)\//,
@@ -229,7 +234,8 @@ async function overview({ deployment, globalPort }: ManagementOptions): Promise<
     partitionKey: [...definition.partitionKey.paths],
     ranges: partitions.length,
     rid,
-    api: definition.model?.api ?? 'sql',
+    api:
+      definition.model?.api ?? (state.databases[databaseRid]?.model?.api === 'gremlin' ? 'gremlin' : 'sql'),
   }));
   return json(200, { globalPort: globalPort ?? null, databases: [...databases.values()], containers });
 }

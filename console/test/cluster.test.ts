@@ -1,0 +1,47 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { expect, onTestFinished, test } from 'vitest';
+import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { LAUNCH, ServerProcess } from '../../test/e2e/kit/server-process.ts';
+import { inspect, launchBrowser, openPage } from './browser.ts';
+
+test("a cluster's console shows nodes and shards, and reaches the data", async () => {
+  const root = mkdtempSync(`${tmpdir()}/orrery-console-`);
+  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const browser = await launchBrowser();
+  onTestFinished(() => browser.close());
+  const probe = createServer().listen(0, '127.0.0.1');
+  await once(probe, 'listening');
+  const address = `127.0.0.1:${probe.address().port}`;
+  const init = [
+    'init',
+    root,
+    '--log=file',
+    `--key=${WELL_KNOWN_KEY}`,
+    `--directory=node://${address}`,
+    '--region=A=https://a.test',
+  ];
+  expect(await new ServerProcess(init, {}, LAUNCH, 'cluster').exited).toMatchObject({ code: 0 });
+  await once(probe.close(), 'close');
+  const flags = [
+    '--json',
+    '--port=0',
+    '--log=file',
+    `--advertise=${address}`,
+    `--cluster=${root}/A.json`,
+    `--data=${root}/data`,
+  ];
+  const node = new ServerProcess(flags, {}, LAUNCH, 'node');
+  onTestFinished(() => node.stop('SIGKILL'));
+
+  const problems = [];
+  const page = await openPage(browser, problems);
+  await page.goto(JSON.parse(await node.firstLine()).management);
+  await page.getByRole('row', { name: `${address} (coordinator) Live Shard 0` }).waitFor();
+  await inspect(page, 'cluster');
+  await page.getByRole('button', { name: 'Load sample data' }).click();
+  await page.getByText('Neptune').waitFor();
+  expect(problems).toEqual([]);
+});
