@@ -15,9 +15,15 @@ afterEach(() => {
   uproot();
 });
 
-test('every promise holds through trims, splits, seeding and restores', async () => {
-  let missing = ['logs trimmed', 'ranges split', 'partitions seeded', 'backups restored'];
-  const adjust = storageWorld('wipe', 'split', 'powerLoss');
+test.each([
+  {
+    name: 'trims, splits, seeding and restores',
+    events: ['logs trimmed', 'ranges split', 'partitions seeded', 'backups restored'],
+    adjust: storageWorld('wipe', 'split', 'powerLoss'),
+  },
+  { name: 'damaged checkpoints', events: ['checkpoints damaged'], adjust: storageWorld('storeLoss') },
+])('every promise holds through $name', async ({ events, adjust }) => {
+  let missing = events;
   // With two regions, a seed has writes that its source never replicated.
   const excerpt = { regions: 2 };
   for (let seed = 0; missing.length > 0 && seed < SEEDS_MAX; seed++) {

@@ -380,6 +380,11 @@ export class DeploymentDriver {
     this.#options.deployment.loseStore?.(name);
   }
 
+  /** Corrupts the newest checkpoints of a running region, at the share `chance` of their length. */
+  damageCheckpoints(name: string, chance: number): void {
+    this.#options.deployment.damageCheckpoints?.(name, chance);
+  }
+
   /** Has a range of the container split. */
   async split(chance: number): Promise<void> {
     if (await this.#options.deployment.split?.(chance)) this.#options.runtime.note('a range is to be split');

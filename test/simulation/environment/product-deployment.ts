@@ -170,6 +170,7 @@ export async function makeProductDeployment(
     },
     disk: (name) => media.of(name).disk,
     loseStore: (name) => media.of(name).loseStore(),
+    damageCheckpoints: (name, chance) => storage.damageCheckpoints(name, chance),
     copyDisk: (name) => media.copy(name),
     split: (chance) => ranges.split(chance),
     merge: (chance) => ranges.merge(chance),

@@ -174,6 +174,7 @@ export interface DeploymentUnderTest {
   tally?(): ReadonlyMap<string, number>;
   /** The region, which has no power, loses what it can make anew from its logs. */
   loseStore?(region: string): void;
+  damageCheckpoints?(region: string, chance: number): void;
   /**
    * Copies what is safely on the region's disk; what it returns puts the copy in the place of the disk, once,
    * when the region has no power.

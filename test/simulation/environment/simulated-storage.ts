@@ -17,6 +17,7 @@ export class SimulatedStorage {
   readonly #regions = new Map<string, Region>();
   /** By checkpoint id. */
   readonly #entries = new Map<string | undefined, Uint8Array[]>();
+  readonly #damaged = new Set<string>();
   #onSeeded: (region: string) => void = () => undefined;
 
   constructor(media: Media, swarm: Swarm) {
@@ -87,6 +88,21 @@ export class SimulatedStorage {
       const entries = this.#entries.get(parseCheckpointName(base?.name ?? '')?.id);
       assert(entries !== undefined, 'a trimmed log begins at a checkpoint');
       return entries.slice(fromLsn - 1);
+    }
+  }
+
+  /** Flips a bit in the newest checkpoint of each partition that has an older one to fall back on. */
+  damageCheckpoints(name: string, chance: number): void {
+    const region = this.#regions.get(name);
+    if (region === undefined) return;
+    for (const number of region.partitions.numbers()) {
+      const { history } = region.partitions.get(number) as Partition;
+      const [older, newest] = history.checkpoints().slice(-2);
+      if (older === undefined || newest?.source !== number || this.#damaged.has(older.name)) continue;
+      const offset = Math.floor(chance * newest.sizeBytes);
+      this.#media.checkpointDisk(name).flipBit(`checkpoints/${newest.name}`, offset);
+      this.#damaged.add(newest.name);
+      this.count('checkpoints damaged');
     }
   }
 

@@ -69,6 +69,7 @@ export function strike(fault: Fault, context: StrikeContext, chance: SeededRando
       return putOldDisk(context, names, chance);
     case 'storeLoss':
       if (driver.life(one)?.region === undefined) return undefined;
+      if (chance.split('damage').chance(0.5)) driver.damageCheckpoints(one, chance.split('offset').next());
       driver.loseStore(one);
       return () => void driver.start(one);
     case 'split':
