@@ -1,6 +1,7 @@
 import type { BackupRequest, RegionListing } from '../../api/management/index.ts';
 import { ByteWriter } from '../../base/index.ts';
 import { numbersOf } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { Checkpoint } from '../../partition/index.ts';
 import type { BackupHold } from './backup-hold.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
@@ -23,7 +24,11 @@ export async function answerBackup(
     return Buffer.alloc(0);
   }
   await hold.renew(request.id, request.kind === 'list' ? request : undefined);
-  if (request.kind === 'list') return Buffer.from(JSON.stringify(listingOf(context, trimmer)));
+  if (request.kind === 'list') {
+    const beginsChain = request.revision < 0;
+    if (beginsChain) demandCheckpoints(context);
+    return Buffer.from(JSON.stringify(listingOf(context, trimmer)));
+  }
   if (request.kind === 'checkpoint') return source.read(request.name, request.offset);
   if (request.kind === 'verify') {
     const checkpoint = context.catalog.find(request.name);
@@ -35,6 +40,18 @@ export async function answerBackup(
   const writer = new ByteWriter(4096);
   for (const entry of entries.slice(0, toLsn - fromLsn + 1)) writer.bytes(entry);
   return writer.take();
+}
+
+/** A copy of a trimmed log could not be restored without a checkpoint. */
+function demandCheckpoints({ host }: StorageContext): void {
+  for (const number of host.numbers()) {
+    const history = host.get(number)?.history;
+    if (history === undefined || history.base.lsn === 0 || history.checkpoints().length > 0) continue;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `Partition ${number} has lost its checkpoints. Back up again when the region has written a new one.`,
+    );
+  }
 }
 
 function listingOf({ directory, log, host }: StorageContext, { deleted }: Trimmer): RegionListing {

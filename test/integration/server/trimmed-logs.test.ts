@@ -125,3 +125,16 @@ test('lost checkpoints are written again from the store', async () => {
     await deployment.run(5_000);
   }
 });
+
+test('a backup does not begin while a trimmed log has no checkpoint', async () => {
+  await open({});
+  await churn();
+  deployment.crash('A');
+  delete disks.A;
+  await deployment.start('A');
+  const request = { kind: 'list', id: 'b', origin: 1, tails: {}, revision: -1 };
+  const list = () => deployment.until(deployment.region('A').storage.backup(request));
+  await expect(list()).rejects.toThrow(/lost its checkpoints/);
+  await deployment.run(5_000);
+  expect(JSON.parse(String(await list())).bases).toHaveLength(1);
+});
