@@ -20,6 +20,7 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
+import { AccountSpace } from './storage/account-space.ts';
 import { serveBackup } from './backup/backup-service.ts';
 import { DataDirectory } from './deployment/data-directory.ts';
 import { latencyOf } from './deployment/latency.ts';
@@ -118,6 +119,7 @@ class Server {
   /** Where clients reach the regions that there are now. */
   #ports: () => readonly { readonly name: string; readonly port: number }[] = () => [];
   readonly #listeners: HttpListener[] = [];
+  readonly #space: AccountSpace;
   #directory: Directory | undefined;
   #trusted = '';
   #globalPort: number | undefined;
@@ -128,13 +130,14 @@ class Server {
     this.#options = options;
     this.#around = around;
     this.#closers = closers;
+    this.#space = new AccountSpace(around.runtime, around.disk);
   }
 
   /** Starts the account's regions and data-plane listeners. */
   async #openAccount(): Promise<OpenAccount> {
     const { runtime, disk, data, tenant } = this.#around;
     const { key, isolation, allowFaults } = this.#options;
-    const accountLog = await data.openAccount(runtime);
+    const accountLog = await data.openAccount(runtime, this.#space.disk);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
     const access = new AccountAccess({ ...this.#options, runtime, directory, keys: { primary: key } });
@@ -165,6 +168,7 @@ class Server {
       await seed(this.#url(globalPort), access.keys().primary);
       await awaitConvergence({ runtime, deployment });
     }
+    this.#space.waitsForRoom = true;
     const monitor = await this.#openMonitor(deployment);
     const backup: BackupEndpoint = {
       keys: () => [access.keys().primary, access.keys().secondary],
@@ -400,6 +404,7 @@ class Server {
     // Before a new account is stored with regions that its next start would refuse too.
     if (log.tail(DIRECTORY_PARTITION) === 0) checkAllowedRegions(this.#options, this.#options.regions);
     const directory = await openEmbeddedDirectory({
+      admit: this.#space.admit,
       raiseFormat: () => data.raiseFormat(2),
       runtime,
       log,
@@ -461,6 +466,7 @@ class Server {
   }
 
   async #close(): Promise<void> {
+    this.#space.waitsForRoom = false;
     // Listeners were opened last, so requests in flight end while everything they need is still there.
     for (const close of this.#closers.splice(0).reverse()) await close();
   }

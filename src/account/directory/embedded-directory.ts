@@ -34,6 +34,8 @@ export interface EmbeddedDirectoryOptions {
   readonly snapshotBytesMin?: number;
   /** Awaited before anything is stored that older versions would misread. */
   readonly raiseFormat?: () => Promise<void>;
+  /** Throws to refuse a command before it is decided. */
+  readonly admit?: (command: Command) => void;
 }
 
 const SNAPSHOT_BYTES_MIN = 1024 * 1024;
@@ -68,6 +70,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
   readonly #runtime: EmbeddedDirectoryOptions['runtime'];
   readonly #log: Log;
   readonly #raiseFormat: EmbeddedDirectoryOptions['raiseFormat'];
+  readonly #admit: EmbeddedDirectoryOptions['admit'];
   readonly #snapshotBytesMin: number;
   /** With every command that was accepted; the directory itself follows as they become durable. */
   readonly #head: AccountView;
@@ -85,6 +88,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
     this.#runtime = options.runtime;
     this.#log = options.log;
     this.#raiseFormat = options.raiseFormat;
+    this.#admit = options.admit;
     this.#snapshotBytesMin = options.snapshotBytesMin ?? SNAPSHOT_BYTES_MIN;
     this.#head = new AccountView(recovered.state);
     this.#tail = options.log.tail(DIRECTORY_PARTITION);
@@ -100,6 +104,7 @@ class EmbeddedDirectory extends AccountView implements Directory {
   }
 
   async execute<C extends Command>(command: C): Promise<CommandResult<C>> {
+    this.#admit?.(command);
     if (storesModel(command) || ['putAccess', 'changeSecurity', 'changeGeoFences'].includes(command.kind))
       await this.#raiseFormat?.();
     if (this.#isClosed) throw new DatabaseError('ServiceUnavailable', 'The account directory is closed.');

@@ -81,9 +81,9 @@ export class DataDirectory {
    * Opens the log of the account, and with it keeps other processes from the whole directory.
    * @throws DataDirectoryError when one uses it, and as `openFileLog`.
    */
-  async openAccount(runtime: Runtime): Promise<FileLog> {
+  async openAccount(runtime: Runtime, disk: Disk = this.#disk): Promise<FileLog> {
     try {
-      return await openFileLog({ runtime, disk: this.#disk, directory: `${this.path}/account` });
+      return await openFileLog({ runtime, disk, directory: `${this.path}/account` });
     } catch (error) {
       if (!(error instanceof LogLockedError)) throw error;
       throw new DataDirectoryError(`the data directory ${this.path} is in use by another process`);
