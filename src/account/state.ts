@@ -191,6 +191,8 @@ export interface AccountState {
   readonly id: string;
   /** A random, immutable secret with which any region verifies the tokens that any region issued. */
   readonly tokenSecret: string;
+  /** Of a restored account: the original's `tokenSecret`, so that revoked keys stay revoked. */
+  readonly keySecret?: string;
   /** The membership epoch: increases when the set of origins changes. Also the session token version. */
   readonly epoch: number;
   readonly multipleWriteRegions: boolean;

@@ -150,7 +150,7 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
     const allowedRegions = values.allowedRegions?.split(',');
     const plan = await restoreFromFolder({ from, data, atMs, allowedRegions, onProgress: reporter.progress });
     for (const warning of plan.warnings) reporter.warn(warning);
-    const containers = Object.keys(plan.state.containers).length;
+    const containers = plan.containerCount;
     reporter.result(
       { event: 'restored', data, at: iso(plan.atMs), containers, warnings: plan.warnings },
       `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,

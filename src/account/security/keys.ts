@@ -7,8 +7,9 @@ import { KEY_KINDS, type KeyKind, securityOf } from './security.ts';
 export type AccountKeySet = Readonly<Record<KeyKind, string>>;
 
 /** 64 bytes in base64, different for each account, root key and purpose. */
-export function deriveSecret({ tokenSecret }: AccountState, rootKey: string, purpose: string): string {
-  return createHmac('sha512', rootKey).update(`${tokenSecret}\n${purpose}`).digest('base64');
+export function deriveSecret(state: AccountState, rootKey: string, purpose: string): string {
+  const secret = state.keySecret ?? state.tokenSecret;
+  return createHmac('sha512', rootKey).update(`${secret}\n${purpose}`).digest('base64');
 }
 
 /** Identifies a key without revealing it. */

@@ -48,12 +48,19 @@ export async function accountAt(
         containers[rid] = { ...container, partitions, splits, ...(merges && { merges }) };
     }
   }
-  // Going back in time must neither lift a geo-fence nor return revoked access.
-  const { epoch, next, geoFences, security } = latest;
-  const policies = { ...(geoFences && { geoFences }), ...(security && { security }) };
+  const { epoch, next } = latest;
   const fencing = { ...latest.fencing, fences, isDue: false };
   const deleted = new Set(Object.keys(containers).filter((rid) => !(rid in latest.containers)));
-  return { state: withNewOrigins({ ...then, ...policies, containers, epoch, next, fencing }), deleted };
+  return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted };
+}
+
+/** Going back in time must neither lift a geo-fence nor return revoked access. */
+export async function latestPolicies(
+  blobs: BlobStore,
+  chain: Chain,
+): Promise<Pick<AccountState, 'geoFences' | 'security'>> {
+  const { geoFences, security } = (await accountAt(blobs, chain, Number.POSITIVE_INFINITY)).state;
+  return { ...(geoFences && { geoFences }), ...(security && { security }) };
 }
 
 /** Keeps the regions that served, and retires every origin that can have written to the backup. */

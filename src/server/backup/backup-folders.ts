@@ -134,8 +134,9 @@ export async function restoreFromFolder({
       await markCaughtUp(disk, paths.root, origin);
     }
     const log = await directory.openAccount(runtime);
+    const keySecret = plan.state.keySecret ?? plan.state.tokenSecret;
     // A new secret makes it a new account: continuations of the old one could skip its changes.
-    const initial = { ...plan.state, geoFences, tokenSecret: runtime.uuid() };
+    const initial = { ...plan.state, geoFences, keySecret, tokenSecret: runtime.uuid() };
     await openEmbeddedDirectory({ runtime, log, initial }).finally(() => log.close());
   });
   return plan;

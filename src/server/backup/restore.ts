@@ -3,6 +3,7 @@ import {
   applyCommand,
   type ContainerRecord,
   type PartitionRecord,
+  userContainers,
   withoutShards,
 } from '../../account/index.ts';
 import { type HybridTime, hybridTime, VersionVector } from '../../causality/index.ts';
@@ -16,7 +17,7 @@ import {
   withoutOthers,
 } from '../../partition/index.ts';
 import { copyBlob, PIECE_BYTES } from '../storage/copy-blob.ts';
-import { accountAt } from './account-at.ts';
+import { accountAt, latestPolicies } from './account-at.ts';
 import { BackupError, type Chain, type EntriesFile, entriesIn, readCatalog } from './backup-catalog.ts';
 
 /** Where one partition's data is in a backup. */
@@ -30,6 +31,8 @@ interface PartitionPlan {
 export interface RestorePlan {
   readonly blobs: BlobStore;
   readonly state: AccountState;
+  /** Without the consistency prober's hidden container. */
+  readonly containerCount: number;
   /** The moment that is restored, in Unix milliseconds. */
   readonly atMs: number;
   /** Writes from this time on are left out. */
@@ -63,7 +66,8 @@ export async function planRestore(
   const momentMs = atMs ?? chain.untilMs;
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
   const partitions: PartitionPlan[] = [];
-  let state = withoutShards(account.state);
+  const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
+  let state = withoutShards({ ...account.state, ...(await latestPolicies(blobs, newest)) });
   for (const container of Object.values(state.containers)) {
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;
@@ -86,7 +90,8 @@ export async function planRestore(
     warnings.push(
       `the backup may lack the last writes of ${chain.unreached.join(', ')}, which it could not reach`,
     );
-  return { blobs, state, atMs: momentMs, before, partitions, warnings };
+  const containerCount = userContainers(state).length;
+  return { blobs, state, containerCount, atMs: momentMs, before, partitions, warnings };
 }
 
 function chooseChain(chains: readonly Chain[], atMs: number | undefined): Chain {
