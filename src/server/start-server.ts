@@ -20,7 +20,6 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
-import { AccountSpace } from './storage/account-space.ts';
 import { serveBackup } from './backup/backup-service.ts';
 import { DataDirectory } from './deployment/data-directory.ts';
 import { latencyOf } from './deployment/latency.ts';
@@ -39,6 +38,7 @@ import { AccountAccess } from './service/account-access.ts';
 import { hostAccount, withFirewall } from './service/hosted-account.ts';
 import { openService } from './service/service.ts';
 import { createTenantHost } from './service/tenants.ts';
+import { AccountSpace } from './storage/account-space.ts';
 import {
   applyAllowedRegions,
   checkAllowedRegions,

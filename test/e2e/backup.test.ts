@@ -22,18 +22,21 @@ const own = ownServers();
 const TIMEOUT_MS = 400_000;
 
 /** Opens a data directory in this process, which is much cheaper than starting another. */
-async function valuesIn(data: string) {
-  const read = readOptions(['--data', data, '--port', '0', '--apis', 'sql'], {});
+async function withServer(data: string, flags: string[], use) {
+  const read = readOptions(['--data', data, '--port', '0', ...flags], {});
   if (read.kind === 'problems') throw new Error(String(read.problems));
   const server = await startServer(read.options, { logger: loggerOf(() => undefined), entry: '' });
   const client = new SqlClient(server.endpoint);
   try {
-    return (await readFeed(client)).values;
+    return await use(client, server);
   } finally {
     client.close();
     await server.close();
   }
 }
+
+const valuesIn = (data: string) =>
+  withServer(data, ['--apis', 'sql'], async (client) => (await readFeed(client)).values);
 
 async function expectExit(code: number, ...argv: string[]) {
   const run = orrery(...argv);
@@ -145,6 +148,69 @@ test(
     expect(refusal).toContain(`${checkpoint} is missing`);
     expect(refusal).toContain(`${entries} is damaged`);
     expect(existsSync(`${own.data}/never`)).toBe(false);
+  },
+  TIMEOUT_MS,
+);
+
+function statementsOf(client: SqlClient) {
+  const run = async (api: string, database: string, text: string) => {
+    const answer = await client.ask('POST', `/_statements/${api}`, {
+      body: { database, container: '', text },
+    });
+    if (answer.status !== 200) throw new Error(answer.text);
+    return answer.json.rows;
+  };
+  return {
+    mongo: (command: object) => run('mongo', 'm', JSON.stringify(command)),
+    cql: (text: string) => run('cassandra', '', text),
+  };
+}
+
+test(
+  'MongoDB and Cassandra keep their types, unique indexes and cell timestamps through a restore',
+  async () => {
+    const [live, from, data] = [`${own.data}/live`, `${own.data}/backup`, `${own.data}/new`];
+    const flags = ['--regions', 'A', '--checkpoint-bytes', '16384'];
+    const readAll = ({ mongo, cql }) =>
+      Promise.all([
+        mongo({ find: 'c', sort: { _id: 1 } }),
+        mongo({ listIndexes: 'c' }),
+        cql('SELECT id, v, WRITETIME(v) FROM k.t'),
+      ]);
+    const recorded = await withServer(live, flags, async (client, { management }) => {
+      const { mongo, cql } = statementsOf(client);
+      await mongo({ createIndexes: 'c', indexes: [{ name: 'u', key: { u: 1 }, unique: true }] });
+      await mongo({
+        insert: 'c',
+        documents: [{ _id: 1, u: 'early', n: { $numberDecimal: '1.10' } }, { _id: 2 }],
+      });
+      await cql("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+      await cql('CREATE TABLE k.t (id int PRIMARY KEY, v text)');
+      await cql("INSERT INTO k.t (id, v) VALUES (1, 'kept') USING TIMESTAMP 20");
+      await cql('DELETE FROM k.t USING TIMESTAMP 20 WHERE id = 2');
+      let round = 0;
+      await eventually(async () => {
+        const text = String(round++).padEnd(4000, 'x');
+        await mongo({ update: 'c', updates: [{ q: { _id: 2 }, u: { text } }] });
+        await cql(`INSERT INTO k.t (id, v) VALUES (3, '${text}')`);
+        expect(round).toBeGreaterThan(40);
+        expect(readdirSync(`${live}/regions/A/checkpoints`).length).toBeGreaterThan(3);
+      });
+      await mongo({ insert: 'c', documents: [{ _id: 3, u: 'late' }] });
+      await cql("INSERT INTO k.t (id, v) VALUES (4, 'kept') USING TIMESTAMP 20");
+      await expectExit(0, 'backup', '--to', from, '--management', management);
+      return readAll({ mongo, cql });
+    });
+    const plan = await restoreFromFolder({ from, data, onProgress: () => undefined });
+    expect(plan.partitions.some(({ checkpoint }) => checkpoint)).toBe(true);
+    await withServer(data, flags, async (client) => {
+      const { mongo, cql } = statementsOf(client);
+      for (const u of ['early', 'late'])
+        await expect(mongo({ insert: 'c', documents: [{ u }] })).rejects.toThrow(/E11000/);
+      for (const id of [1, 2, 4])
+        await cql(`INSERT INTO k.t (id, v) VALUES (${id}, 'older') USING TIMESTAMP 10`);
+      expect(await readAll({ mongo, cql })).toEqual(recorded);
+    });
   },
   TIMEOUT_MS,
 );

@@ -1,7 +1,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import { applyCommand, fingerprint, initialAccountState, keysOf, readAccountHistory } from '../../account/index.ts';
+import {
+  applyCommand,
+  fingerprint,
+  initialAccountState,
+  keysOf,
+  readAccountHistory,
+} from '../../account/index.ts';
 import { openFileLog } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { backUpToFolder, restoreFromFolder } from './backup-folders.ts';
@@ -25,7 +31,11 @@ test.each([1000, undefined])('a restore to %s does not bring a revoked key back'
   }
 
   await restoreFromFolder({ from, data, atMs, onProgress: ignore });
-  const log = await openFileLog({ runtime: createNodeRuntime(), disk: createNodeDisk(), directory: `${data}/account` });
+  const log = await openFileLog({
+    runtime: createNodeRuntime(),
+    disk: createNodeDisk(),
+    directory: `${data}/account`,
+  });
   const { start: restored } = await readAccountHistory(log, -1).finally(() => log.close());
   expect(keysOf(restored, 'leaked').primary).not.toBe('leaked');
   expect(keysOf(restored, 'leaked')).toEqual(keysOf(rotated, 'leaked'));

@@ -31,7 +31,8 @@ export class SqlClient {
     const parts = path.split('/').filter((part) => part !== '');
     const isFeed = parts.length % 2 === 1;
     const type = parts.at(isFeed ? -1 : -2) ?? '';
-    const link = decodeURIComponent((isFeed ? parts.slice(0, -1) : parts).join('/'));
+    const named = type === '_statements' ? [] : parts.slice(0, isFeed ? -1 : undefined);
+    const link = decodeURIComponent(named.join('/'));
     const date = new Date().toUTCString();
     const payload = `${method.toLowerCase()}\n${type}\n${link}\n${date.toLowerCase()}\n\n`;
     const secret = Buffer.from(asked.key ?? KEY, 'base64');
