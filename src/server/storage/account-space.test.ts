@@ -7,7 +7,7 @@ import { openFileLog } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { AccountSpace } from './account-space.ts';
 
-test('on a full disk the account refuses to grow, and finishes accepted changes when there is room', async () => {
+test('on a full disk the account refuses to grow, and finishes accepted changes later', async () => {
   const [runtime, real] = [createNodeRuntime(), createNodeDisk()];
   const path = await mkdtemp(`${tmpdir()}/orrery-account-`);
   const full = Object.assign(new Error('no space'), { code: 'ENOSPC' });
