@@ -37,7 +37,7 @@ export interface ModelReadsOptions {
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
-  readonly host: Pick<PartitionHost, 'openSource' | 'scanKeys'>;
+  readonly host: Pick<PartitionHost, 'openSource' | 'scanBackpressure' | 'scanKeys'>;
   readonly region: string;
   /** Undefined when serving a forwarded request. */
   readonly forwarder: Forwarder | undefined;
@@ -171,7 +171,13 @@ export class ModelReads {
 
   async #byIndex(context: ScanContext, order: readonly PathOrder[]): Promise<ScanOutcome> {
     const { handle, parts, epkRange, page, start } = context;
-    const source = await openParts(parts, (partition) => this.#options.host.openSource(partition));
+    const { host } = this.#options;
+    const waits = parts.flatMap(({ partition }) => host.scanBackpressure(partition) ?? []);
+    if (waits.length > 0) {
+      await Promise.all(waits);
+      page.pace.resume();
+    }
+    const source = await openParts(parts, (partition) => host.openSource(partition));
     try {
       const indexes = source.indexer;
       const isEarth = handle.geospatialType === 'Geography';

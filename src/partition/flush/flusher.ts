@@ -38,6 +38,8 @@ const CREATED_EVERY_MS = 100;
 const CREATED_SHARE_MIN = 1 / 4;
 /** What the flusher claims of a busy event loop when another batch is full before this one is through. */
 const CLAIM_BEHIND = 0.25;
+/** Each scan visits every dirty item. After so many scans over so many items, they wait for a flush. */
+const SCAN_BACKPRESSURE = { scans: 16, dirtyItemsMin: 256, waitMsMax: 1_000 };
 
 export interface FlusherOptions {
   readonly runtime: Runtime;
@@ -92,6 +94,9 @@ export class Flusher {
   /** Whether somebody waits for the end of the batch under way. */
   #isAwaited = false;
   #backpressureWaiters: (() => void)[] = [];
+  /** Scans over many dirty items since the last batch, or the last wait for one. */
+  #costlyScans = 0;
+  #scanWait: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: FlusherOptions) {
@@ -185,6 +190,24 @@ export class Flusher {
   }
 
   /**
+   * Counts a scan of `partition`; undefined if it may begin at once. Without the wait, concurrent scans would
+   * take all the time that the flusher needs to make them cheap.
+   */
+  scanBackpressure(partition: Partition): Promise<void> | undefined {
+    const { scans, dirtyItemsMin, waitMsMax } = SCAN_BACKPRESSURE;
+    if (partition.dirty.size < dirtyItemsMin || ++this.#costlyScans <= scans) return undefined;
+    this.#scanWait ??= new Promise<void>((resolve) => {
+      const cancel = this.#options.runtime.after(waitMsMax, resolve);
+      this.#start();
+      void this.batchEnd().finally(cancel).then(resolve);
+    }).then(() => {
+      this.#scanWait = undefined;
+      this.#costlyScans = 0;
+    });
+    return this.#scanWait;
+  }
+
+  /**
    * Resolves when the batch under way, if there is one, is through. Under steady load `drain` could last
    * for ever.
    */
@@ -234,6 +257,7 @@ export class Flusher {
       .finally(() => {
         this.#running = undefined;
         this.#feedingBytes = 0;
+        this.#costlyScans = 0;
         this.#releaseBackpressure();
         this.#schedule();
       });

@@ -396,6 +396,10 @@ export class PartitionHost implements PartitionTable {
     return openSource(partition, this.#options.store, this.#dependencies, view);
   }
 
+  scanBackpressure(partition: Partition): Promise<void> | undefined {
+    return this.#flusher.scanBackpressure(partition);
+  }
+
   scanKeys(partition: Partition, scan: KeyScan): AsyncIterable<KeyedText[]> {
     return scanKeys(partition, this.#options.store, scan);
   }

@@ -37,6 +37,17 @@ test('a query finds what was just written while others have their turn', async (
   await source.close();
 });
 
+test('repeated scans over many dirty items wait for a flush', async () => {
+  // No timer fires, so only the scans can start the flush.
+  const runtime: Runtime = { ...createNodeRuntime(), after: () => () => {} };
+  const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
+  await write(partition, 300);
+  expect(host.scanBackpressure(partition)).toBeUndefined();
+  await Promise.all(Array.from({ length: 100 }, () => host.scanBackpressure(partition)));
+  expect(partition.dirty.size).toBe(0);
+  expect(host.scanBackpressure(partition)).toBeUndefined();
+});
+
 test('what is written while a query begins is not in it', async () => {
   const real = createNodeRuntime();
   let hurries = false;
