@@ -7,7 +7,7 @@ import {
   type StatementResult,
 } from '../protocol/index.ts';
 import { GremlinError } from './errors.ts';
-import { IdLookups } from './graph/id-lookups.ts';
+import { ScanScheduler } from './graph/scan-scheduler.ts';
 import { checkValueSize, weigh } from './language/values.ts';
 import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
 import { Execution } from './traversal/execution.ts';
@@ -45,8 +45,8 @@ async function runStatement(execution: Execution, statement: Statement): Promise
 /** The Gremlin API of one region. */
 export function createGremlinApi(context: ApiContext): ConnectionApi {
   const pool: MemoryPool = { bytes: 0 };
-  const lookups = new IdLookups(context);
-  const createExecution = (): Execution => new Execution(context, pool, lookups);
+  const scans = new ScanScheduler(context);
+  const createExecution = (): Execution => new Execution(context, pool, scans);
   const statements = new Set<Execution>();
   return {
     accept: (connection) => new Session(context, connection, createExecution),

@@ -163,8 +163,23 @@ export class GraphWriter {
         });
       }
     }
+    const { multipleWriteRegions, regions } = this.#context.engine.account;
+    if (multipleWriteRegions && regions.length > 1)
+      await this.each(vertices, (vertex) => this.#writeTombstone(vertex));
     await this.each(elements, (element) => this.#delete(element));
     for (const element of elements) element.exists = false;
+  }
+
+  /** Keeps an edge that another region adds meanwhile from attaching to a later vertex with the same id. */
+  async #writeTombstone(vertex: Vertex): Promise<void> {
+    const tombstone = this.#graph.layout.tombstoneOf(vertex, String(vertex.item._rid));
+    const body = this.#encode(tombstone.item);
+    try {
+      await this.#modify(tombstone, () => ({ kind: 'put', body, isUnindexed: true }));
+    } catch (error) {
+      // A unique key policy can refuse the tombstone, which must not prevent the drop.
+      if (!(error instanceof DatabaseError) || error.kind.status !== 409) throw error;
+    }
   }
 
   async #delete(key: ItemKey): Promise<void> {

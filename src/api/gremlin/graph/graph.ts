@@ -7,8 +7,8 @@ import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { type Condition, filtersOf, pinnedPartitions, pinnedValues } from './conditions.ts';
-import type { IdLookups } from './id-lookups.ts';
 import { type ItemKey, Layout } from './layout.ts';
+import type { ScanScheduler } from './scan-scheduler.ts';
 
 const PAGE_ITEMS = 1_000;
 /** Even items of the maximum size stay below the engine's limit for one `readMany`. */
@@ -39,12 +39,12 @@ export class Graph {
   keepsIdentity = false;
   onRead: ((operation: StoreOperation) => void) | undefined;
   readonly #budget: Budget;
-  readonly #lookups: IdLookups;
+  readonly #scans: ScanScheduler;
   readonly #cache = new Map<string, Element>();
   #cacheBytes = 0;
 
-  constructor(engine: Engine, path: ContainerPath, budget: Budget, lookups: IdLookups) {
-    this.#lookups = lookups;
+  constructor(engine: Engine, path: ContainerPath, budget: Budget, scans: ScanScheduler) {
+    this.#scans = scans;
     this.layout = new Layout(engine.resources.containerOf(path).definition.partitionKey);
     this.items = engine.items;
     this.path = path;
@@ -62,7 +62,7 @@ export class Graph {
       return;
     }
     const startMs = this.#budget.elapsedMs;
-    const found = ids?.length === 1 && (await this.#lookups.find(this.path, String(ids[0])));
+    const found = ids?.length === 1 && (await this.#scans.findById(this.path, String(ids[0])));
     if (found) {
       await this.#account(found, startMs, true);
       yield (await this.#elements(isEdge, found.rows)).filter((element) => this.meets(element, own));
@@ -88,14 +88,20 @@ export class Graph {
   async read(isEdge: boolean, keys: readonly ItemKey[]): Promise<Element[]> {
     const found: Element[] = [];
     const holding = this.#budget.holding();
-    for (let at = 0; at < keys.length; at += READ_ITEMS) {
-      const startMs = this.#budget.elapsedMs;
-      const result = await this.items.readMany({ path: this.path, keys: keys.slice(at, at + READ_ITEMS) });
-      holding.grow(await this.#account(result, startMs, false));
-      found.push(...(await this.#elements(isEdge, result.rows)));
+    for await (const { rows, bytes } of this.#readRows(keys)) {
+      holding.grow(bytes);
+      found.push(...(await this.#elements(isEdge, rows)));
     }
     holding.release();
     return found;
+  }
+
+  async *#readRows(keys: readonly ItemKey[]): AsyncGenerator<{ rows: readonly Buffer[]; bytes: number }> {
+    for (let at = 0; at < keys.length; at += READ_ITEMS) {
+      const startMs = this.#budget.elapsedMs;
+      const result = await this.items.readMany({ path: this.path, keys: keys.slice(at, at + READ_ITEMS) });
+      yield { rows: result.rows, bytes: await this.#account(result, startMs, false) };
+    }
   }
 
   /** Pages of the edges of `vertices`; may include edges of vertices with the same id in other partitions. */
@@ -179,7 +185,7 @@ export class Graph {
     };
     for (;;) {
       const startMs = this.#budget.elapsedMs;
-      const page = await this.items.scan(request);
+      const page = await this.#scans.scan(request);
       await this.#account(page, startMs, partitionKey === undefined);
       yield page;
       if (page.continuation === undefined) return;
@@ -231,13 +237,35 @@ export class Graph {
     });
     for (const vertex of await this.read(false, missing)) ends.set(vertex.key, vertex);
     const edges: Edge[] = [];
+    const tombstones = new Map<string, ItemKey>();
     for (const { item, partitionKey, endKeys, bytes } of stored) {
       const [source, sink] = endKeys.map((key) => ends.get(key));
       if (!(source instanceof Vertex && sink instanceof Vertex)) continue;
+      this.#noteReplacedEnd(source, item._vertexRid, tombstones);
+      this.#noteReplacedEnd(sink, item._sinkRid, tombstones);
       const edge = new Edge(item, partitionKey, source, sink);
       if (this.meets(edge, this.scope)) edges.push(this.keepsIdentity ? this.remember(edge, bytes) : edge);
       edge.bytes = bytes;
     }
-    return edges;
+    return tombstones.size === 0 ? edges : this.#withoutDropped(edges, tombstones);
+  }
+
+  /**
+   * An end with another rid than the edge recorded was dropped and created again only if it has a tombstone.
+   * An import, or a concurrent create in two regions, also changes rids, and must keep the edges.
+   */
+  #noteReplacedEnd(end: Vertex, rid: unknown, tombstones: Map<string, ItemKey>): void {
+    if (typeof rid !== 'string' || rid === end.item._rid) return;
+    const { id, partitionKey } = this.layout.tombstoneOf(end, rid);
+    tombstones.set(rid, { id, partitionKey });
+  }
+
+  /** `tombstones` has the keys to look up, by the rid of the vertex. */
+  async #withoutDropped(edges: Edge[], tombstones: ReadonlyMap<string, ItemKey>): Promise<Edge[]> {
+    const found = new Set<unknown>();
+    for await (const { rows } of this.#readRows([...tombstones.values()]))
+      for (const row of rows) found.add(JSON.parse(row.toString()).id);
+    const isDropped = (rid: unknown): boolean => found.has(tombstones.get(String(rid))?.id);
+    return edges.filter(({ item }) => !isDropped(item._vertexRid) && !isDropped(item._sinkRid));
   }
 }

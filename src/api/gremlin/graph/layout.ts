@@ -21,7 +21,7 @@ import {
 /** Item fields that are not properties. */
 export const RESERVED: ReadonlySet<string> = new Set([
   ...SYSTEM_PROPERTIES,
-  ...['id', 'label', '_isEdge', '_isPkEdgeProperty', '__proto__'],
+  ...['id', 'label', '_isEdge', '_isPkEdgeProperty', '_vertexRid', '_sinkRid', '__proto__'],
   ...['_vertexId', '_vertexLabel', '_vertexPartition', '_sink', '_sinkLabel', '_sinkPartition'],
 ]);
 
@@ -81,11 +81,25 @@ export class Layout {
       _isEdge: true,
       _vertexId: source.id,
       _vertexLabel: source.label,
+      _vertexRid: source.item._rid,
       _sink: sink.id,
+      _sinkRid: sink.item._rid,
       _sinkLabel: sink.label,
       _sinkPartition: storedKey(sink.partitionKey),
     };
     return fields as JsonObject;
+  }
+
+  /**
+   * The item that records the drop of the vertex that had `rid`, and the id and partition key of `vertex`.
+   * It is neither a vertex nor an edge.
+   */
+  tombstoneOf(vertex: Vertex, rid: string): ItemKey & { readonly item: JsonObject } {
+    const id = `dropped-${rid}`;
+    const roots = this.definition.paths.map((path) => splitPath(path)[0]);
+    const placement = Object.entries(vertex.item).filter(([name]) => roots.includes(name));
+    const item = { ...Object.fromEntries(placement), id, _isEdge: false };
+    return { id, partitionKey: this.partitionKeyOf(item), item };
   }
 
   /** The keys of an edge's source and sink. */

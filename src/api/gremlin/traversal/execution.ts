@@ -4,8 +4,8 @@ import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
-import type { IdLookups } from '../graph/id-lookups.ts';
 import type { Layout } from '../graph/layout.ts';
+import type { ScanScheduler } from '../graph/scan-scheduler.ts';
 import { parseScript } from '../language/parser.ts';
 import {
   type Argument,
@@ -53,11 +53,11 @@ export class Execution {
   /** Whether the request has a step that changes the graph. */
   writes = false;
   readonly #context: ApiContext;
-  readonly #lookups: IdLookups;
+  readonly #scans: ScanScheduler;
   readonly #graphs: Graph[] = [];
 
-  constructor(context: ApiContext, pool: MemoryPool, lookups: IdLookups) {
-    this.#lookups = lookups;
+  constructor(context: ApiContext, pool: MemoryPool, scans: ScanScheduler) {
+    this.#scans = scans;
     this.budget = new Budget(context.runtime, pool);
     this.#context = context;
   }
@@ -86,7 +86,7 @@ export class Execution {
   }
 
   #open({ path }: Grant): Graph {
-    const graph = new Graph(this.#context.engine, path, this.budget, this.#lookups);
+    const graph = new Graph(this.#context.engine, path, this.budget, this.#scans);
     this.#graphs.push(graph);
     return graph;
   }

@@ -165,6 +165,24 @@ test('after a cut, both keys survive and an edge of a dropped vertex is hidden',
   }
 });
 
+test.each(['pk', 'id'])('a vertex created again gets no old edges, partitioned by %s', async (key) => {
+  const [a, b] = [await towns(`again-${key}`, [`/${key}`]), runner(`again-${key}`, 'B')];
+  const add = (id) => `g.addV().property(id, '${id}').property('pk', 'n')`;
+  await regions.run(2_000);
+  regions.isolate('A');
+  await a(`g.V('b').drop(); ${add('b')}.addE('fresh').to(V('a'))`);
+  await b("g.V('a').addE('stale').to(V('b')).V('b').addE('stale').to(V('a'))");
+  // Only one of two concurrent creates wins, but the edges of both stay.
+  for (const run of [a, b]) await run(`${add('twin')}.addE('kept').to(V('a'))`);
+  regions.heal();
+  await regions.run(10_000);
+  for (const run of [a, b]) {
+    for (const edges of ['g.E()', "g.V('a').bothE()"])
+      expect(await run(`${edges}.label().order()`)).toEqual(['fresh', 'kept', 'kept', 'rail']);
+    expect(await run('g.V().count()')).toEqual([4]);
+  }
+});
+
 test('has() through the index equals has() on every element', async () => {
   const run = await towns('index');
   const value = fc.constantFrom(-1, 0, 2.5, 7, '', 'n', 'no', '\uffff', '😀', true, false, [0]);
@@ -215,6 +233,23 @@ test('concurrent lookups by id share one scan', async () => {
   expect(await regions.until(Promise.all(lookups))).toEqual([['a'], ['c'], [], ['a']]);
   expect(scan).toHaveBeenCalledTimes(1);
   scan.mockRestore();
+});
+
+test('a graph runs eight scans at a time, and the others wait', async () => {
+  const { items } = endpoint('A').engine;
+  const scanNow = items.scan.bind(items);
+  const held = [];
+  const scan = vi
+    .spyOn(items, 'scan')
+    .mockImplementation((request) => new Promise((resolve) => held.push(() => resolve(scanNow(request)))));
+  const answers = Array.from({ length: 20 }, () =>
+    gremlinClient(endpoint('A')).submit("g.V().has('size', 10).id()"),
+  );
+  await regions.run(100);
+  scan.mockRestore();
+  expect(held).toHaveLength(8);
+  for (const release of held) release();
+  expect(await regions.until(Promise.all(answers))).toEqual(Array(20).fill(['b']));
 });
 
 test('--strict refuses what the service refuses', async () => {

@@ -1,0 +1,76 @@
+/**
+ * Limits the concurrent scans of a graph, and serves concurrent `g.V(id)` lookups with one scan. Opening a
+ * scan costs time for each unflushed item, which would dominate a bulk load of edges.
+ */
+import type { ContainerPath, ScanRequest, ScanResult } from '../../../engine/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+
+const BATCH_BYTES_MAX = 8 * 2 ** 20;
+const CONCURRENT_SCANS = 8;
+
+const keyOf = ({ database, container }: ContainerPath): string => `${database}/${container}`;
+
+interface Found {
+  readonly rows: Map<string, Buffer[]>;
+  readonly charge: number;
+}
+
+export class ScanScheduler {
+  readonly #context: ApiContext;
+  /** Per container, the batch whose scan has not begun. A lookup therefore sees all earlier writes. */
+  readonly #open = new Map<string, { readonly ids: string[]; readonly found: Promise<Found | undefined> }>();
+  readonly #queues = new Map<string, { running: number; readonly waiting: (() => void)[] }>();
+
+  constructor(context: ApiContext) {
+    this.#context = context;
+  }
+
+  /** Reads one page. Time in the queue counts toward the traversal's deadline, not the engine's timeout. */
+  async scan(request: ScanRequest): Promise<ScanResult> {
+    const key = keyOf(request.path);
+    const queue = this.#queues.get(key) ?? { running: 0, waiting: [] };
+    this.#queues.set(key, queue);
+    if (queue.running < CONCURRENT_SCANS) queue.running++;
+    else await new Promise<void>((resolve) => queue.waiting.push(resolve));
+    try {
+      return await this.#context.engine.items.scan(request);
+    } finally {
+      const next = queue.waiting.shift();
+      if (next !== undefined) next();
+      else if (--queue.running === 0) this.#queues.delete(key);
+    }
+  }
+
+  /** The items with an id, and a share of the charge. Undefined if the batch is too large to hold. */
+  async findById(path: ContainerPath, id: string): Promise<{ rows: Buffer[]; charge: number } | undefined> {
+    const key = keyOf(path);
+    const ids: string[] = [];
+    const batch = this.#open.get(key) ?? { ids, found: this.#scanIds(key, path, ids) };
+    this.#open.set(key, batch);
+    batch.ids.push(id);
+    const found = await batch.found;
+    return found && { rows: found.rows.get(id) ?? [], charge: found.charge / batch.ids.length };
+  }
+
+  async #scanIds(key: string, path: ContainerPath, ids: string[]): Promise<Found | undefined> {
+    await new Promise<void>((resolve) => this.#context.runtime.soon(resolve));
+    this.#open.delete(key);
+    const rows = new Map(ids.map((id): [string, Buffer[]] => [id, []]));
+    let request: ScanRequest = {
+      path,
+      filter: { kind: 'in', path: ['id'], values: [...rows.keys()] },
+      itemCountMax: 1_000,
+    };
+    for (let bytes = 0, charge = 0; bytes < BATCH_BYTES_MAX; ) {
+      const page = await this.scan(request);
+      charge += page.charge;
+      for (const row of page.rows) {
+        bytes += row.length;
+        rows.get(JSON.parse(row.toString()).id)?.push(row);
+      }
+      if (page.continuation === undefined) return { rows, charge };
+      request = { ...request, continuation: page.continuation };
+    }
+    return undefined;
+  }
+}
