@@ -10,6 +10,7 @@ from cassandra import AlreadyExists, InvalidRequest, util
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import Cluster
 from cassandra.cqlengine import columns, connection, management, models, query
+from cassandra.policies import WhiteListRoundRobinPolicy
 from cassandra.query import BatchStatement, SimpleStatement, dict_factory
 
 
@@ -79,6 +80,28 @@ class DriverTest(unittest.TestCase):
         self.assertRaises(InvalidRequest, self.execute, "SELECT * FROM shapes")
         self.execute(exported)
         self.assertEqual(self.execute("DESCRIBE TABLE shapes").one(), described)
+
+    def test_what_cqlsh_reads(self):
+        self.execute("CREATE TABLE shell (k int PRIMARY KEY)")
+        for k in range(20):
+            self.execute("INSERT INTO shell (k) VALUES (%s)", [k])
+        policy = WhiteListRoundRobinPolicy(self.session.cluster.contact_points)
+        session = connect("ks", load_balancing_policy=policy)
+        run, metadata = session.execute, session.cluster.metadata
+        [local] = run("select * from system.local where key = 'local'")
+        self.assertEqual((local.release_version, local.cql_version), ("3.11.2", "3.4.4"))
+        self.assertIn("CREATE TABLE system.local", metadata.export_schema_as_string())
+        self.assertIn("ks", [row.name for row in run("desc keyspaces;")])
+        self.assertIn(("ks", "shell"), [(row.keyspace_name, row.name) for row in run("desc tables;")])
+        self.assertIn("CREATE TABLE ks.shell", run("describe shell;").one().create_statement)
+        [cluster] = run("describe cluster;")
+        self.assertEqual(cluster.cluster, metadata.cluster_name)
+        self.assertTrue(cluster.partitioner and cluster.snitch)
+        # An export reads the ranges of the token ring.
+        [token] = metadata.token_map.ring
+        self.assertEqual(len(metadata.token_map.get_replicas("ks", token)), 1)
+        ranges = [run(f"SELECT k FROM shell WHERE token(k) {side} {token.value}") for side in ("<=", ">")]
+        self.assertCountEqual([row.k for rows in ranges for row in rows], range(20))
 
     def test_object_mapper(self):
         session = connect("ks")

@@ -108,11 +108,13 @@ function bindCondition(
   if (typeof tests === 'string')
     return {
       columns: table.columns,
+      testsStatics: false,
       holds: (writer, id) => (writer.live(id) !== undefined) === (tests === 'exists'),
     };
   const predicates = tests.map((test) => predicateOf(test, test.operands(request), request));
   return {
     columns: tests.flatMap(({ columns }) => columns),
+    testsStatics: tests.some(({ columns }) => columns.some(isStatic)),
     holds: (writer, id) => predicates.every((holds) => holds(writer.row(id))),
   };
 }

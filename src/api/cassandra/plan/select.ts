@@ -4,7 +4,7 @@ import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
 import { rowIdOf } from '../rows/keys.ts';
 import { columnValue, type Row } from '../rows/row.ts';
-import { RowReader } from '../rows/row-reader.ts';
+import { RowReader, type Verdict } from '../rows/row-reader.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
@@ -28,7 +28,11 @@ export function compileSelect(select: Select, scope: Scope) {
     : compileLimit(select.partitionLimit, '[per_partition_limit]', scope);
   const read = async (request: Request, access: BoundAccess, rules: PageRules): Promise<Rows> => {
     const page = new Page(request, rules);
-    const visit = (row: Row) => (access.matches(row) ? page.add(row) : 'next row');
+    const visit = (row: Row): Verdict => {
+      if (!access.matches(row)) return 'next row';
+      const verdict = page.add(row);
+      return select.isDistinct && verdict === 'next row' ? 'next partition' : verdict;
+    };
     await new RowReader(table, request, access, {
       isReversed,
       expected: page.expected,

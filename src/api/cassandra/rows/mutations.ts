@@ -7,7 +7,7 @@ import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { checkWriteLevel } from './consistency.ts';
-import type { ItemKey, Slice } from './keys.ts';
+import { type ItemKey, type Slice, STATIC_ID } from './keys.ts';
 import { PartitionWriter } from './partition-writer.ts';
 import { columnValue, parseItem } from './row.ts';
 import { idRangeOf, scanTable } from './row-reader.ts';
@@ -15,6 +15,8 @@ import { idRangeOf, scanTable } from './row-reader.ts';
 export interface Condition {
   /** The columns to return if a condition fails. */
   readonly columns: readonly Column[];
+  /** Whether it compares a static column. */
+  readonly testsStatics: boolean;
   holds(writer: PartitionWriter, id: string): boolean;
 }
 
@@ -108,7 +110,12 @@ function outcomeOf(
   const applied = { name: '[applied]', type: TYPES.boolean, table };
   const conditional = isApplied ? [] : group.filter(({ condition }) => condition);
   const found = conditional.flatMap(({ key }) => writer.row(key.id) ?? []);
-  const rows = groupBy(found, ({ item }) => item.id)
+  const clustered = found.filter(({ item }) => item.id !== STATIC_ID);
+  // Static values make a row of their own only if they were tested and no other row shows them.
+  const testsStatics = conditional.some(
+    ({ key, condition }) => key.id === STATIC_ID || condition?.testsStatics,
+  );
+  const rows = groupBy(testsStatics && clustered.length === 0 ? found : clustered, ({ item }) => item.id)
     .map(([row]) => row)
     .sort((a, b) => compareText(a.item.id, b.item.id));
   if (rows.length === 0) return { kind: 'rows', columns: [applied], rows: [[isApplied]] };
