@@ -86,6 +86,7 @@ test('it runs twelve processes, and a client of the global endpoint reaches ever
 });
 
 test('both nodes of a region serve MongoDB and Table clients', async () => {
+  await fetch(`${up.management}account`, { method: 'PATCH', body: '{"rateLimit":false}' });
   for (const [index, node] of ['West-US-1', 'West-US-2'].entries()) {
     const at = (api: string) =>
       up.apis[api].replace(/127\.0\.0\.1:\d+/, `127.0.0.1:${portOf(`${node} ${api}`)}`);

@@ -20,7 +20,7 @@ export {
   type Series,
   type TimeSpan,
 } from './history.ts';
-export { type Monitor, openMonitor } from './monitor.ts';
+export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
 export { aggregate, percentile, type Summary } from './summary.ts';

@@ -70,6 +70,8 @@ test('a stopped server becomes a cluster whose nodes start in any order', async 
   const admin = `--cluster=${root}/new/admin.json`;
   await eventually(async () => expect(await run(['status', admin])).toBe('0'));
   expect(await run(['backup', admin, `--to=${root}/backup`])).toMatch(/^0/);
+  const { management } = JSON.parse(await b.firstLine());
+  expect(await (await fetch(`${management}slas`)).text()).toContain('"rateLimit":true');
 
   await a.stop('SIGKILL');
   const headers = { 'x-ms-documentdb-partitionkey': '["p"]', 'x-ms-cosmos-allow-tentative-writes': 'true' };

@@ -110,7 +110,8 @@ export class ClusterNode {
       address,
       home,
       bindings: options.bindings,
-      keys: () => [options.shared.keys.primary],
+      rootKey: options.shared.keys.primary,
+      monitoring: { ...options.shared, folder: `${options.data}/monitor` },
       seed: options.seed(copy),
     });
     const account = copy && new DirectoryReplica(log, copy);

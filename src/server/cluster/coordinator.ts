@@ -1,12 +1,14 @@
 import {
   type AccountState,
   type Directory,
+  keysOf,
   loggedAccount,
   openEmbeddedDirectory,
   serveDirectory,
 } from '../../account/index.ts';
 import { type BackupEndpoint, createManagementApi } from '../../api/management/index.ts';
 import type { Logger } from '../../base/index.ts';
+import { type MonitorOptions, openMonitor } from '../../monitor/index.ts';
 import { type HttpHandler, type Network, type Runtime, sleep } from '../../runtime/index.ts';
 import { serveBackup } from '../backup/backup-service.ts';
 import { ClusterDeployment } from './cluster-deployment.ts';
@@ -35,7 +37,8 @@ export interface CoordinatorOptions {
   readonly peers: Peers;
   readonly members: Members;
   readonly address: string;
-  readonly keys: BackupEndpoint['keys'];
+  readonly rootKey: string;
+  readonly monitoring: Pick<MonitorOptions, 'disk' | 'folder' | 'settings'>;
   /** Those of imported logs, for a directory that has none yet. */
   readonly bindings: Bindings | undefined;
   readonly home: LogHome;
@@ -116,15 +119,20 @@ export class Coordinator {
     const grantedAtMs = (region: string) => grants.get(region) ?? startedAtMs;
     const deployment = new ClusterDeployment({ ...this.#options, directory, grantedAtMs });
     const backup: BackupEndpoint = {
-      keys: this.#options.keys,
+      keys: () => {
+        const { primary, secondary } = keysOf(directory.state, this.#options.rootKey);
+        return [primary, secondary];
+      },
       serve: (request) => serveBackup({ runtime, deployment, accountLog: log }, request),
     };
+    const monitor = await openMonitor({ ...this.#options.monitoring, runtime, logger, deployment });
     const manage = createManagementApi({
       runtime,
       deployment,
       allowFaults: false,
       ...consoleOptions(this.#options, directory),
       backup,
+      monitor,
     });
     const listener = await network.listen(`${address}/${DIRECTORY_SERVICE}`, (channel) => {
       serveDirectory(directory, channel, (before) => this.#spread(before, directory.state));
@@ -137,6 +145,7 @@ export class Coordinator {
     this.#term = undefined;
     deployment.stop();
     await listener.close();
+    await monitor.close();
     throw reason;
   }
 

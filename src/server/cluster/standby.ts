@@ -64,6 +64,7 @@ export class Standby {
   readonly #horizonLoop: Loop;
   #store: Store | undefined;
   #views: Views | undefined;
+  #advancing: PartitionHost | undefined;
   #failure: unknown;
   #isStoreDamaged = false;
   #horizons: readonly CollectedHorizon[] = [];
@@ -82,8 +83,8 @@ export class Standby {
   /** Hands over the open store, if there is one. */
   async stop(): Promise<Store | undefined> {
     void this.#horizonLoop.stop();
-    // Closing the log interrupts a long replay.
-    await Promise.all([this.#loop.stop(), this.#log.close()]);
+    // Closing the log interrupts a long replay, and abandoning the host the work after it.
+    await Promise.all([this.#loop.stop(), this.#log.close(), this.#advancing?.abandon()]);
     await this.#closeViews();
     return this.#store;
   }
@@ -97,7 +98,8 @@ export class Standby {
     try {
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#views?.accountLsn !== this.#log.tail(DIRECTORY_PARTITION)) await this.#openViews();
-      if (this.#views !== undefined) await this.#advance(this.#views);
+      this.#advancing = this.#views?.host;
+      if (this.#views !== undefined && !this.#loop.isStopped) await this.#advance(this.#views);
       this.isWarm = isReached;
     } catch (error) {
       this.isWarm = false;
@@ -149,7 +151,9 @@ export class Standby {
     for (const partition of partitions) await partition.recover(async () => host.backpressure());
     await this.#collect(views);
     const unindexed = partitions.filter(({ number, applied }) => indexedLsn(store, number) < applied.lsn);
-    await Promise.all(unindexed.map((partition) => host.flush(partition)));
+    if (unindexed.length === 0) return;
+    // Without `drain` the flush would get only idle time, of which a node that relays clients has little.
+    await Promise.all([...unindexed.map((partition) => host.flush(partition)), host.drain()]);
     for (const partition of unindexed) await this.#index(store, partition);
   }
 
@@ -186,6 +190,7 @@ export class Standby {
   async #closeViews(): Promise<void> {
     const host = this.#views?.host;
     this.#views = undefined;
+    this.#advancing = undefined;
     this.#failure = undefined;
     await host?.abandon();
   }

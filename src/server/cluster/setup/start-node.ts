@@ -121,7 +121,7 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
       network: createTlsNetwork(cluster.tls),
       runner: createScriptPool({ runtime }),
       keys: { primary: cluster.key },
-      settings: start.settings,
+      settings: { ...start.settings, rateLimit: values.rateLimit ?? true },
       operationTimeoutMs: start.operationTimeoutMs,
     },
     clusterId: cluster.clusterId,
