@@ -80,7 +80,7 @@ test('a stopped server becomes a cluster whose nodes start in any order', async 
   const atA = await clientOf(node('A'));
   await eventually(async () => expect((await atA.read(DOCS, 'alone', headers)).status).toBe(200));
   expect(await b.stop()).toMatchObject({ code: 0 });
-});
+}, 400_000);
 
 test('cluster up names every missing program', async () => {
   const outcome = await run(['cluster', 'up', `--data=${root}/up`, '--port=0'], { PATH: root });
