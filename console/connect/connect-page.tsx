@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { manage } from '../api/http.ts';
 import { type Keys, listKeys, provider } from '../api/provider.ts';
+import { chooseRegions, readPage } from '../api/sql.ts';
 import { API_NAMES, type Endpoints, type Overview, type Topology } from '../api/types.ts';
 import { ask } from '../ui/dialog.tsx';
 import { Button, Card, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
@@ -35,10 +36,17 @@ function Copy({ what, text }: { what: string; text: string }) {
   );
 }
 
+async function loadSettings(region: string): Promise<[Endpoints, Keys]> {
+  const endpoints = await manage<Endpoints>('GET', 'apis');
+  // Without a provider the keys cannot be listed, so a signed request checks the one in use.
+  if (endpoints.resourceId === undefined) await readPage(region, ['dbs'], { size: 1 });
+  return [endpoints, await listKeys()];
+}
+
 export function ConnectPage(props: { topology: Topology; overview: Overview }) {
   const { region = '' } = useStore(route).params;
   const [isRevealed, setRevealed] = useState(false);
-  const loading = useLoad(() => Promise.all([manage<Endpoints>('GET', 'apis'), listKeys()]), []);
+  const loading = useLoad(() => loadSettings(chooseRegions(props.topology).reader), []);
   return (
     <>
       <Welcome {...props} />

@@ -4,7 +4,7 @@ import { useLoad } from '../ui/state.ts';
 
 interface Cluster {
   coordinator: string | null;
-  nodes: { address: string; region: string; isLive: boolean; leads: { shard: number; term: number }[] }[];
+  nodes: { address: string; region: string; isLive: boolean; leads: { shard: number }[] }[];
 }
 
 const POLL_MS = 3000;
@@ -25,7 +25,7 @@ export function ClusterNodes() {
     region,
     address === data.coordinator ? `${address} (coordinator)` : address,
     <Badge tone={isLive ? 'good' : 'bad'}>{isLive ? 'Live' : 'Unreachable'}</Badge>,
-    isLive ? leads.map(({ shard, term }) => `Shard ${shard} (term ${term})`).join(', ') || 'Standby' : '–',
+    isLive ? leads.map(({ shard }) => `Shard ${shard}`).join(', ') || 'Standby' : '–',
   ]);
   return (
     <Card title="Nodes and shards">

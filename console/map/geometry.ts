@@ -29,7 +29,7 @@ export function project(latitude: number, longitude: number): Point {
 /** Pushes close regions apart. Regions without coordinates line up along the bottom. */
 export function placeRegions(regions: Region[], radius: number): Map<string, Point> {
   const nodes = regions.map(({ name, coordinates }, index) => {
-    const spare = { x: (WIDTH * (index + 1)) / (regions.length + 1), y: HEIGHT - 60 };
+    const spare = { x: (WIDTH * (index + 1)) / (regions.length + 1), y: HEIGHT - 42 };
     return { name, ...(coordinates ? project(...coordinates) : spare) };
   });
   forceSimulation<Point>(nodes)

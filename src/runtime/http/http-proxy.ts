@@ -25,7 +25,7 @@ export class HttpProxy {
   forward(request: HttpRequest, to: { readonly host: string; readonly port: number }): Promise<HttpResponse> {
     const { method, target: path, body } = request;
     const headers = Object.fromEntries(
-      Object.entries(request.headers).filter(([name]) => !PER_HOP.has(name)),
+      Object.entries(request.headers).filter(([name, value]) => value !== undefined && !PER_HOP.has(name)),
     );
     headers['content-length'] = String(body.length);
     if (request.secure) headers[TLS_HEADER] = '1';
