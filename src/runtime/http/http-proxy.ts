@@ -3,8 +3,11 @@ import { Agent, type IncomingMessage, request as sendRequest } from 'node:http';
 import type { HttpRequest, HttpResponse } from './http.ts';
 import { KEEP_ALIVE_MS } from './http-response-writer.ts';
 
-/** Marks a request that reached the proxy over TLS. It grants nothing: it picks the scheme of URLs. */
-const TLS_HEADER = 'x-orrery-tls';
+/**
+ * Marks a request that reached the proxy over TLS, which exempts it from the check for DNS rebinding.
+ * Browsers let no page set a header whose name begins with `sec-`.
+ */
+const TLS_HEADER = 'sec-orrery-tls';
 const RESPONSE_HEADER_BYTES_MAX = 16 << 20;
 /** Headers that describe one connection or its framing: each hop writes its own. */
 const PER_HOP = new Set([

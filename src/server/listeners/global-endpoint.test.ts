@@ -26,6 +26,8 @@ test.each([false, true])('each request reaches the present region unchanged (TLS
     port = region.port;
     expect(await endpoint.handle(request)).toEqual(response);
     expect(seen).toMatchObject([request]);
+    const settableByPages = Object.entries(seen[0].headers).filter(([name]) => !name.startsWith('sec-'));
+    expect(unproxied({ ...WRITE, headers: Object.fromEntries(settableByPages) }).secure).toBe(false);
   }
 });
 
