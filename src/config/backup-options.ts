@@ -25,6 +25,9 @@ export const RESTORE_OPTIONS = {
     placeholder: 'TIME',
     help: 'Moment to restore, like 2027-01-05T10:00:00Z; the end unless given.',
   },
-  allowedRegions: { ...OPTIONS.allowedRegions, help: "A geo-fence to apply in place of the backup's own." },
+  allowedRegions: {
+    ...OPTIONS.allowedRegions,
+    help: 'A geo-fence in place of those that the backup violates.',
+  },
   json: OPTIONS.json,
 } as const satisfies OptionTable;

@@ -1,5 +1,12 @@
 /** Backups and restores between folders of this machine. */
-import { demandWithinFences, FLAG_FENCE, openEmbeddedDirectory } from '../../account/index.ts';
+import {
+  type AccountState,
+  demandWithinFences,
+  FLAG_FENCE,
+  fenceAgainst,
+  type GeoFence,
+  openEmbeddedDirectory,
+} from '../../account/index.ts';
 import { createFileBlobStore, openFileLog } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime, type Disk, sleep } from '../../runtime/index.ts';
 import { DataDirectory } from '../deployment/data-directory.ts';
@@ -93,7 +100,7 @@ async function lockBackupFolder(disk: Disk, path: string): Promise<() => Promise
 }
 
 export interface FolderRestore {
-  /** Replaces the geo-fences of the backup. */
+  /** A geo-fence in place of those that the backup's regions violate. */
   readonly allowedRegions?: readonly string[] | undefined;
   readonly from: string;
   readonly data: string;
@@ -118,13 +125,7 @@ export async function restoreFromFolder({
     throw new BackupError(`${from} holds no backup: the file ${CATALOG} is missing`);
   await DataDirectory.demandVacant(disk, data);
   const plan = await planRestore(createFileBlobStore(disk, from), atMs, during('verifying'));
-  const geoFences = allowedRegions
-    ? [{ name: FLAG_FENCE, allowed: allowedRegions }]
-    : (plan.state.geoFences ?? []);
-  demandWithinFences(
-    geoFences,
-    plan.state.regions.map(({ name }) => name),
-  );
+  const { geoFences, warnings } = restoredFences(plan.state, allowedRegions);
   await DataDirectory.restore(disk, data, async (directory) => {
     for (const { name, origin } of plan.state.regions) {
       const paths = directory.region(name);
@@ -139,5 +140,19 @@ export async function restoreFromFolder({
     const initial = { ...plan.state, geoFences, keySecret, tokenSecret: runtime.uuid() };
     await openEmbeddedDirectory({ runtime, log, initial }).finally(() => log.close());
   });
-  return plan;
+  return { ...plan, warnings: [...plan.warnings, ...warnings] };
+}
+
+/** @throws DatabaseError `Forbidden` if a region of the account is outside the fences that remain. */
+function restoredFences(
+  state: AccountState,
+  allowed: FolderRestore['allowedRegions'],
+): { geoFences: readonly GeoFence[]; warnings: string[] } {
+  const regions = state.regions.map(({ name }) => name);
+  const stored = state.geoFences ?? [];
+  const lifted = stored.filter((fence) => regions.some((region) => fenceAgainst([fence], region)));
+  const kept = stored.filter((fence) => fence.name !== FLAG_FENCE && !lifted.includes(fence));
+  const geoFences = allowed === undefined ? stored : [{ name: FLAG_FENCE, allowed }, ...kept];
+  demandWithinFences(geoFences, regions);
+  return { geoFences, warnings: lifted.map(({ name }) => `${FLAG_FENCE} lifts the policy '${name}'`) };
 }

@@ -139,11 +139,12 @@ export class Accounts {
   /** Copies the fences to each account's directory, which checks them however a region is added. */
   async applyFences(): Promise<void> {
     for (const { record, hosted } of this.running()) {
-      // Outside the provider, the default account may have regions of any name.
-      const geoFences = this.fencesOf(record).filter(
-        ({ name }) => record.plan || !name.startsWith(CLOUD_FENCE),
-      );
-      if (!isDeepStrictEqual(geoFences, hosted.directory.state.geoFences ?? []))
+      const stored = hosted.directory.state.geoFences ?? [];
+      const isCloud = ({ name }: GeoFence) => name.startsWith(CLOUD_FENCE);
+      // Outside the provider, the default account may have any region, unless it is a restored tenant.
+      const staysInCloud = record.plan !== undefined || stored.some(isCloud);
+      const geoFences = this.fencesOf(record).filter((fence) => staysInCloud || !isCloud(fence));
+      if (!isDeepStrictEqual(geoFences, stored))
         await hosted.directory.execute({ kind: 'changeGeoFences', geoFences });
     }
   }
