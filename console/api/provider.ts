@@ -44,8 +44,11 @@ export async function listAccounts(): Promise<{ id: string; name: string }[]> {
 
 export type Keys = Record<string, string> & { primaryMasterKey: string };
 
-/** If the keys cannot be listed, as with a read-only key, gives the one that the user signed in with. */
+/** `primaryMasterKey` is the key to sign with: for a user who may only read, a read-only one. */
 export async function listKeys(): Promise<Keys> {
-  const listed = (await resourceId()) && (await provider<Keys>('POST', '/listKeys').catch(tolerate(403)));
-  return listed || { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
+  if ((await resourceId()) === undefined) return { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
+  const all = await provider<Keys>('POST', '/listKeys').catch(tolerate(403));
+  if (all) return all;
+  const readOnly = await provider<{ primaryReadonlyMasterKey: string }>('POST', '/readonlykeys');
+  return { primaryMasterKey: readOnly.primaryReadonlyMasterKey };
 }

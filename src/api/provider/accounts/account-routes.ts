@@ -42,11 +42,11 @@ export const ACCOUNT_ROUTES: readonly Route[] = [
   { method: 'POST', path: `${ACCOUNT}/offlineRegion`, run: takeOffline },
   { method: 'POST', path: `${ACCOUNT}/onlineRegion`, run: bringOnline },
   { method: 'GET', path: `${ACCOUNT}/availableLocations`, run: listAvailableLocations },
-  ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].map((method) => ({
-    method,
-    path: `${ACCOUNT}/management/{rest}`,
-    run: manage,
-  })),
+  ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].flatMap((method): Route[] => [
+    // The SQL API checks the request's own signature.
+    { method, path: `${ACCOUNT}/management/sql/{rest}`, right: 'read', run: manage },
+    { method, path: `${ACCOUNT}/management/{rest}`, run: manage },
+  ]),
 ];
 
 function recordOf({ provider, param }: Call): AccountRecord | undefined {
