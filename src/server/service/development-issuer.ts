@@ -1,5 +1,6 @@
 /** The routes that `az login` and Azure's identity libraries need: discovery and client credentials. */
 import { jsonResponse, urlOf } from '../../api/protocol/index.ts';
+import { refuseReboundPage } from '../../api/sql/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import type { AccountAccess } from './account-access.ts';
 import { kindOfKey, rightsOfKey } from './sign-in.ts';
@@ -37,6 +38,7 @@ export async function serveIssuer(
 
 /** The client's secret is an account key, and its id becomes the token's principal. */
 async function grantToken(access: AccountAccess, request: HttpRequest): Promise<HttpResponse> {
+  if (access.isKeyPublic) refuseReboundPage(request);
   const form = new URLSearchParams(request.body.toString());
   const refuse = (status: number, error: string, description: string) =>
     jsonResponse({ error, error_description: description }, status);

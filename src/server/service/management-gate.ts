@@ -27,6 +27,8 @@ const PROVIDER_PATH = /^\/+(subscriptions|providers|tenants)(\/|$)/i;
 const UNGUARDED = ['GET /healthz', 'GET /readyz', 'POST /backup'];
 /** Signed data-plane traffic, for the default account or a tenant: it is no management change. */
 const DATA_PATH = /^(\/subscriptions(\/[^/]+){5}\/databaseAccounts\/[^/]+\/management)?\/(sql\/|backup$)/;
+/** Responses that can hold a key, a webhook's secret or the body of an earlier request. */
+const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit)(\/|$)/;
 const AUDITED_BODY_BYTES_MAX = 4096;
 
 /** Wraps the management API. The handler never rejects. */
@@ -41,7 +43,7 @@ export function withSignIn(options: GateOptions): HttpHandler {
     try {
       const issued = !options.settings?.oidc && (await serveIssuer(options.access, request, path));
       if (issued) return issued;
-      caller = await admit(options.access, request, isProvider);
+      caller = await admit(options.access, request, path);
       response = await dispatch(options, request, path, caller);
     } catch (error) {
       response = refusal(error, request, isProvider);
@@ -54,20 +56,26 @@ export function withSignIn(options: GateOptions): HttpHandler {
   };
 }
 
-async function admit(access: AccountAccess, request: HttpRequest, isProvider: boolean): Promise<Caller> {
-  const anonymous = anonymousCaller(access, request);
-  // On loopback, the management API works whatever Authorization header comes with a request.
-  const needsNoSignIn = !isProvider && anonymous.rights.length > 0;
-  const caller = needsNoSignIn ? anonymous : await identify(access, request);
+async function admit(access: AccountAccess, request: HttpRequest, path: string): Promise<Caller> {
+  const isProvider = PROVIDER_PATH.test(path);
+  const caller = await (isProvider ? identify : identifyLeniently)(access, request);
   if (caller.isAnonymous && caller.rights.length === 0) {
     throw new DatabaseError(
       'Unauthorized',
       'Sign in with an account key, as a bearer token or a password. The command line reads ORRERY_KEY.',
     );
   }
-  if (caller.isAnonymous && isProvider) refuseReboundPage(request);
+  if (caller.isAnonymous && (isProvider || CONFIDENTIAL_PATH.test(path))) refuseReboundPage(request);
   if (caller.isAnonymous || request.headers.origin !== urlOf(request).origin) refuseForeignPage(request);
   return caller;
+}
+
+/** On loopback, the management API works whatever Authorization header comes with a request. */
+async function identifyLeniently(access: AccountAccess, request: HttpRequest): Promise<Caller> {
+  const anonymous = anonymousCaller(access, request);
+  if (anonymous.rights.length === 0) return identify(access, request);
+  const caller = await identify(access, request).catch(() => anonymous);
+  return caller.rights.includes('write') ? caller : anonymous;
 }
 
 async function dispatch(

@@ -10,7 +10,13 @@ import { PROVIDER_ROUTES } from '../../../src/api/provider/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { readOptions, WELL_KNOWN_KEY } from '../../../src/config/index.ts';
 import { listenHttp } from '../../../src/runtime/index.ts';
-import { type RunningServer, startServer } from '../../../src/server/index.ts';
+import {
+  backUpToFolder,
+  type RunningServer,
+  restoreFromFolder,
+  signBackupRequest,
+  startServer,
+} from '../../../src/server/index.ts';
 
 const KEY = Buffer.alloc(64, 7).toString('base64');
 const A = accountResourceId('orrery');
@@ -33,7 +39,11 @@ const keys: Record<string, string> = {};
 let server: RunningServer;
 
 function start(...flags) {
-  const argv = ['--ephemeral', '--port', '0', '--regions', 'West US', '--key', KEY, ...flags];
+  return startWith('--ephemeral', '--regions', 'West US', '--key', KEY, ...flags);
+}
+
+function startWith(...flags) {
+  const argv = ['--port', '0', ...flags];
   return startServer(readOptions(argv, {}).options, { logger: loggerOf(() => undefined), entry: '' });
 }
 
@@ -47,7 +57,7 @@ async function manage(line, { token = KEY, body = '', peer = REMOTE, headers = {
     secure: false,
     peer,
   });
-  return { status: response.status, json: () => JSON.parse(response.body) };
+  return { status: response.status, body: response.body, json: () => JSON.parse(response.body) };
 }
 
 /** `secret` is a key, a JWT or a resource token. */
@@ -112,7 +122,7 @@ const MANAGEMENT = [
   if (/^GET \/(healthz|readyz)$/.test(line)) return [line, ''];
   if (line === 'POST /backup') return [line, 'signature'];
   if (/readonlykeys/.test(line)) return [line, 'readKeys'];
-  if (/^(GET|HEAD)| \/sql\//.test(line)) return [line, 'read'];
+  if (/^(GET|HEAD)|( |management)\/sql\//.test(line)) return [line, 'read'];
   return [line, /Keys?$|ConnectionStrings|sqlRole|policyAssignments/.test(line) ? 'administer' : 'change'];
 });
 
@@ -215,8 +225,49 @@ test("a browser signs in with a password, and only for the listener's own pages"
     peer: '127.0.0.1',
     headers: { host: 'other.example', 'accept-language': 'en' },
   };
-  expect((await manage(`GET ${A}`, rebound)).status).toBe(403);
+  for (const path of [A, '/apis', '/alerts', '/alerts/x', '/audit'])
+    expect((await manage(`GET ${path}`, rebound)).status, path).toBe(403);
 });
+
+test('a key counts on loopback too: under any host name, and in the audit log', async () => {
+  const headers = { host: 'db.example', origin: 'http://db.example' };
+  expect((await manage('DELETE /faults', { peer: '127.0.0.1', headers })).status).toBe(200);
+  expect((await manage('GET /audit')).json().value[0]).toMatchObject({ caller: 'primary key' });
+});
+
+test('a tenant that is backed up with a rotated key and restored stays in its cloud', async ({
+  onTestFinished,
+}) => {
+  const id = accountResourceId('other');
+  const { primaryMasterKey } = (
+    await manage(`POST ${id}/regenerateKey`, { body: { keyKind: 'primary' } })
+  ).json();
+  const ask = async (request) => {
+    const body = JSON.stringify(request);
+    const headers = { authorization: signBackupRequest(primaryMasterKey, body) };
+    return (await manage(`POST ${id}/management/backup`, { body, headers, peer: '127.0.0.1' })).body;
+  };
+  const [from, data] = [`${server.dataPath}/backup`, `${server.dataPath}/restored`];
+  const onProgress = vi.fn();
+  await backUpToFolder({ to: from, ask, goesOn: () => false, onProgress, onPass: vi.fn(), onRetry: vi.fn() });
+  const { warnings } = await restoreFromFolder({ from, data, onProgress, allowedRegions: ['East US'] });
+  expect(warnings).toEqual([]);
+  const on = await startWith('--data', data);
+  onTestFinished(() => on.close());
+  expect((await manage(`GET ${id}`, { on })).status).toBe(200);
+  const added = await manage('POST /regions/add', { on, body: { region: 'China North' } });
+  expect(added.json().message).toContain('sovereign-cloud:Public');
+}, 60_000);
+
+test('a rebound page gets no development token under the well-known key', async ({ onTestFinished }) => {
+  const on = await startWith('--ephemeral', '--regions', 'West US');
+  onTestFinished(() => on.close());
+  const body = 'grant_type=client_credentials&client_id=a';
+  const at = async (host) =>
+    (await manage('POST /adfs/oauth2/token', { on, body, headers: { host, origin: `http://${host}` } }))
+      .status;
+  expect([await at('localhost'), await at('other.example')]).toEqual([200, 403]);
+}, 60_000);
 
 test('the audit log pages through all its entries', async () => {
   const entries = [];
