@@ -5,7 +5,7 @@
 export { etagOf, type StoredPut } from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
-export { extendChangeIndex, indexedLsn } from './changes/change-index.ts';
+export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
 export { type ChangesRequest, writesBefore } from './changes/change-scan.ts';
 export { readRetained } from './changes/write-search.ts';
 export {

@@ -3,7 +3,7 @@
  * change feed reads it where the log is trimmed. It is ordered by dot, so a reader's position remains a
  * version vector. It is extended before each checkpoint, not on the write path.
  *
- *   z 0                          the LSN up to which the log is indexed
+ *   z 0                          the LSN up to which the log is indexed, and the latest time up to there
  *   z 1 <item key>               the item's last writes, as a version vector
  *   z 2 <origin> <n> <item key>  the time of that write
  *   z 3 <item key>               the item may be deleted: check once its writes are stable
@@ -13,7 +13,8 @@ import { type Dot, type HybridTime, type Origin, VersionVector } from '../../cau
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { type Store, type StoreSnapshot, type StoreWrite, scanBatches } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
-import { decodeEntry } from '../codec/entry.ts';
+import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
+import { decodeEntry, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { encodeVector } from '../codec/record.ts';
 import { textKey } from '../codec/store-key.ts';
@@ -56,6 +57,19 @@ export function indexedLsn(store: Pick<Store, 'get'>, partition: PartitionNumber
   return stored === undefined ? 0 : new ByteReader(stored).uint();
 }
 
+function timeInMark(stored: Buffer | undefined): HybridTime {
+  if (stored === undefined) return 0;
+  const reader = new ByteReader(stored);
+  reader.uint();
+  return reader.remaining > 0 ? reader.f64() : 0;
+}
+
+/** The time of a checkpoint's latest write. `position.time` ignores clocks that were too far ahead. */
+export async function latestTimeIn(checkpoint: Checkpoint): Promise<HybridTime> {
+  const mark = await checkpoint.get(keyIn(checkpoint.source, Section.mark));
+  return Math.max(checkpoint.position.time, timeInMark(mark));
+}
+
 interface Extension {
   readonly store: Store;
   readonly partition: Partition;
@@ -78,8 +92,13 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
   const { store, partition, last, turn } = extension;
   const window = new Map<ItemKey, ItemWrites>();
   let lsn = indexedLsn(store, partition.number);
+  const markKey = keyIn(partition.number, Section.mark);
+  let time = timeInMark(store.get(markKey));
   for await (const entries of partition.history.log.scan(lsn + 1, last)) {
-    for (const entry of entries) noteEntry(entry, partition, window);
+    for (const entry of entries) {
+      noteEntry(entry, partition, window);
+      time = Math.max(time, peekEntry(entry).time);
+    }
     lsn += entries.length;
     await turn();
     partition.demandOpen();
@@ -87,9 +106,7 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
     const items = [...window];
     window.clear();
     while (items.length > 0) await updateItems(extension, items.splice(0, BATCH_ITEMS));
-    await store.write([
-      { key: keyIn(partition.number, Section.mark), value: new ByteWriter(8).uint(lsn).take() },
-    ]);
+    await store.write([{ key: markKey, value: new ByteWriter(16).uint(lsn).f64(time).take() }]);
   }
   await dropDeleted(extension);
 }

@@ -6,7 +6,7 @@ import type {
 } from '../../api/management/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, verifyBlocks } from '../../log/index.ts';
-import { Checkpoint, peekEntry } from '../../partition/index.ts';
+import { Checkpoint, latestTimeIn, peekEntry } from '../../partition/index.ts';
 import { copyBlob } from '../storage/copy-blob.ts';
 import { changeTime } from './account-at.ts';
 import {
@@ -140,8 +140,8 @@ export class BackupWriter {
     for (const base of bases) {
       if (!(await this.#copyCheckpoint(chain, base)))
         throw new RangeError(`${base.name} is damaged or gone on the server`);
-      const { position } = await Checkpoint.open(this.#options.blobs, base.name);
-      chain.fromMs = Math.max(chain.fromMs, unixMs(position.time));
+      const checkpoint = await Checkpoint.open(this.#options.blobs, base.name);
+      chain.fromMs = Math.max(chain.fromMs, unixMs(await latestTimeIn(checkpoint)));
     }
     return chain;
   }

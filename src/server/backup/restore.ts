@@ -12,6 +12,7 @@ import {
   Checkpoint,
   crossedFences,
   holds,
+  latestTimeIn,
   peekEntry,
   renamedCheckpoint,
   withoutOthers,
@@ -155,9 +156,8 @@ async function planPartition(
     if (!lineage.includes(Number.parseInt(name, 10)) || damages.has(name)) continue;
     const candidate = await Checkpoint.open(blobs, name);
     const { position } = candidate;
-    if (position.lsn <= start || position.time >= before || crossedFences(position, fences).length > 0)
-      continue;
-    [checkpoint, start] = [candidate, position.lsn];
+    if (position.lsn <= start || crossedFences(position, fences).length > 0) continue;
+    if ((await latestTimeIn(candidate)) < before) [checkpoint, start] = [candidate, position.lsn];
   }
   const files: EntriesFile[] = [];
   let inherited: Lsn = 0;
