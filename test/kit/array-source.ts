@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { compareBytes, type Json, type JsonObject } from '../../src/base/index.ts';
 import { compileIndexingPolicy, type Indexer } from '../../src/index/index.ts';
 import type { EpkRange, IndexingPolicy } from '../../src/resource/index.ts';
-import { type IndexScope, type Posting, type QuerySource, type SourceItem } from '../../src/scan/index.ts';
+import type { IndexScope, Posting, QuerySource, SourceItem } from '../../src/scan/index.ts';
 import {
   beginEnvironment,
   compileQuery,

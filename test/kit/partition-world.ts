@@ -5,7 +5,7 @@ import { createMemoryLog, type Log } from '../../src/log/index.ts';
 import { itemKey, type Partition, PartitionHost } from '../../src/partition/index.ts';
 import type { EpkRange } from '../../src/resource/index.ts';
 import { createNodeRuntime } from '../../src/runtime/index.ts';
-import { type QuerySource } from '../../src/scan/index.ts';
+import type { QuerySource } from '../../src/scan/index.ts';
 import { beginEnvironment, compileQuery, evaluateOverResources, executePage } from '../../src/sql/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 import { randomSource } from './array-source.ts';

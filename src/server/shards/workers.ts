@@ -56,9 +56,11 @@ export class Workers {
         return this.#backUp(request);
       case 'close':
         // Requests in flight at the listeners still need the workers.
-        return this.#own(request).finally(() =>
-          Promise.all(this.#workers.map((worker) => worker.ask(request))),
-        );
+        try {
+          return await this.#own(request);
+        } finally {
+          await Promise.all(this.#workers.map((worker) => worker.ask(request)));
+        }
       default:
         this.#history.set('id' in request ? `fault ${request.id}` : request.kind, request);
         return (await this.#askAll(request))[0];

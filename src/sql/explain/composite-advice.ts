@@ -2,7 +2,7 @@ import { type CompositeIndex, compositeIndex } from '../../index/index.ts';
 import { type Access, type IndexCoverage, indexedPath, type ScanAccess } from '../../scan/index.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
 import { compositePart } from '../planner/composite-access.ts';
-import { type Condition } from '../planner/condition.ts';
+import type { Condition } from '../planner/condition.ts';
 
 /** The policy takes no more. */
 const PATHS_MAX = 8;

@@ -32,7 +32,7 @@ import { type DocumentPath, pathOf } from '../binder/document-path.ts';
 import { orderPaths } from '../binder/order-key.ts';
 import type { ExecuteOptions } from '../execution/execute-options.ts';
 import { withComposites } from '../planner/composite-access.ts';
-import { type Condition } from '../planner/condition.ts';
+import type { Condition } from '../planner/condition.ts';
 import { planAccess } from '../planner/plan.ts';
 import type { MemberNode } from '../syntax/syntax.ts';
 import { missingComposites } from './composite-advice.ts';

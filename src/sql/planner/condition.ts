@@ -1,4 +1,4 @@
-import { type IndexedType, type PathSegment } from '../../index/index.ts';
+import type { IndexedType, PathSegment } from '../../index/index.ts';
 import type { IndexedPath } from '../../scan/index.ts';
 import type { Evaluator } from '../binder/binder.ts';
 import { type DocumentPath, isSamePath } from '../binder/document-path.ts';
