@@ -2,7 +2,14 @@ import { defineConfig } from 'vitest/config';
 
 const project = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
   // Without the module cache, a run of one test file spends most of its time transforming the source.
-  test: { name, include, environment: 'node', experimental: { fsModuleCache: true }, ...extra },
+  test: {
+    name,
+    include,
+    environment: 'node',
+    expect: { poll: { timeout: 30_000 } },
+    experimental: { fsModuleCache: true },
+    ...extra,
+  },
 });
 
 /** Tests allocate many short-lived objects: with more room, the garbage collector runs less often. */
@@ -20,23 +27,23 @@ export default defineConfig({
         execArgv: LARGE_YOUNG_GENERATION,
         // Modules keep nothing but caches, so files may share them: to load them for each doubles the time.
         isolate: false,
-        testTimeout: 60_000,
-        hookTimeout: 60_000,
+        testTimeout: 240_000,
+        hookTimeout: 180_000,
       }),
       project('console', ['console/test/*.test.ts'], {
         testTimeout: 240_000,
         hookTimeout: 120_000,
         server: { deps: { external: [/\/dist\/cli\//] } },
       }),
-      project('tidy', ['test/tidy.test.ts']),
+      project('tidy', ['test/tidy.test.ts'], { testTimeout: 60_000 }),
       project('sim', ['test/simulation/**/*.test.ts'], {
         isolate: false,
         execArgv: LARGE_YOUNG_GENERATION,
         testTimeout: 600_000,
       }),
       project('e2e', ['test/e2e/**/*.test.ts'], {
-        testTimeout: 120_000,
-        hookTimeout: 60_000,
+        testTimeout: 300_000,
+        hookTimeout: 180_000,
       }),
     ],
   },

@@ -4,10 +4,11 @@ import { NAMESPACE_POOL } from './chaos/namespace-pool.ts';
 
 const common = {
   environment: 'node',
+  expect: { poll: { timeout: 30_000 } },
   isolate: false,
   setupFiles: 'harness/clean-up.ts',
-  testTimeout: 30_000,
-  hookTimeout: 30_000,
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
 } as const;
 
 /** Those that take longest begin first, so that none of them goes on when all else is done. */

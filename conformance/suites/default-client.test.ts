@@ -43,7 +43,7 @@ describe('with a process for each region', () => {
   const failOver = async (region: string) =>
     (await runCommand(['failover', region, '--management', server.management])).code;
 
-  test('the client writes again after an abandoned handover', { timeout: 60_000 }, async () => {
+  test('the client writes again after an abandoned handover', async () => {
     const client = new sdk.CosmosClient({ endpoint: server.endpoint, key: KEY });
     onTestFinished(() => client.dispose());
     const { items } = await makeContainer(await makeDatabase(client));

@@ -100,7 +100,7 @@ describe('kill -9 under load', () => {
   test.each([
     ['one region', ['--regions', 'West US'], currentSdk],
     ['three regions, writes in each', [], currentSdk],
-  ])('%s: no acknowledged write is lost', { timeout: 90_000 }, async (_, flags, sdk) => {
+  ])('%s: no acknowledged write is lost', async (_, flags, sdk) => {
     let server = await ServerProcess.start({ flags });
     const { data } = server;
     const made = await makeContainer(await makeDatabase(connect(sdk, { endpoint: server.endpoint })));

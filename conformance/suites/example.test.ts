@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-test('the example test passes in a project of its own', { timeout: 120_000 }, async () => {
+test('the example test passes in a project of its own', async () => {
   const cwd = await mkdtemp(join(tmpdir(), 'orrery-example-'));
   onTestFinished(() => rm(cwd, { recursive: true }));
   await cp(join(ROOT, 'examples'), cwd, { recursive: true });

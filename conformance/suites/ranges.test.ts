@@ -45,7 +45,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     client = connect(sdk, { endpoint: server.endpoint, consistencyLevel: 'Session' });
   });
 
-  test('write, read, count up, send batches and bulk, and meet no error', { timeout: 120_000 }, async () => {
+  test('write, read, count up, send batches and bulk, and meet no error', async () => {
     const container = await makeContainer(await makeDatabase(client));
     let isOver = false;
     const workers = Array.from({ length: 8 }, (_, worker) => work(container, `w${worker}`, () => isOver));
@@ -61,7 +61,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     }
   });
 
-  test('read every row once of queries that they began before', { timeout: 120_000 }, async () => {
+  test('read every row once of queries that they began before', async () => {
     const container = await makeContainer(await makeDatabase(client), { throughput: 12_000 });
     await fill(container, 120);
     for (const query of QUERIES) {
@@ -135,7 +135,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     }
   });
 
-  test('follow changes that they began to follow before', { timeout: 120_000 }, async () => {
+  test('follow changes that they began to follow before', async () => {
     const container = await makeContainer(await makeDatabase(client));
     await fill(container, 90);
     const changes = container.items.getChangeFeedIterator<{ id: string }[]>({
@@ -219,7 +219,7 @@ function sorted(rows: readonly unknown[]): string[] {
 
 const [{ sdk: currentSdk }] = SDKS;
 
-test('more throughput brings more ranges, by itself', { timeout: 60_000 }, async () => {
+test('more throughput brings more ranges, by itself', async () => {
   const client = connect(currentSdk, { endpoint: server.endpoint });
   const container = await makeContainer(await makeDatabase(client));
   await fill(container, 50);
@@ -243,7 +243,7 @@ test('orrery split and orrery merge tell what they did', async () => {
   expect(await merge()).toMatchObject({ code: 1, stderr: expect.stringContaining('one range only') });
 });
 
-test('a server that is killed in the middle of splits has everything', { timeout: 120_000 }, async () => {
+test('a server that is killed in the middle of splits has everything', async () => {
   let process = await ServerProcess.start({});
   const written: string[] = [];
   let place: { database: string; container: string } | undefined;

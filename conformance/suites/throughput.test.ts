@@ -21,7 +21,7 @@ async function overload(write) {
   }
 }
 
-describe('with --rate-limit', { timeout: 90_000 }, () => {
+describe('with --rate-limit', () => {
   const server = TestedServer.during({ flags: ['--regions', 'A,B', '--rate-limit', '--probe-seconds', '1'] });
   const mongo = mongoClients();
   const cassandra = cassandraClients();

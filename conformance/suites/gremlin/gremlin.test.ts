@@ -14,7 +14,7 @@ import { TestedServer } from '../../harness/tested-server.ts';
 const { statics: __, P, t, order, cardinality } = gremlin.process;
 const eventually = (work) => expect.poll(work, { timeout: 20_000 });
 
-describe('the gremlin package', { timeout: 60_000 }, () => {
+describe('the gremlin package', () => {
   const server = TestedServer.during({ flags: ['--regions', 'A,B', '--write', 'single', '--key', KEY] });
   const clients = [];
   const open = (options = {}, place = server) => {

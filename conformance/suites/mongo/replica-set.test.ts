@@ -36,7 +36,7 @@ describe('several write regions, each in its own process', () => {
     expect(await east.findOne()).toEqual({ _id: 1 });
   });
 
-  test('a TTL index is swept by a region that no client has connected to', { timeout: 90_000 }, async () => {
+  test('a TTL index is swept by a region that no client has connected to', async () => {
     await connect.closeAll();
     await server.faults.kill('West US');
     await server.faults.start('West US');

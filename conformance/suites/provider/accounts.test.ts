@@ -142,7 +142,7 @@ test('a policy guards creation, the management API and restore', async () => {
   await expect(
     ServerProcess.start({ data: `${folder}/d`, flags: ['--allowed-regions', 'East US'] }),
   ).rejects.toThrow("policy '--allowed-regions'");
-}, 120_000);
+});
 
 test('accounts, rotated keys, policies, operations and the audit log survive a crash', async () => {
   const old = await tenant();

@@ -184,7 +184,7 @@ test('the write mode changes only once the regions have exchanged their writes',
     consistencyPolicy: { defaultConsistencyLevel: 'Session' },
   });
   await expect.poll(() => write(east, 'later'), PATIENTLY).toBe(201);
-}, 90_000);
+});
 
 test('a region goes offline, comes back and is removed', async () => {
   const accounts = arm.databaseAccounts;
@@ -194,4 +194,4 @@ test('a region goes offline, comes back and is removed', async () => {
   await accounts.beginOnlineRegionAndWait(...A, { region: 'westus' });
   expect((await accounts.get(...A)).readLocations).toMatchObject(locations('East US', 'West US'));
   expect((await update({ locations: locations('West US') })).locations).toMatchObject(locations('West US'));
-}, 90_000);
+});

@@ -10,7 +10,7 @@ const write = (place, v) => tableOf(place).upsertEntity({ partitionKey: 'p', row
 const read = async (place) => (await tableOf(place).getEntity('p', 'r')).v;
 const eventually = (work) => expect.poll(work, { timeout: 20_000 });
 
-describe.each(['none', 'process'])('API endpoints with --isolation %s', { timeout: 90_000 }, (isolation) => {
+describe.each(['none', 'process'])('API endpoints with --isolation %s', (isolation) => {
   const server = TestedServer.during({
     flags: [
       '--regions',

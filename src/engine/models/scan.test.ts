@@ -129,7 +129,7 @@ test('an ordered scan equals a sorted full scan', () => {
       expect(idsOf(items)).toEqual(idsOf(items.toSorted(compare)));
     },
   );
-}, 120_000);
+});
 
 test('a scan in key order equals a full scan sorted by key', () => {
   const bound = boundOf(fc.constantFrom('i15', 'i57', '～1', '～43', '😀8'));
@@ -146,7 +146,7 @@ test('a scan in key order equals a full scan sorted by key', () => {
       expect((await scanAll(request)).items.map(keyOf)).toEqual(isDescending ? keys.reverse() : keys);
     },
   );
-}, 120_000);
+});
 
 test('a scan reports the indexes that it uses and loads only their matches', async () => {
   const scan = (name) => region.items.scan({ path, filter: { kind: 'equals', path: [name], value: 1 } });

@@ -450,7 +450,7 @@ async function play(steps: readonly Step[], mode: Mode): Promise<void> {
 }
 
 describe('unique keys in three regions', () => {
-  test.each(Object.keys(MARKS) as Mode[])('any history: %s', { timeout: 120_000 }, async (mode) => {
+  test.each(Object.keys(MARKS) as Mode[])('any history: %s', async (mode) => {
     const steps = fc.array(step, { minLength: 5, maxLength: 60, size: 'max' });
     await fc.assert(
       fc.asyncProperty(steps, (some) => play(some, mode)),

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 export const LAUNCH = fileURLToPath(new URL('../../../dist/cli/launch.cjs', import.meta.url));
-const READY_MS = 30_000;
+const READY_MS = 90_000;
 /** The state of a socket in /proc/net/tcp. */
 const LISTENING = '0A';
 

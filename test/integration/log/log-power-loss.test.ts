@@ -267,7 +267,7 @@ test('file engine: whatever the power takes, nothing acknowledged is lost', asyn
     { numRuns: runs(75), interruptAfterTimeLimit: TIME_LIMIT_MS },
   );
   expect(acknowledgements).toBeGreaterThan(runs(1000));
-}, 120_000);
+});
 
 test('memory engine: the same', async () => {
   await fc.assert(
@@ -276,7 +276,7 @@ test('memory engine: the same', async () => {
     }),
     { numRuns: runs(25), interruptAfterTimeLimit: TIME_LIMIT_MS },
   );
-}, 120_000);
+});
 
 test('the property notices a disk whose syncs return too early', async () => {
   const lying = (disk: Disk): Disk => ({
@@ -292,7 +292,7 @@ test('the property notices a disk whose syncs return too early', async () => {
     { numRuns: 100, endOnFailure: true },
   );
   expect((await run).failed).toBe(true);
-}, 120_000);
+});
 
 function bindAll(disk: Disk): Disk {
   return {

@@ -316,16 +316,12 @@ describe('any history of writes, deliveries, gossip and collections', () => {
     ['a user path', 'patches', 3, userPath],
     ['a user path', 'patches inside one another', 4, userPath],
     ['a user path', 'both', 2, userPath],
-  ])(
-    'last writer wins on %s: %s',
-    (_, __, patches, priority) => {
-      fc.assert(
-        fc.property(histories(priority, patches), (history) => simulate(history, SOUND)),
-        { numRuns: runs(patches === 0 ? 500 : 150) },
-      );
-    },
-    120_000,
-  );
+  ])('last writer wins on %s: %s', (_, __, patches, priority) => {
+    fc.assert(
+      fc.property(histories(priority, patches), (history) => simulate(history, SOUND)),
+      { numRuns: runs(patches === 0 ? 500 : 150) },
+    );
+  });
 });
 
 const EVERYWHERE = 'put 0, deliver 1 0, deliver 2 0, patch 0 o {}, deliver 1 0, deliver 2 0, ';

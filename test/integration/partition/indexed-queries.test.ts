@@ -39,56 +39,51 @@ const INDEXERS: readonly [Indexer, ...Indexer[]] = [
 ];
 
 describe('queries over a partition give what a scan of its items gives', () => {
-  test.each(seeds(7))(
-    'whatever the store has of it and however its index changes, seed %i',
-    async (seed) => {
-      const world = new PartitionWorld(7_000 + seed, INDEXERS);
-      await world.start();
-      for (let i = 0; i < 30; i++)
-        await Promise.all(randomItems(world.random, 2).map((one) => world.put(one)));
-      for (let i = 0; i < 20; i++) {
-        for (let steps = world.random(4); steps >= 0; steps--) await world.step();
-        const condition = randomCondition(world.random, 2);
-        for (const select of ['*', 'VALUE COUNT(1)']) {
-          const query = `SELECT ${select} FROM c WHERE ${condition}`;
-          expect(await world.rows(query), query).toEqual(world.expected(query));
-        }
-        const distinct = randomDistinct(world.random);
-        expect(await world.rows(distinct), distinct).toEqual(world.expected(distinct));
-        expect(await world.listed(undefined)).toEqual([...world.items.keys()]);
-        const inRange = [...world.items.keys()].filter((id) => keyOf(id).startsWith('BB'));
-        expect(await world.listed({ min: 'BB', max: 'BC' })).toEqual(inRange);
-        const { byValue, inOrder } = await world.entries('a');
-        expect(byValue).toEqual(inOrder);
-        const limit = JSON.stringify(SCALARS[world.random(SCALARS.length)]);
-        const path = ['c.a', 'c.o.x', 'c.none', 'c.id'][world.random(4)] as string;
-        for (const where of ['', ` WHERE c.a > ${limit}`, ` WHERE ${path} <= ${limit}`, ' WHERE c.b = 1']) {
-          const list = `MIN(${path}) AS lo, MAX(${path}) AS hi, COUNT(${path}) AS n, COUNT(1) AS rows`;
-          const query = `SELECT ${list} FROM c${where}`;
-          expect(await world.rows(query), query).toEqual(world.expected(query));
-        }
-        for (const terms of ORDERS.slice(0, 2 * world.indexer.composites.length)) {
-          const query = `SELECT VALUE [c.id] FROM c WHERE ${condition} ORDER BY ${terms.join(', ')}`;
-          const isReversed = terms[0]?.endsWith('DESC') === true;
-          expect(await world.rows(query), query).toEqual(world.expected(query, isReversed));
-          const all = `SELECT VALUE [c.id, c.a] FROM c ORDER BY ${terms.join(', ')}`;
-          expect(await world.rows(all), all).toEqual(world.expected(all, isReversed));
-        }
-        const { explicit } = world.indexer.coverage(['a']);
-        const direction = world.random(2) === 0 ? 'ASC' : 'DESC';
-        const sort = `ORDER BY c.a ${direction}`;
-        const filter = explicit ? condition : `(${condition}) AND IS_DEFINED(c.a)`;
-        const ordered = await world.rows(`SELECT VALUE [c.a] FROM c WHERE ${condition} ${sort}`);
-        const wanted = world.expected(
-          `SELECT VALUE [c.a] FROM c WHERE ${filter} ${sort}`,
-          direction === 'DESC',
-        );
-        expect(ordered, `${condition} ${sort}`).toEqual(wanted);
+  test.each(seeds(7))('whatever the store has of it and however its index changes, seed %i', async (seed) => {
+    const world = new PartitionWorld(7_000 + seed, INDEXERS);
+    await world.start();
+    for (let i = 0; i < 30; i++) await Promise.all(randomItems(world.random, 2).map((one) => world.put(one)));
+    for (let i = 0; i < 20; i++) {
+      for (let steps = world.random(4); steps >= 0; steps--) await world.step();
+      const condition = randomCondition(world.random, 2);
+      for (const select of ['*', 'VALUE COUNT(1)']) {
+        const query = `SELECT ${select} FROM c WHERE ${condition}`;
+        expect(await world.rows(query), query).toEqual(world.expected(query));
       }
-      await world.end();
-    },
-    60_000,
-  );
+      const distinct = randomDistinct(world.random);
+      expect(await world.rows(distinct), distinct).toEqual(world.expected(distinct));
+      expect(await world.listed(undefined)).toEqual([...world.items.keys()]);
+      const inRange = [...world.items.keys()].filter((id) => keyOf(id).startsWith('BB'));
+      expect(await world.listed({ min: 'BB', max: 'BC' })).toEqual(inRange);
+      const { byValue, inOrder } = await world.entries('a');
+      expect(byValue).toEqual(inOrder);
+      const limit = JSON.stringify(SCALARS[world.random(SCALARS.length)]);
+      const path = ['c.a', 'c.o.x', 'c.none', 'c.id'][world.random(4)] as string;
+      for (const where of ['', ` WHERE c.a > ${limit}`, ` WHERE ${path} <= ${limit}`, ' WHERE c.b = 1']) {
+        const list = `MIN(${path}) AS lo, MAX(${path}) AS hi, COUNT(${path}) AS n, COUNT(1) AS rows`;
+        const query = `SELECT ${list} FROM c${where}`;
+        expect(await world.rows(query), query).toEqual(world.expected(query));
+      }
+      for (const terms of ORDERS.slice(0, 2 * world.indexer.composites.length)) {
+        const query = `SELECT VALUE [c.id] FROM c WHERE ${condition} ORDER BY ${terms.join(', ')}`;
+        const isReversed = terms[0]?.endsWith('DESC') === true;
+        expect(await world.rows(query), query).toEqual(world.expected(query, isReversed));
+        const all = `SELECT VALUE [c.id, c.a] FROM c ORDER BY ${terms.join(', ')}`;
+        expect(await world.rows(all), all).toEqual(world.expected(all, isReversed));
+      }
+      const { explicit } = world.indexer.coverage(['a']);
+      const direction = world.random(2) === 0 ? 'ASC' : 'DESC';
+      const sort = `ORDER BY c.a ${direction}`;
+      const filter = explicit ? condition : `(${condition}) AND IS_DEFINED(c.a)`;
+      const ordered = await world.rows(`SELECT VALUE [c.a] FROM c WHERE ${condition} ${sort}`);
+      const wanted = world.expected(
+        `SELECT VALUE [c.a] FROM c WHERE ${filter} ${sort}`,
+        direction === 'DESC',
+      );
+      expect(ordered, `${condition} ${sort}`).toEqual(wanted);
+    }
+    await world.end();
+  });
 });
 
 test('a source shows the items of its moment, whatever others have read since', async () => {

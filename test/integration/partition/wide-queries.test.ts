@@ -61,34 +61,30 @@ const ORDERS = ['c.n, c.when DESC', 'c.n DESC, c.when', 'c.pk, c.n, c.a', 'c.pk 
 
 const pairs = new IndexedPairs();
 
-test.each(seeds(3))(
-  'all indexes at once give what a scan gives, seed %i',
-  async (seed) => {
-    const world = new PartitionWorld(40_000 + seed, INDEXERS, wideItems);
-    const { random } = world;
-    const compare = async (query: string, isReversed = false) => {
-      const range = RANGES[random(RANGES.length)];
-      expect(await world.rows(query, range), query).toEqual(world.expected(query, isReversed, range));
-      pairs.compared(world);
-    };
-    await world.start();
-    for (let i = 0; i < 30; i++) await Promise.all(wideItems(random, 2).map((item) => world.put(item)));
-    for (let i = 0; i < 15; i++) {
-      for (let steps = random(4); steps >= 0; steps--) await world.step();
-      for (const select of SELECTS) {
-        await compare(select.replace('?', () => `(${wideCondition(random, random(3))})`));
-      }
-      // Every item has a number here, so none is left out.
-      const orders = world.indexer.composites.length > 0 ? [...ORDERS, 'c.n', 'c.n DESC'] : ['c.n DESC'];
-      for (const order of orders) {
-        const cut = ['', ' OFFSET 2 LIMIT 11'][random(2)] ?? '';
-        const query = `SELECT c.id FROM c WHERE ${wideCondition(random, random(3))} ORDER BY ${order}${cut}`;
-        await compare(query, order.split(',')[0]?.endsWith('DESC') === true);
-      }
+test.each(seeds(3))('all indexes at once give what a scan gives, seed %i', async (seed) => {
+  const world = new PartitionWorld(40_000 + seed, INDEXERS, wideItems);
+  const { random } = world;
+  const compare = async (query: string, isReversed = false) => {
+    const range = RANGES[random(RANGES.length)];
+    expect(await world.rows(query, range), query).toEqual(world.expected(query, isReversed, range));
+    pairs.compared(world);
+  };
+  await world.start();
+  for (let i = 0; i < 30; i++) await Promise.all(wideItems(random, 2).map((item) => world.put(item)));
+  for (let i = 0; i < 15; i++) {
+    for (let steps = random(4); steps >= 0; steps--) await world.step();
+    for (const select of SELECTS) {
+      await compare(select.replace('?', () => `(${wideCondition(random, random(3))})`));
     }
-    await world.end();
-  },
-  60_000,
-);
+    // Every item has a number here, so none is left out.
+    const orders = world.indexer.composites.length > 0 ? [...ORDERS, 'c.n', 'c.n DESC'] : ['c.n DESC'];
+    for (const order of orders) {
+      const cut = ['', ' OFFSET 2 LIMIT 11'][random(2)] ?? '';
+      const query = `SELECT c.id FROM c WHERE ${wideCondition(random, random(3))} ORDER BY ${order}${cut}`;
+      await compare(query, order.split(',')[0]?.endsWith('DESC') === true);
+    }
+  }
+  await world.end();
+});
 
 pairs.testCount(300);

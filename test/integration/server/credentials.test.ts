@@ -103,7 +103,7 @@ beforeAll(async () => {
     ['appender', 'custom', '/dbs/d'],
   ])
     await put(`${A}/sqlRoleAssignments/${principalId}`, { principalId, roleDefinitionId, scope });
-}, 60_000);
+});
 
 afterAll(() => Promise.all([server.close(), oidc.close()]));
 
@@ -190,27 +190,23 @@ test.each([
   ['another issuer', () => jwt({ ...POWERFUL, iss: 'other' }), '', ''],
   ['another signer', async () => jwt(POWERFUL, (await generateKeyPair('ES256')).privateKey), '', ''],
   ['an unsigned token', () => new UnsecuredJWT({ ...CLAIMS, ...POWERFUL }).encode(), '', ''],
-])(
-  '%s',
-  async (_, secretOf, managementRights, dataRights) => {
-    const token = await secretOf();
-    const wrong = await wrongManagementResults(managementRights, { token });
-    for (const [need, ...request] of DATA) {
-      const response = await sql(token, ...request);
-      const text = await response.text();
-      if (isAdmitted(response) !== dataRights.split(' ').includes(need)) wrong.push(`${request[0]}: ${text}`);
-    }
-    expect(wrong).toEqual([]);
-  },
-  60_000,
-);
+])('%s', async (_, secretOf, managementRights, dataRights) => {
+  const token = await secretOf();
+  const wrong = await wrongManagementResults(managementRights, { token });
+  for (const [need, ...request] of DATA) {
+    const response = await sql(token, ...request);
+    const text = await response.text();
+    if (isAdmitted(response) !== dataRights.split(' ').includes(need)) wrong.push(`${request[0]}: ${text}`);
+  }
+  expect(wrong).toEqual([]);
+});
 
 test('loopback operates without a credential, but gets no keys', async () => {
   expect(await wrongManagementResults('read change', { token: '', peer: '::ffff:127.0.0.1' })).toEqual([]);
   expect((await fetch(`${server.management}faults`, { headers: { authorization: 'Bearer x' } })).status).toBe(
     200,
   );
-}, 60_000);
+});
 
 test("a browser signs in with a password, and only for the listener's own pages", async () => {
   const from = async (origin) =>
@@ -257,7 +253,7 @@ test('a tenant that is backed up with a rotated key and restored stays in its cl
   expect((await manage(`GET ${id}`, { on })).status).toBe(200);
   const added = await manage('POST /regions/add', { on, body: { region: 'China North' } });
   expect(added.json().message).toContain('sovereign-cloud:Public');
-}, 60_000);
+});
 
 test('a rebound page gets no development token under the well-known key', async ({ onTestFinished }) => {
   const on = await startWith('--ephemeral', '--regions', 'West US');
@@ -267,7 +263,7 @@ test('a rebound page gets no development token under the well-known key', async 
     (await manage('POST /adfs/oauth2/token', { on, body, headers: { host, origin: `http://${host}` } }))
       .status;
   expect([await at('localhost'), await at('other.example')]).toEqual([200, 403]);
-}, 60_000);
+});
 
 test('the audit log pages through all its entries', async () => {
   const entries = [];
@@ -307,4 +303,4 @@ test('a development token has the rights of its key, in its own plane, until the
   expect((await listKeys(await grant(KEY, on.endpoint))).status).toBe(401);
   await manage(`POST ${A}/regenerateKey`, { on, body: { keyKind: 'primary' } });
   expect([(await listKeys(owner)).status, (await listKeys(KEY)).status]).toEqual([401, 401]);
-}, 60_000);
+});

@@ -252,7 +252,7 @@ describe.each([
       }),
       { numRuns: runs(13) },
     );
-  }, 30_000);
+  });
 });
 
 const hex = (value: Uint8Array) => Buffer.from(value).toString('hex');

@@ -26,7 +26,7 @@ function fuzz(decode, requests) {
 const binaryRequest = (bytes) => [VERSION, ...Buffer.alloc(27), 1, TYPE.Null, 1, ...bytes];
 const jsonRequest = (text) => `{"requestId":"r","op":"eval","args":{"x":${text}}}`;
 
-test('fuzz: GraphBinary', { timeout: 30_000 }, () => {
+test('fuzz: GraphBinary', () => {
   const header = fc.constantFrom(...Object.values(TYPE)).map((code) => [code, 0]);
   const piece = fc.oneof(
     header,
@@ -40,7 +40,7 @@ test('fuzz: GraphBinary', { timeout: 30_000 }, () => {
   );
 });
 
-test('fuzz: GraphSON', { timeout: 30_000 }, () => {
+test('fuzz: GraphSON', () => {
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 4 },

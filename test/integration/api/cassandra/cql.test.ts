@@ -123,5 +123,5 @@ describe('bad input', () => {
         expect(error.name, `${text}: ${error}`).toMatch(/^(Statement|Database)Error$/),
       );
     }
-  }, 60_000);
+  });
 });

@@ -77,38 +77,34 @@ function generator(random) {
   return { filter, document };
 }
 
-test.each(seeds(8))(
-  'an index plan returns what a full scan returns, seed %i',
-  async (seed) => {
-    const { regions, endpoint } = await openApiDeployment('mongo', { seed, regions: ['A'] });
-    const random = regions.random.split('queries');
-    const draw = generator(random);
-    const { run, find } = await regions.until(connectMongo(endpoint('A')));
-    const indexes = (seed % 2 === 0 ? FIELDS : ['$**']).map((name) => ({ key: { [name]: 1 }, name }));
-    const documents = Array.from({ length: 140 }, (_, n) => draw.document(n));
-    await regions.until(run({ insert: 'c', documents: documents.slice(0, 100) }));
-    await regions.until(run({ createIndexes: 'c', indexes }));
-    await regions.until(run({ insert: 'c', documents: documents.slice(100) }));
-    let indexed = 0;
-    for (let round = 0; round < 150; round++) {
-      const sort = random.chance(0.5) ? { [random.pick(FIELDS)]: random.pick([1, -1]), _id: -1 } : undefined;
-      const query = {
-        filter: draw.filter(),
-        sort,
-        limit: random.pick([0, 0, 3, 20]),
-        projection: { _id: 1 },
-      };
-      const scanned = await regions.until(find('c', { ...query, hint: { $natural: 1 } }));
-      expect(await regions.until(find('c', query)), JSON.stringify(query)).toEqual(scanned);
-      if (
-        round < 30 &&
-        JSON.stringify(await regions.until(run({ explain: { find: 'c', ...query } }))).includes('IXSCAN')
-      )
-        indexed++;
-    }
-    await regions.close();
-    expect(indexed).toBeGreaterThan(8);
-    expect(regions.failures).toEqual([]);
-  },
-  120_000,
-);
+test.each(seeds(8))('an index plan returns what a full scan returns, seed %i', async (seed) => {
+  const { regions, endpoint } = await openApiDeployment('mongo', { seed, regions: ['A'] });
+  const random = regions.random.split('queries');
+  const draw = generator(random);
+  const { run, find } = await regions.until(connectMongo(endpoint('A')));
+  const indexes = (seed % 2 === 0 ? FIELDS : ['$**']).map((name) => ({ key: { [name]: 1 }, name }));
+  const documents = Array.from({ length: 140 }, (_, n) => draw.document(n));
+  await regions.until(run({ insert: 'c', documents: documents.slice(0, 100) }));
+  await regions.until(run({ createIndexes: 'c', indexes }));
+  await regions.until(run({ insert: 'c', documents: documents.slice(100) }));
+  let indexed = 0;
+  for (let round = 0; round < 150; round++) {
+    const sort = random.chance(0.5) ? { [random.pick(FIELDS)]: random.pick([1, -1]), _id: -1 } : undefined;
+    const query = {
+      filter: draw.filter(),
+      sort,
+      limit: random.pick([0, 0, 3, 20]),
+      projection: { _id: 1 },
+    };
+    const scanned = await regions.until(find('c', { ...query, hint: { $natural: 1 } }));
+    expect(await regions.until(find('c', query)), JSON.stringify(query)).toEqual(scanned);
+    if (
+      round < 30 &&
+      JSON.stringify(await regions.until(run({ explain: { find: 'c', ...query } }))).includes('IXSCAN')
+    )
+      indexed++;
+  }
+  await regions.close();
+  expect(indexed).toBeGreaterThan(8);
+  expect(regions.failures).toEqual([]);
+});

@@ -60,7 +60,7 @@ test('a damaged message gets a reply or a closed connection', async () => {
     expect((await connection.receive()) !== undefined || connection.isClosed).toBe(true);
     connection.close();
   }
-}, 120_000);
+});
 
 test('a wrong value in any field of a command is never an internal error', async () => {
   const index = { key: { a: 1 }, name: 'a', expireAfterSeconds: 1, partialFilterExpression: { a: 1 } };
@@ -96,7 +96,7 @@ test('a wrong value in any field of a command is never an internal error', async
     expect((await run(command).catch((error) => error)).code, JSON.stringify(command)).not.toBe(1);
   await regions.run(3000);
   await run({ drop: 'f' });
-}, 120_000);
+});
 
 test.each([
   { delete: 'c', deletes: [{ q: {}, limit: 0 }] },
@@ -127,4 +127,4 @@ test('idle cursors and transactions expire', async () => {
   await regions.run(610_000);
   await expect(run({ getMore: cursor.id, collection: 'c' })).rejects.toMatchObject({ code: 43 });
   await expect(run({ commitTransaction: 1, ...session })).rejects.toMatchObject({ code: 251 });
-}, 120_000);
+});
