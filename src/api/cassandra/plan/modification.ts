@@ -11,8 +11,9 @@ import {
 import type { Modification, Relation, Term } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
+import type { Condition } from '../rows/conditions.ts';
 import { itemKeyOf, STATIC_ID } from '../rows/keys.ts';
-import type { Condition, Mutation } from '../rows/mutations.ts';
+import type { Mutation } from '../rows/mutations.ts';
 import { checkModifiable } from '../schema/catalog.ts';
 import { TTL_MAX } from '../schema/options.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
@@ -42,6 +43,8 @@ interface Bound {
 
 type Bind = (request: Request, writes: readonly ColumnWrite[]) => Bound;
 
+const RESERVED_TIMESTAMP = String(-(2n ** 63n));
+
 const isStatic = ({ kind }: Column) => kind === 'static';
 
 export function compileModification(statement: Modification, scope: Scope): CompiledModification {
@@ -60,7 +63,7 @@ export function compileModification(statement: Modification, scope: Scope): Comp
     writes,
     timestamp: timestamp(request),
     expiry: expiry(request),
-    condition: condition && bindCondition(table, typeof condition === 'string' ? condition : tests, request),
+    condition: condition && bindCondition(typeof condition === 'string' ? condition : tests, request),
   });
   return json
     ? compileJsonInsert(json, bind, scope)
@@ -79,6 +82,7 @@ function compileTimestamp(term: Term | undefined, scope: Scope): Evaluate<CellTi
   return (request) => {
     const value = evaluate(request);
     if (value === null || value === '') refuse('Invalid null value of timestamp');
+    if (value === RESERVED_TIMESTAMP) refuse(`A timestamp must be greater than ${RESERVED_TIMESTAMP}`);
     return value === undefined ? undefined : cellTimeOf(value as number | string);
   };
 }
@@ -100,21 +104,17 @@ function compileTest(relation: Relation, scope: Scope): Restriction {
   return key ? refuse(`PRIMARY KEY column '${key.name}' cannot have IF conditions`) : test;
 }
 
-function bindCondition(
-  table: Table,
-  tests: 'exists' | 'not exists' | Restriction[],
-  request: Request,
-): Condition {
+function bindCondition(tests: 'exists' | 'not exists' | Restriction[], request: Request): Condition {
   if (typeof tests === 'string')
     return {
-      columns: table.columns,
-      testsStatics: false,
+      kind: tests === 'exists' ? 'IF EXISTS' : 'IF NOT EXISTS',
+      columns: [],
       holds: (writer, id) => (writer.live(id) !== undefined) === (tests === 'exists'),
     };
   const predicates = tests.map((test) => predicateOf(test, test.operands(request), request));
   return {
+    kind: 'IF conditions',
     columns: tests.flatMap(({ columns }) => columns),
-    testsStatics: tests.some(({ columns }) => columns.some(isStatic)),
     holds: (writer, id) => predicates.every((holds) => holds(writer.row(id))),
   };
 }

@@ -2,7 +2,7 @@
 import type { Select, Term } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
-import { rowIdOf } from '../rows/keys.ts';
+import { rowIdOf, STATIC_ID } from '../rows/keys.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { RowReader, type Verdict } from '../rows/row-reader.ts';
 import type { Column, Table } from '../schema/table.ts';
@@ -21,6 +21,7 @@ export function compileSelect(select: Select, scope: Scope) {
   if (select.isDistinct) checkDistinct(table, select, selection, where);
   const bindAccess = compileAccess(table, where, select.allowsFiltering);
   const isReversed = checkOrder(table, select, where);
+  const lastOrdered = select.orderBy.at(-1);
   const groupKey = compileGroupKey(table, select, where);
   const limit = compileLimit(select.limit, '[limit]', scope);
   const partitionLimit = select.isDistinct
@@ -45,7 +46,7 @@ export function compileSelect(select: Select, scope: Scope) {
     const access = bindAccess(request);
     const rules = { selection, groupKey, limit: limit(request), partitionLimit: partitionLimit(request) };
     const isMerged =
-      select.orderBy.length > 0 &&
+      lastOrdered !== undefined &&
       (access.partitions?.length ?? 0) > 1 &&
       (groupKey || selection.aggregates.length === 0);
     if (!isMerged) return read(request, access, rules);
@@ -54,16 +55,19 @@ export function compileSelect(select: Select, scope: Scope) {
         'Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either ' +
           'remove the ORDER BY or the IN and sort client side, or disable paging for this query',
       );
-    return mergePartitions(request, rules, isReversed, (unpaged, each) => read(unpaged, access, each));
+    const keyOf = clusteringKeyUpTo(table, table.column(lastOrdered.name));
+    return mergePartitions(request, rules, { keyOf, isReversed }, (unpaged, each) =>
+      read(unpaged, access, each),
+    );
   };
   return { columns: selection.specs, routing: routingMarkers(where), run };
 }
 
-/** Reads up to the limit from each partition, with the row's id as an extra column, and sorts by that. */
+/** Reads up to the limit from each partition, with the sort key as an extra column, and sorts by that. */
 async function mergePartitions(
   request: Request,
   rules: PageRules,
-  isReversed: boolean,
+  { keyOf, isReversed }: { keyOf: (row: Row) => string; isReversed: boolean },
   read: (request: Request, rules: PageRules) => Promise<Rows>,
 ): Promise<Rows> {
   const { selection, limit, partitionLimit } = rules;
@@ -72,7 +76,7 @@ async function mergePartitions(
     ...rules,
     selection: {
       ...selection,
-      project: (_, row) => [row?.item.id ?? '', ...selection.project(request, row)],
+      project: (_, row) => [row ? keyOf(row) : '', ...selection.project(request, row)],
     },
     limit: Number.POSITIVE_INFINITY,
     partitionLimit: Math.min(limit, partitionLimit),
@@ -152,10 +156,15 @@ function compileGroupKey(table: Table, { groupBy }: Select, where: Where): PageR
     refuse('Group by currently only support groups of columns following their declared order');
   if (table.primaryKey.indexOf(last) < table.partitionKey.length - 1)
     refuse('Group by is not supported on only a part of the partition key');
+  const keyOf = clusteringKeyUpTo(table, last);
+  return (row) => `${keyOf(row)} ${row.item._pk}`;
+}
+
+/** The sort key of a row's clustering columns up to `last`. A row of static values alone sorts first. */
+function clusteringKeyUpTo(table: Table, last: Column): (row: Row) => string {
   const prefix = table.clustering.slice(0, table.clustering.indexOf(last) + 1);
-  return (row) =>
-    `${rowIdOf(
-      table,
-      prefix.map((column) => columnValue(row, column)),
-    )} ${row.item._pk}`;
+  return (row) => {
+    const values = prefix.map((column) => columnValue(row, column));
+    return row.item.id === STATIC_ID ? STATIC_ID : rowIdOf(table, values);
+  };
 }

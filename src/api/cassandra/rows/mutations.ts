@@ -2,31 +2,19 @@
 import type { ItemTransaction } from '../../../engine/index.ts';
 import { type CellTime, decodeRow, metadataOf } from '../../../resource/index.ts';
 import { refuse } from '../errors.ts';
-import { type Request, type Result, type Rows, VOID } from '../request.ts';
-import type { Column, Table } from '../schema/table.ts';
-import { TYPES } from '../types/cql-type.ts';
-import { compareText } from '../types/values.ts';
+import { type Request, type Result, VOID } from '../request.ts';
+import type { Table } from '../schema/table.ts';
+import { Conditions, type Failure, type Guarded } from './conditions.ts';
 import { checkWriteLevel } from './consistency.ts';
-import { type ItemKey, type Slice, STATIC_ID } from './keys.ts';
+import type { ItemKey, Slice } from './keys.ts';
 import { PartitionWriter } from './partition-writer.ts';
-import { columnValue, parseItem } from './row.ts';
+import { parseItem } from './row.ts';
 import { idRangeOf, scanTable } from './row-reader.ts';
 
-export interface Condition {
-  /** The columns to return if a condition fails. */
-  readonly columns: readonly Column[];
-  /** Whether it compares a static column. */
-  readonly testsStatics: boolean;
-  holds(writer: PartitionWriter, id: string): boolean;
-}
-
 /** What one statement does to one row or partition. */
-export interface Mutation {
-  readonly table: Table;
-  readonly key: ItemKey;
+export interface Mutation extends Guarded {
   /** From USING TIMESTAMP. */
   readonly timestamp: CellTime | undefined;
-  readonly condition?: Condition | undefined;
   readonly deletedSlices?: readonly Slice[];
   apply(writer: PartitionWriter, time: CellTime): void;
 }
@@ -75,12 +63,12 @@ export async function commitMutations(
   let result = VOID;
   const commit = async (group: Group<Mutation>) => {
     const [{ table, key }] = group;
-    let isApplied = true;
+    const conditions = isConditional ? new Conditions(group) : undefined;
+    let failure: Failure | undefined;
     await transact(request, table, key._pk, (transaction) => {
       const writer = new PartitionWriter(table, transaction, request.nowSeconds);
-      isApplied = group.every((mutation) => mutation.condition?.holds(writer, mutation.key.id) ?? true);
-      if (isConditional) result = outcomeOf(writer, group, isApplied, isBatch);
-      if (!isApplied) return;
+      failure = conditions?.check(writer);
+      if (failure) return;
       // A write that depends on what it read must beat it, whatever the clocks say.
       const time =
         isConditional || table.hasCounters
@@ -92,44 +80,13 @@ export async function commitMutations(
       for (const mutation of group) mutation.apply(writer, mutation.timestamp ?? time);
       writer.flush();
     });
-    for (const { deletedSlices = [] } of isApplied ? group : [])
+    if (conditions) result = await conditions.outcome(request, failure, isBatch);
+    for (const { deletedSlices = [] } of failure ? [] : group)
       for (const slice of deletedSlices) await sweep(request, table, key._pk, slice);
   };
   for (let start = 0; start < groups.length; start += CONCURRENT_PARTITIONS)
     await Promise.all(groups.slice(start, start + CONCURRENT_PARTITIONS).map(commit));
   return result;
-}
-
-function outcomeOf(
-  writer: PartitionWriter,
-  group: Group<Mutation>,
-  isApplied: boolean,
-  isBatch: boolean,
-): Rows {
-  const [{ table }] = group;
-  const applied = { name: '[applied]', type: TYPES.boolean, table };
-  const conditional = isApplied ? [] : group.filter(({ condition }) => condition);
-  const found = conditional.flatMap(({ key }) => writer.row(key.id) ?? []);
-  const clustered = found.filter(({ item }) => item.id !== STATIC_ID);
-  // Static values make a row of their own only if they were tested and no other row shows them.
-  const testsStatics = conditional.some(
-    ({ key, condition }) => key.id === STATIC_ID || condition?.testsStatics,
-  );
-  const rows = groupBy(testsStatics && clustered.length === 0 ? found : clustered, ({ item }) => item.id)
-    .map(([row]) => row)
-    .sort((a, b) => compareText(a.item.id, b.item.id));
-  if (rows.length === 0) return { kind: 'rows', columns: [applied], rows: [[isApplied]] };
-  const columns = [
-    ...new Set([
-      ...(isBatch ? table.primaryKey : []),
-      ...conditional.flatMap(({ condition }) => condition?.columns ?? []),
-    ]),
-  ];
-  return {
-    kind: 'rows',
-    columns: [applied, ...columns],
-    rows: rows.map((row) => [false, ...columns.map((column) => columnValue(row, column))]),
-  };
 }
 
 /** Applies a new range tombstone to the stored rows, which frees their space and hides them from SQL. */

@@ -72,7 +72,7 @@ export function namedMembers(json: unknown, names: readonly string[]): unknown[]
 export function fromJson(type: CqlType, json: unknown = null): Json {
   if (json === null) return null;
   if (type.scalar !== undefined) {
-    const isNumber = json instanceof LosslessNumber && type.scalar.forms.includes('integer');
+    const isNumber = json instanceof LosslessNumber && (isNumeric(type) || type.kind === 'timestamp');
     const fits =
       isNumber || typeof json === 'string' || (typeof json === 'boolean' && type.kind === 'boolean');
     return fits ? parseValue(type, String(json)) : refuse(`Error decoding JSON value: expected ${type.kind}`);

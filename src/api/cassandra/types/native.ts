@@ -91,6 +91,12 @@ function addressHex(address: string): string {
   return head.padEnd(32 - tail.length, '0') + tail;
 }
 
+/** An IPv6 address with all eight groups. */
+function uncompressed(address: string): string {
+  const groups = addressHex(address).match(/.{4}/g) ?? [];
+  return groups.map((group) => group.replace(/^0{1,3}/, '')).join(':');
+}
+
 const inet: Scalar<string> = {
   id: 0x10,
   forms: ['string'],
@@ -101,6 +107,7 @@ const inet: Scalar<string> = {
   },
   write: (out, value) => out.text(addressHex(value), 'hex'),
   sortKey: (value) => bytesKey(addressHex(value)),
+  format: (value) => (value.includes(':') ? uncompressed(value) : value),
 };
 
 export const SCALARS = {

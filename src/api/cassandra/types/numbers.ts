@@ -57,10 +57,17 @@ export function floatingPoint(id: number, size: 4 | 8): Scalar<Numeric> {
       return bits >= '8' ? `0${invertKey(bits)}` : `1${bits}`;
     },
     format(value) {
-      const text = String(size === 4 && typeof value === 'number' ? shortestFloat(value) : value);
-      return /^-?\d+$/.test(text) ? `${text}.0` : text;
+      if (typeof value === 'string') return value;
+      return formatFloat(size === 4 ? shortestFloat(value) : value);
     },
   };
+}
+
+/** As in Java: always a fraction, and an exponent outside the range from 0.001 to ten million. */
+function formatFloat(value: number): string {
+  const isPlain = value === 0 || (Math.abs(value) >= 1e-3 && Math.abs(value) < 1e7);
+  const text = isPlain ? String(value) : value.toExponential().replace(/e\+?/, 'E');
+  return text.includes('.') ? text : text.replace(/\d+/, '$&.0');
 }
 
 function shortestFloat(value: number): number {
@@ -96,6 +103,15 @@ export function joinDecimal(unscaled: bigint, scale: number): string {
     .replace('-', '')
     .padStart(scale + 1, '0');
   return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+}
+
+/** As in Java: an exponent if the scale is negative or the value is below a millionth. */
+function formatDecimal(value: Numeric): string {
+  const { unscaled, scale } = splitDecimal(value);
+  const fractionDigits = String(unscaled).replace('-', '').length - 1;
+  const exponent = fractionDigits - scale;
+  if (scale >= 0 && exponent >= -6) return String(value);
+  return `${String(unscaled).replace(/\d(?=\d)/, '$&.')}E${exponent > 0 ? '+' : ''}${exponent}`;
 }
 
 /** The sign, the exponent, then the significant digits, each raised by one so that 0 can end them. */
@@ -137,4 +153,5 @@ export const decimal: Scalar<string> = {
     writeVarint(out.int(scale), unscaled);
   },
   sortKey: decimalKey,
+  format: formatDecimal,
 };

@@ -23,6 +23,7 @@ afterAll(async () => {
 });
 
 const scripts = readFileSync(new URL('statements.txt', import.meta.url), 'utf8')
+  .replace(/^--.*\n/gm, '')
   .split('\n# ')
   .slice(1)
   .map((section) => {

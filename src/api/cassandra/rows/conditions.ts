@@ -1,0 +1,116 @@
+/** The conditions of a lightweight transaction, and the rows that it returns. */
+import { pointRange } from '../../../resource/index.ts';
+import { refuse } from '../errors.ts';
+import type { Request, Rows } from '../request.ts';
+import type { Column, Table } from '../schema/table.ts';
+import { TYPES } from '../types/cql-type.ts';
+import { afterPrefix, hashOf, type ItemKey, rowIdOf, STATIC_ID } from './keys.ts';
+import type { PartitionWriter } from './partition-writer.ts';
+import { columnValue, type Row } from './row.ts';
+import { RowReader } from './row-reader.ts';
+
+/** The IF clause of a statement. */
+export interface Condition {
+  readonly kind: 'IF EXISTS' | 'IF NOT EXISTS' | 'IF conditions';
+  /** The columns that it compares. */
+  readonly columns: readonly Column[];
+  holds(writer: PartitionWriter, id: string): boolean;
+}
+
+/** A statement's target and condition. */
+export interface Guarded {
+  readonly table: Table;
+  readonly key: ItemKey;
+  readonly condition?: Condition | undefined;
+}
+
+/** The live items that failed conditions have tested. */
+export interface Failure {
+  readonly items: readonly ItemKey[];
+  readonly statics: ItemKey | undefined;
+}
+
+/** All conditions of one statement or batch, which has a single partition. */
+export class Conditions {
+  readonly #statements: readonly [Guarded, ...Guarded[]];
+  /** The kind of condition on each tested item, by id. */
+  readonly #tested = new Map<string, Condition['kind']>();
+
+  /** Refuses different kinds of condition on one row. */
+  constructor(statements: readonly [Guarded, ...Guarded[]]) {
+    this.#statements = statements;
+    for (const { key, condition } of statements) {
+      if (condition === undefined) continue;
+      const ids = condition.columns.map(({ kind }) => (kind === 'static' ? STATIC_ID : key.id));
+      for (const id of ids.length > 0 ? ids : [key.id]) {
+        const earlier = this.#tested.get(id) ?? condition.kind;
+        if (earlier !== condition.kind)
+          refuse(`Cannot mix ${earlier} and ${condition.kind} for the same row`);
+        this.#tested.set(id, condition.kind);
+      }
+    }
+  }
+
+  /** Undefined if all conditions hold. */
+  check(writer: PartitionWriter): Failure | undefined {
+    if (this.#statements.every(({ key, condition }) => condition?.holds(writer, key.id) ?? true))
+      return undefined;
+    const ids = [...this.#tested.keys()].filter((id) => id !== STATIC_ID).sort();
+    return { items: ids.flatMap((id) => writer.live(id) ?? []), statics: writer.live(STATIC_ID) };
+  }
+
+  /** The `[applied]` column and, after a failure, the current values. */
+  async outcome(request: Request, failure: Failure | undefined, isBatch: boolean): Promise<Rows> {
+    const [{ table }] = this.#statements;
+    const applied = { name: '[applied]', type: TYPES.boolean, table };
+    const compared = this.#statements.flatMap(({ condition }) => condition?.columns ?? []);
+    const columns = [...this.#tested.values()].every((kind) => kind === 'IF conditions')
+      ? [...new Set([...(isBatch ? table.primaryKey : []), ...compared])]
+      : table.columns;
+    const rows = failure ? await this.#reportedRows(request, failure, columns) : [];
+    if (rows.length === 0) return { kind: 'rows', columns: [applied], rows: [[failure === undefined]] };
+    return {
+      kind: 'rows',
+      columns: [applied, ...columns],
+      rows: rows.map((row) => [false, ...columns.map((column) => columnValue(row, column))]),
+    };
+  }
+
+  async #reportedRows(
+    request: Request,
+    { items, statics }: Failure,
+    columns: readonly Column[],
+  ): Promise<Row[]> {
+    if (items.length > 0 || !this.#tested.has(STATIC_ID)) return items.map((item) => ({ item, statics }));
+    // Conditions on static columns alone report the partition's first row, which is read only if it can show.
+    const staticsSuffice = statics !== undefined && columns.every(({ kind }) => kind === 'static');
+    const needsFirstRow = this.#tested.size === 1 && !staticsSuffice;
+    const item = (needsFirstRow ? await firstRowOf(request, this.#statements[0]) : undefined) ?? statics;
+    return item ? [{ item, statics }] : [];
+  }
+}
+
+async function firstRowOf(request: Request, { table, key }: Guarded): Promise<ItemKey | undefined> {
+  // The request's own level is that of a write, and can be invalid for a read.
+  const read: Request = { ...request, options: { ...request.options, consistency: 'LOCAL_ONE' } };
+  const from = rowIdOf(table, []);
+  const access = {
+    partitions: [key._pk],
+    hashes: pointRange(hashOf(key._pk)),
+    slices: [{ from, to: afterPrefix(from) }],
+    filter: undefined,
+    withStaticRows: false,
+  };
+  let first: ItemKey | undefined;
+  await new RowReader(table, read, access, {
+    isReversed: false,
+    expected: 1,
+    after: undefined,
+    visit({ item }) {
+      first = item;
+      return 'stop';
+    },
+  }).read();
+  request.charge = read.charge;
+  return first;
+}
