@@ -30,10 +30,10 @@ class LongestFirst extends BaseSequencer {
 }
 
 // Every file has its own server process, so files may run beside each other. They wait for processes, disks
-// and clocks more than they work: four at a time keep two cores busy.
+// and clocks more than they work: three at a time keep two cores busy.
 export default defineConfig(({ mode }) => ({
   test: {
-    maxWorkers: 4,
+    maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
     projects: [
       {
