@@ -484,5 +484,5 @@ test('scripts write to the partition key -0, though its sign does not come throu
   await run(changing, [{ n: 0 }], [-0]);
   const { body } = await engine().items.read({ ...target('i'), partitionKey: [-0] });
   expect(String(body)).toContain('{"id":"i","k":-0,"n":0,');
-  await expect(run(changing, [{ k: 1 }], [-0])).rejects.toEqual(refused('BadRequest', 'does not match'));
+  await expect(run(changing, [{ k: 1 }], [-0])).rejects.toEqual(refused('BadRequest', "doesn't match"));
 });
