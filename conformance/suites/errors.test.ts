@@ -57,7 +57,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
   test('a refused write leaves no trace', async () => {
     const before = await container.items.query('SELECT * FROM c').fetchAll();
     await refusal(container.items.create({ id: 'here', pk: 'p', changed: true }));
-    await refusal(container.item('here', 'p').replace({ id: 'other', pk: 'p' }));
+    await refusal(container.item('here', 'p').replace({ id: 'here', pk: 'other' }));
     const after = await container.items.query('SELECT * FROM c').fetchAll();
     expect(after.resources).toEqual(before.resources);
   });

@@ -35,7 +35,12 @@ describe.each(['none', 'process'])('API endpoints with --isolation %s', (isolati
   };
 
   test('GET /apis repeats the ready line, without the key', async () => {
-    expect(await listed()).toEqual({ endpoint: server.endpoint, apis: server.apis, regions: server.regions });
+    expect(await listed()).toEqual({
+      endpoint: server.endpoint,
+      apis: server.apis,
+      regions: server.regions,
+      resourceId: expect.stringMatching(/\/databaseAccounts\/orrery$/),
+    });
     expect(Object.keys(server.apis)).toEqual(['mongo', 'table']);
     expect(JSON.stringify(await listed())).not.toContain(KEY);
   });

@@ -47,6 +47,7 @@ test.each(['A', 'A,B,C'])('an older copy of everything gives no number out twice
     'ReadSessionNotAvailable',
   );
   for (const region of regions) {
-    expect(await follow(region, told.etag)).toMatchObject({ ids: ['c1', 'c2', 'c3', 'c4'] });
+    // An LSN cannot say which versions the lost writes had replaced, so the reader starts over.
+    expect(await follow(region, told.etag)).toMatchObject({ ids: ['a1', 'a2', 'c1', 'c2', 'c3', 'c4'] });
   }
 });
