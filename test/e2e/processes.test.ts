@@ -17,7 +17,7 @@ let everybody: SqlClient[];
 
 beforeAll(async () => {
   data = await mkdtemp(join(tmpdir(), 'orrery-e2e-'));
-  const flags = ['--regions', 'One,Two,Three', '--isolation', 'process', '--data', data];
+  const flags = ['--regions', 'One,Two,Three', '--isolation', 'process', '--apis', 'sql', '--data', data];
   ({ server, ready } = await ServerProcess.start(...flags));
   everybody = [ready.endpoint, ...ready.regions.map(({ endpoint }) => endpoint)].map(
     (endpoint) => new SqlClient(endpoint),

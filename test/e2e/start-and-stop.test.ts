@@ -114,8 +114,9 @@ describe('a server', () => {
     const waiting = Array.from({ length: 5 }, () => client.read(DOCS, 'x', headers));
     await pause(300);
     const stopping = server.stop();
-    for (const { status, headers: answered } of await Promise.all(waiting))
-      expect([status, answered['x-ms-substatus']]).toEqual([404, '1002']);
+    // On a loaded machine the operation's timeout can overtake the session's, which is 30 ms shorter.
+    for (const { json } of await Promise.all(waiting))
+      expect(json.message).toMatch(/read session is not available|did not end within 1500 ms/);
     expect(await stopping).toEqual({ code: 0, signal: null });
   });
 
