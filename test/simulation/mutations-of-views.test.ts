@@ -44,7 +44,7 @@ describe('of what has expired', () => {
   test('what comes to the store after its time is not noticed', async () => {
     vi.doMock('../../src/partition/ttl/due-items.ts', async (original) => {
       const { DueItems, ...others } = await original<{ DueItems: { prototype: object } }>();
-      Object.assign(DueItems.prototype, { fed: () => undefined });
+      Object.assign(DueItems.prototype, { flushed: () => undefined });
       return { ...others, DueItems };
     });
     await expectFound({}, timed);

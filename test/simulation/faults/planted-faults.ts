@@ -18,6 +18,9 @@ export const SEEDS_MAX = 200;
  */
 const KNOWN_SEEDS: Readonly<Record<string, number>> = {
   'the winner is decided on arrival': 20,
+  'winners are found by whole seconds, then by arrival': 2,
+  "a child begins before its parent's last write is in it": 4,
+  'the store does not say which items it is about': 1,
   'a reader is taken to have seen whatever its region had': 12,
   'losers are dropped before they are stable': 12,
   'nobody goes back when a region is lost': 52,

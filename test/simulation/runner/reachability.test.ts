@@ -3,7 +3,7 @@ import manifest from '../../../package.json' with { type: 'json' };
 import { excusedTooOften, reachedTooSeldom } from './reachability.ts';
 
 test('every test run plays enough worlds to be held to what they must have met', () => {
-  const [, seeds] = /--seeds (\d+) --scale brief/.exec(manifest.scripts['test:sim']) ?? [];
+  const [, seeds] = /--seeds (\d+) --scale brief/.exec(manifest.scripts['test:sim-seeds']) ?? [];
   const missing = reachedTooSeldom(new Map([['account multi', 1_000]]), {
     seeds: Number(seeds),
     scale: 'brief',
