@@ -8,13 +8,7 @@ import { isFalse, isLiteral } from '../binder/literal.ts';
 import { compileExpression, compilePredicate } from '../eval/evaluate.ts';
 import { likePrefix } from '../eval/like-pattern.ts';
 import { type CallNode, type Expression, forEachPart, type LikeNode } from '../syntax/syntax.ts';
-import {
-  type Comparison,
-  type Condition,
-  type PrefixCondition,
-  type TypeCheck,
-  type ValuesCondition,
-} from './condition.ts';
+import type { Comparison, Condition, PrefixCondition, TypeCheck, ValuesCondition } from './condition.ts';
 import { existsSteps, type PathNames } from './element-condition.ts';
 
 const MIRRORED = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const satisfies Record<
