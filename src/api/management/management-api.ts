@@ -439,7 +439,7 @@ async function startAll(deployment: Deployment, regions: readonly string[]): Pro
   await Promise.all(
     regions.map((region) =>
       deployment.start(region).catch((error: unknown) => {
-        // Somebody else is starting it, or it is too busy to tell its status; or its disk is damaged: that is
+        // Another call is starting it, or it is too busy to tell its status; or its disk is damaged: that is
         // told as what the regions differ by.
         const { code } = error instanceof DatabaseError ? error : { code: undefined };
         if (code !== 'Conflict' && code !== 'ServiceUnavailable') throw error;

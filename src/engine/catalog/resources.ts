@@ -190,7 +190,7 @@ class AccountResources implements Resources {
         ifMatch,
         timeMs,
       });
-      // Whoever is told of a new policy sees its indexes grow from here on.
+      // A client that reads the new policy sees its indexes grow from here on.
       await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
       return containerResource(record);
     });
