@@ -50,7 +50,6 @@ export class VectorGraph {
   #met = new Uint32Array(0);
   readonly #open = new DistanceHeap('nearest');
   readonly #best = new DistanceHeap('farthest');
-  readonly #distances = new Map<Slot, number>();
   #repair: { next: Slot; readonly slots: ReadonlySet<Slot> } | undefined;
 
   constructor(options: VectorGraphOptions) {
@@ -217,8 +216,6 @@ export class VectorGraph {
     open.clear();
     best.clear();
     const search = this.#nextSearch();
-    const distances = this.#distances;
-    distances.clear();
     const meet = (slot: Slot) => {
       this.#met[slot] = search;
       const distance = distanceOf(slot);
@@ -226,7 +223,6 @@ export class VectorGraph {
       open.push(distance, slot);
       if (this.#states[slot] !== 1) return;
       best.push(distance, slot);
-      distances.set(slot, distance);
       if (best.length > width) best.pop();
     };
     meet(start);
@@ -244,8 +240,12 @@ export class VectorGraph {
       if (steps.isDue()) yield;
     }
     const slots: Slot[] = new Array(best.length);
-    for (let place = best.length - 1; place >= 0; place--) slots[place] = best.pop();
-    return { slots, distances: slots.map((slot) => distances.get(slot) as number) };
+    const distances: number[] = new Array(best.length);
+    for (let place = best.length - 1; place >= 0; place--) {
+      distances[place] = best.topDistance;
+      slots[place] = best.pop();
+    }
+    return { slots, distances };
   }
 
   #nextSearch(): number {

@@ -1,21 +1,20 @@
 import { assert } from '../../base/index.ts';
 import type { VectorDataType, VectorDistanceFunction } from '../../resource/index.ts';
+import { type Elements, SimdVectors, storedBytes } from './simd-vectors.ts';
 
 /** Place of a vector in a set; places of removed vectors are used again. */
 export type Slot = number;
 
-type Elements = Float32Array | Int8Array | Uint8Array;
-
-/** Vectors in one block of memory. */
+/** Memory is accounted for in blocks of this many vectors. */
 const BLOCK_SLOTS = 1024;
-const BLOCK_SHIFT = 10;
+/** Each set reserves gigabytes of address space, so the memory budget must also bound the number of sets. */
+const SET_BYTES_MIN = 262_144;
 /** Elements compared before others have their turn: a fraction of a millisecond. */
 const ELEMENTS_PER_STEP = 65_536;
 
 /**
- * Vectors of one length in typed arrays, with what it takes to compare them. Whole numbers of eight bits are
- * kept as such; `float16` has no array type in this language and is kept in 32 bits. Nothing is lost that
- * decides a query: scores are worked out from the items, and only the choice of items rests on these arrays.
+ * Vectors of one length, and their distances. They only choose a query's candidates: the query computes
+ * scores from the items.
  *
  * Distances here are only good for ordering: less is nearer, whatever the function.
  */
@@ -23,9 +22,11 @@ export class VectorSet {
   readonly dimensions: number;
   readonly dataType: VectorDataType;
   readonly #function: VectorDistanceFunction;
-  readonly #blocks: Elements[] = [];
-  /** For cosine: what makes each vector's length 1. */
-  readonly #scales: Float64Array[] = [];
+  #vectors: SimdVectors | undefined;
+  /** The stored vector or query that `#vectors` has as its probe. */
+  #probe: Slot | PreparedQuery | undefined;
+  /** For cosine: the inverse of each vector's length. */
+  readonly #scales: number[] = [];
   readonly #free: Slot[] = [];
   #slots = 0;
   /** Comparisons made, for measuring. */
@@ -57,7 +58,8 @@ export class VectorSet {
 
   /** Bytes of memory held. */
   get bytes(): number {
-    return this.#blocks.length * BLOCK_SLOTS * bytesPerVector(this);
+    const blocks = Math.ceil(this.#slots / BLOCK_SLOTS);
+    return blocks === 0 ? 0 : Math.max(SET_BYTES_MIN, blocks * BLOCK_SLOTS * bytesPerVector(this));
   }
 
   /**
@@ -79,30 +81,21 @@ export class VectorSet {
   add(vector: readonly number[]): Slot {
     assert(this.fits(vector), 'only vectors that fit are added');
     const slot = this.#free.pop() ?? this.#slots++;
-    if (slot >> BLOCK_SHIFT >= this.#blocks.length) this.#grow();
-    this.#block(slot).set(vector, this.#offset(slot));
-    if (this.#function === 'cosine') {
-      let squares = 0;
-      for (const x of vector) squares += x * x;
-      (this.#scales[slot >> BLOCK_SHIFT] as Float64Array)[slot % BLOCK_SLOTS] = 1 / Math.sqrt(squares);
-    }
+    this.#stored.write(slot, vector);
+    this.#probe = undefined;
+    this.#scales[slot] = inverseLength(vector);
     return slot;
   }
 
-  /** The vector as it is kept; a view. */
+  /** A view of the stored vector, valid until the next `add`. */
   elements(slot: Slot): Elements {
-    const offset = this.#offset(slot);
-    return this.#block(slot).subarray(offset, offset + this.dimensions);
+    return this.#stored.read(slot);
   }
 
   /** Whether adding the vector would keep the same elements that the slot has. */
   holds(slot: Slot, vector: readonly number[]): boolean {
-    const block = this.#block(slot);
-    const offset = this.#offset(slot);
-    for (let i = 0; i < vector.length; i++) {
-      if (Math.fround(vector[i] as number) !== block[offset + i]) return false;
-    }
-    return true;
+    const elements = this.elements(slot);
+    return vector.every((x, i) => Math.fround(x) === elements[i]);
   }
 
   /** The slot may be handed out again. */
@@ -113,110 +106,51 @@ export class VectorSet {
   /** A vector that is not in the set, ready for `distanceTo`. */
   query(vector: readonly number[]): PreparedQuery {
     assert(vector.length === this.dimensions, 'a query has the dimensions of the set');
-    let squares = 0;
-    for (const x of vector) squares += x * x;
-    return { elements: Float64Array.from(vector), scale: squares === 0 ? 0 : 1 / Math.sqrt(squares) };
+    return { elements: vector, scale: inverseLength(vector) };
   }
 
   distanceTo(query: PreparedQuery, slot: Slot): number {
-    this.comparisons++;
-    const block = this.#block(slot);
-    const offset = this.#offset(slot);
-    if (this.#function === 'euclidean')
-      return squaredDistance(query.elements, 0, block, offset, this.dimensions);
-    const dot = dotProduct(query.elements, 0, block, offset, this.dimensions);
-    return this.#function === 'cosine' ? 1 - dot * query.scale * this.#scale(slot) : -dot;
+    if (this.#probe !== query) {
+      this.#stored.setProbe(query.elements);
+      this.#probe = query;
+    }
+    return this.#distanceToProbe(slot, query.scale);
   }
 
+  /** Cheapest when consecutive calls have the same `a`. */
   distance(a: Slot, b: Slot): number {
+    if (this.#probe !== a) {
+      this.#stored.setProbe(this.elements(a));
+      this.#probe = a;
+    }
+    return this.#distanceToProbe(b, this.#scales[a] as number);
+  }
+
+  #distanceToProbe(slot: Slot, probeScale: number): number {
     this.comparisons++;
-    const { dimensions } = this;
-    const blockA = this.#block(a);
-    const blockB = this.#block(b);
-    if (this.#function === 'euclidean')
-      return squaredDistance(blockA, this.#offset(a), blockB, this.#offset(b), dimensions);
-    const dot = dotProduct(blockA, this.#offset(a), blockB, this.#offset(b), dimensions);
-    return this.#function === 'cosine' ? 1 - dot * this.#scale(a) * this.#scale(b) : -dot;
+    if (this.#function === 'euclidean') return this.#stored.squaredDistance(slot);
+    const dot = this.#stored.dotProduct(slot);
+    return this.#function === 'cosine' ? 1 - dot * probeScale * (this.#scales[slot] as number) : -dot;
   }
 
-  #grow(): void {
-    const length = BLOCK_SLOTS * this.dimensions;
-    const { dataType } = this;
-    this.#blocks.push(
-      dataType === 'int8'
-        ? new Int8Array(length)
-        : dataType === 'uint8'
-          ? new Uint8Array(length)
-          : new Float32Array(length),
-    );
-    if (this.#function === 'cosine') this.#scales.push(new Float64Array(BLOCK_SLOTS));
-  }
-
-  #block(slot: Slot): Elements {
-    return this.#blocks[slot >> BLOCK_SHIFT] as Elements;
-  }
-
-  #offset(slot: Slot): number {
-    return (slot & (BLOCK_SLOTS - 1)) * this.dimensions;
-  }
-
-  #scale(slot: Slot): number {
-    return (this.#scales[slot >> BLOCK_SHIFT] as Float64Array)[slot & (BLOCK_SLOTS - 1)] as number;
+  get #stored(): SimdVectors {
+    this.#vectors ??= new SimdVectors(this.dimensions, this.dataType);
+    return this.#vectors;
   }
 }
 
 export interface PreparedQuery {
-  readonly elements: Float64Array;
+  readonly elements: readonly number[];
   readonly scale: number;
 }
 
 /** Memory of one vector, its scale included. */
 export function bytesPerVector({ dimensions, dataType }: Pick<VectorSet, 'dimensions' | 'dataType'>): number {
-  return dimensions * (dataType === 'int8' || dataType === 'uint8' ? 1 : 4) + 8;
+  return storedBytes(dimensions, dataType) + 8;
 }
 
-// Four sums side by side: the processor need not wait for one addition before the next.
-function dotProduct(
-  a: Elements | Float64Array,
-  aOffset: number,
-  b: Elements,
-  bOffset: number,
-  length: number,
-): number {
-  let s0 = 0;
-  let s1 = 0;
-  let s2 = 0;
-  let s3 = 0;
-  let i = 0;
-  for (; i + 3 < length; i += 4) {
-    s0 += (a[aOffset + i] as number) * (b[bOffset + i] as number);
-    s1 += (a[aOffset + i + 1] as number) * (b[bOffset + i + 1] as number);
-    s2 += (a[aOffset + i + 2] as number) * (b[bOffset + i + 2] as number);
-    s3 += (a[aOffset + i + 3] as number) * (b[bOffset + i + 3] as number);
-  }
-  for (; i < length; i++) s0 += (a[aOffset + i] as number) * (b[bOffset + i] as number);
-  return s0 + s1 + (s2 + s3);
-}
-
-function squaredDistance(
-  a: Elements | Float64Array,
-  aOffset: number,
-  b: Elements,
-  bOffset: number,
-  length: number,
-): number {
-  let s0 = 0;
-  let s1 = 0;
-  let i = 0;
-  for (; i + 1 < length; i += 2) {
-    const x = (a[aOffset + i] as number) - (b[bOffset + i] as number);
-    const y = (a[aOffset + i + 1] as number) - (b[bOffset + i + 1] as number);
-    s0 += x * x;
-    s1 += y * y;
-  }
-  if (i < length) {
-    const x = (a[aOffset + i] as number) - (b[bOffset + i] as number);
-    s0 += x * x;
-  }
-  return s0 + s1;
+function inverseLength(vector: readonly number[]): number {
+  let squares = 0;
+  for (const x of vector) squares += x * x;
+  return squares === 0 ? 0 : 1 / Math.sqrt(squares);
 }

@@ -1,0 +1,61 @@
+import { execFileSync } from 'node:child_process';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { VectorSet } from './vector-set.ts';
+import { vectorScore } from './vector-similarity.ts';
+
+const FLOATS = fc.oneof(
+  fc.integer({ min: -1e6, max: 1e6 }).map((n) => Math.fround(n / 1e5)),
+  fc.float({ noNaN: true, noDefaultInfinity: true }),
+);
+const ELEMENTS = {
+  float32: FLOATS,
+  float16: FLOATS,
+  int8: fc.integer({ min: -128, max: 127 }),
+  uint8: fc.integer({ min: 0, max: 255 }),
+};
+
+/** Compares a SIMD distance with the scalar code of VectorDistance. Only the order of additions differs. */
+function expectScalar(distance, a, b, distanceFunction) {
+  const score = vectorScore(a, b, distanceFunction);
+  const [expected, magnitude] = {
+    cosine: [1 - score, 1],
+    dotproduct: [-score, Math.hypot(...a) * Math.hypot(...b)],
+    euclidean: [score ** 2, score ** 2],
+  }[distanceFunction];
+  expect(Math.abs(distance - expected)).toBeLessThanOrEqual(1e-13 * magnitude);
+}
+
+const KINDS = Object.keys(ELEMENTS).flatMap((dataType) =>
+  ['cosine', 'dotproduct', 'euclidean'].map((distanceFunction) => ({ dataType, distanceFunction })),
+);
+
+test.each(KINDS)('SIMD and scalar $distanceFunction agree on $dataType', (kind) => {
+  const triples = fc.integer({ min: 1, max: 70 }).chain((length) => {
+    const vectorOf = (element) =>
+      fc.array(element, { minLength: length, maxLength: length }).filter((all) => all.some((x) => x !== 0));
+    const stored = vectorOf(ELEMENTS[kind.dataType]);
+    return fc.tuple(stored, stored, vectorOf(FLOATS.map((x) => x / 3)));
+  });
+  fc.assert(
+    fc.property(triples, ([a, b, sought]) => {
+      const set = new VectorSet({ ...kind, dimensions: a.length });
+      const [first, second, query] = [set.add(a), set.add(b), set.query(sought)];
+      expectScalar(set.distanceTo(query, first), sought, a, kind.distanceFunction);
+      expectScalar(set.distance(first, second), a, b, kind.distanceFunction);
+      expectScalar(set.distanceTo(query, second), sought, b, kind.distanceFunction);
+    }),
+  );
+});
+
+test('distances stay right when memory grows and when the slot of the probe is reused', () => {
+  const set = new VectorSet({ dimensions: 4_095, dataType: 'float32', distanceFunction: 'euclidean' });
+  const filled = (value) => new Array(4_095).fill(value);
+  for (let n = 0; n < 40; n++) expect(set.distance(0, set.add(filled(n)))).toBe(4_095 * n * n);
+  set.free(0);
+  expect(set.distance(set.add(filled(37)), 39)).toBe(4_095 * 4);
+});
+
+test('the committed kernel is compiled from distance.wat', () => {
+  expect(() => execFileSync(process.execPath, ['build-wasm.js', '--check'])).not.toThrow();
+});
