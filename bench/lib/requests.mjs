@@ -17,28 +17,39 @@ export function itemText(number, groups) {
   return text.replace('"filler":""', `"filler":"${'x'.repeat(Math.max(0, ITEM_BYTES - text.length))}"`);
 }
 
-/** An item of 1 KB that differs from all others in what queries ask for. */
+/** A repeatable sequence of numbers in [0, 1). */
+export function seededRandom(seed) {
+  let state = Math.imul(seed + 1, 2_654_435_761);
+  return () => {
+    state ^= state << 13;
+    state ^= state >>> 17;
+    state ^= state << 5;
+    return (state >>> 0) / 2 ** 32;
+  };
+}
+
+/** Random words. One repeated letter would favour a store that compresses. */
+const PROSE = Array.from({ length: 200_000 }, seededRandom(0))
+  .map((share) => Math.floor(1 + 5_000 * share ** 3))
+  .map((word) => (Math.imul(word, 2_654_435_761) >>> (word % 20)).toString(36))
+  .join(' ');
+
+/** An item of 1 KB that differs from all others in what queries ask for. A batch is ten groups. */
 export function variedText(number, groups) {
   const item = JSON.parse(itemText(number, groups));
-  const text = JSON.stringify({ ...item, tags: ['a', `t${number % 500}`], filler: '' });
-  return text.replace('"filler":""', `"filler":"${'x'.repeat(Math.max(0, ITEM_BYTES - text.length))}"`);
+  const batch = number % Math.ceil(groups / 10);
+  const text = JSON.stringify({ ...item, batch, tags: ['a', `t${number % 500}`], filler: '' });
+  const start = (number * 7_919) % (PROSE.length - ITEM_BYTES);
+  return text.replace('"filler":""', `"filler":"${PROSE.slice(start, start + ITEM_BYTES - text.length)}"`);
 }
 
 export const DIMENSIONS = 256;
 
 /** A vector that only its number decides: one of 500 directions, and something of its own. */
 export function vectorOf(number) {
-  const draw = (seed) => {
-    let state = Math.imul(seed + 1, 2_654_435_761);
-    return () => {
-      state ^= state << 13;
-      state ^= state >>> 17;
-      state ^= state << 5;
-      return (state >>> 0) / 2 ** 31 - 1;
-    };
-  };
-  const [cluster, own] = [draw(number % 500), draw(number + 1_000)];
-  return Array.from({ length: DIMENSIONS }, () => Math.round((cluster() + 0.3 * own()) * 1e4) / 1e4);
+  const [cluster, own] = [seededRandom(number % 500), seededRandom(number + 1_000)];
+  const element = () => 2 * cluster() - 1 + 0.3 * (2 * own() - 1);
+  return Array.from({ length: DIMENSIONS }, () => Math.round(element() * 1e4) / 1e4);
 }
 
 export function idOf(number) {
