@@ -1,12 +1,14 @@
 // What the server costs: `npm run bench` in the root measures everything once; see README.md beside this file.
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { cpus, loadavg, totalmem } from 'node:os';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { queryDocument } from './lib/document.mjs';
+import { printRatios, ratiosDocument } from './lib/ratios.mjs';
 import { LOAD_HEAD, loadRow, number, printTable, printTargets } from './lib/report.mjs';
+import { folderOnPath } from './lib/servers.mjs';
 import { targets } from './lib/targets.mjs';
+import { measureApi } from './parts/apis.mjs';
 import { measureBookkeeping } from './parts/bookkeeping.mjs';
 import { measureContainers } from './parts/containers.mjs';
 import { measureCreates } from './parts/creates.mjs';
@@ -53,19 +55,22 @@ const PARTS = {
   indexesMillion: (settings) => measureIndexes(1_000_000, settings),
   queries2000: (settings) => measureQueries('orrery', 2_000, settings),
   peerQueries2000: (settings) => measureQueries('peer', 2_000, settings),
-  postgresQueries2000: (settings, results) => measurePostgresQueries(2_000, settings, results.queries2000),
+  postgresQueries2000: (settings) => measurePostgresQueries(2_000, settings),
   queries50000: (settings) => measureQueries('orrery', settings.queryItems ?? 50_000, settings),
   peerQueries50000: (settings) => measureQueries('peer', settings.queryItems ?? 50_000, settings),
-  postgresQueries50000: (settings, results) =>
-    measurePostgresQueries(settings.queryItems ?? 50_000, settings, results.queries50000),
+  postgresQueries50000: (settings) => measurePostgresQueries(settings.queryItems ?? 50_000, settings),
+  postgresQueries500000: (settings) => measurePostgresQueries(500_000, settings),
   vectorQueries: (settings) => measureVectorQueries({ ...settings, vectors: settings.queryItems }),
   bareVectorQueries: (settings) => measureBareVectorQueries({ ...settings, vectors: settings.queryItems }),
   postgresVectorQueries: (settings) =>
     measurePostgresVectorQueries({ ...settings, vectors: settings.queryItems }),
   queriesMillion: (settings) => measureQueries('orrery', 1_000_000, settings),
   peerQueriesMillion: () => measurePeerQueriesOnce(1_000_000),
-  postgresQueriesMillion: (settings, results) =>
-    measurePostgresQueries(1_000_000, settings, results.queriesMillion),
+  postgresQueriesMillion: (settings) => measurePostgresQueries(1_000_000, settings),
+  mongo: (settings) => measureApi('mongo', settings),
+  table: (settings) => measureApi('table', settings),
+  cassandra: (settings) => measureApi('cassandra', settings),
+  gremlin: (settings) => measureApi('gremlin', settings),
   plans: () => measurePlans(),
   members: () => measureMembers(),
   vectors: (settings) => measureVectors(settings),
@@ -73,17 +78,29 @@ const PARTS = {
   million: (settings) => measureMillion(settings),
 };
 
+/** The parts behind results.md. */
+const RATIOS = [
+  'postgresQueries50000',
+  'postgresQueries500000',
+  'postgresVectorQueries',
+  'mongo',
+  'table',
+  'cassandra',
+  'gremlin',
+];
+
 const HELP = `node main.mjs [--parts a,b] [--seconds N] [--quick] [--million] [--items N] [--out FILE]
              [--postgres FOLDER] [--document FILE] [--with FILE]
 
 --parts    only these, of: ${Object.keys(PARTS).join(', ')}
+           "ratios" stands for the comparisons of each API with its peer
 --seconds  length of each measurement (5)
 --quick    two seconds each, fewer containers, no peer
 --million  also load a million items, query them, and start again on them
 --items    items and vectors that queries are measured over, instead of 50,000
 --out      where the figures go as JSON (bench/results/latest.local.json)
---postgres an installation of PostgreSQL with pgvector, to ask it the same for comparison
---document where the figures of queries go as a page
+--postgres an installation of PostgreSQL with pgvector, instead of the one on PATH
+--document where the comparisons go as a page
 --with     JSON of an earlier run on this machine, for parts that are not measured now`;
 
 async function main() {
@@ -110,7 +127,7 @@ async function main() {
     seconds: Number(values.seconds ?? (values.quick ? 2 : 5)),
     ...(values.quick ? { containers: 200 } : {}),
     ...(values.items === undefined ? {} : { queryItems: Number(values.items) }),
-    ...(values.postgres === undefined ? {} : { postgres: values.postgres }),
+    postgres: postgresFolder(values),
   };
   const earlier = values.with === undefined ? {} : JSON.parse(await readFile(values.with, 'utf8'));
   const startedAt = new Date().toISOString();
@@ -131,23 +148,29 @@ async function main() {
     process.stderr.write(`${part} …\n`);
     results[part] = await PARTS[part](settings, results);
     results.measuredAt[part] = new Date().toISOString();
-    // Each time: whoever breaks a long run off keeps what it has found.
+    // Each time: an interrupted run keeps its figures.
     await writeFile(file, `${JSON.stringify({ ...results, targets: targets(results) }, null, 2)}\n`);
   }
   print(results);
-  if (values.document !== undefined) await writeFile(values.document, queryDocument(results));
+  if (values.document !== undefined) await writeFile(values.document, ratiosDocument(results));
+}
+
+function postgresFolder({ postgres }) {
+  if (postgres !== undefined) return resolve(postgres);
+  const bin = folderOnPath('initdb');
+  return bin && resolve(bin, '..');
 }
 
 function chooseParts(values) {
   if (values.parts !== undefined) {
-    const asked = values.parts.split(',');
+    const asked = values.parts.split(',').flatMap((part) => (part === 'ratios' ? RATIOS : part));
     const unknown = asked.filter((part) => !Object.hasOwn(PARTS, part));
     if (unknown.length > 0) throw new Error(`unknown part ${unknown.join(', ')}\n${HELP}`);
     return Object.keys(PARTS).filter((part) => asked.includes(part));
   }
   return Object.keys(PARTS)
     .filter((part) => !part.toLowerCase().includes('million') || values.million)
-    .filter((part) => !(values.quick && part.startsWith('peer')));
+    .filter((part) => !(values.quick && (part.startsWith('peer') || part === 'postgresQueries500000')));
 }
 
 function describeMachine() {
@@ -172,6 +195,7 @@ function print(results) {
   printRest(results);
   printTurns(results);
   printTargets(targets(results));
+  printRatios(results);
 }
 
 function printLoads(results) {
@@ -231,16 +255,12 @@ function printQueries(results) {
   for (const [name, figures] of [
     ['Orrery', results.queries2000],
     ['peer', results.peerQueries2000],
-    ['PostgreSQL', results.postgresQueries2000],
     ['Orrery', results.queries50000],
     ['peer', results.peerQueries50000],
-    ['PostgreSQL', results.postgresQueries50000],
     ['Orrery', results.vectorQueries],
     ['bare loop', results.bareVectorQueries],
-    ['PostgreSQL', results.postgresVectorQueries],
     ['Orrery', results.queriesMillion],
     ['peer', results.peerQueriesMillion],
-    ['PostgreSQL', results.postgresQueriesMillion],
   ]) {
     if (figures !== undefined) rows.push(...queryRows(name, figures, results.bare?.get.cpuUs));
   }

@@ -2,9 +2,8 @@
 // The driver comes from `npm ci --prefix conformance`.
 import assert from 'node:assert';
 import { connect, createGraph, GRAPHSON_2, submit } from '../../conformance/gremlin-judges/graphs.mjs';
-import { measureOperation, startOrreryWithApis } from '../lib/api-bench.mjs';
+import { compareOperations, startOrreryWithApis } from '../lib/api-bench.mjs';
 import { memory, settled } from '../lib/process-figures.mjs';
-import { number, printTable } from '../lib/report.mjs';
 import { call } from '../lib/wire.mjs';
 
 const [seconds = 2, ...sizes] = process.argv.slice(2).map(Number);
@@ -21,29 +20,29 @@ try {
   await createGraph(`http://127.0.0.1:${server.port}`, 'bench', '/pk');
   const client = connect(server.apis.gremlin, 'bench', { mimeType: GRAPHSON_2 });
   const traverse = (script, more) => (pk) => submit(client, script, { pk, hub: `${pk}-0`, ...more });
-  const operations = {
-    'SQL filter, 100 items': async (pk) => {
-      const headers = {
-        'content-type': 'application/query+json',
-        'x-ms-documentdb-isquery': 'true',
-        'x-ms-documentdb-partitionkey': `["${pk}"]`,
-        'x-ms-max-item-count': 1_000,
-      };
-      const body = {
-        query: 'SELECT * FROM c WHERE c["group"][0]._value = @pk',
-        parameters: [{ name: '@pk', value: pk }],
-      };
-      return (
-        await call(server.port, {
-          method: 'POST',
-          target: `/${LINK}/docs`,
-          type: 'docs',
-          link: LINK,
-          headers,
-          body,
-        })
-      ).Documents;
-    },
+  const sqlFilter = async (pk) => {
+    const headers = {
+      'content-type': 'application/query+json',
+      'x-ms-documentdb-isquery': 'true',
+      'x-ms-documentdb-partitionkey': `["${pk}"]`,
+      'x-ms-max-item-count': 1_000,
+    };
+    const body = {
+      query: 'SELECT * FROM c WHERE c["group"][0]._value = @pk',
+      parameters: [{ name: '@pk', value: pk }],
+    };
+    return (
+      await call(server.port, {
+        method: 'POST',
+        target: `/${LINK}/docs`,
+        type: 'docs',
+        link: LINK,
+        headers,
+        body,
+      })
+    ).Documents;
+  };
+  const traversals = {
     'has(), 100 vertices': traverse("g.V().has('group', pk)"),
     'one hop, 100 vertices': traverse('g.V([pk, hub]).out()'),
     'two hops, 100 vertices': traverse('g.V([pk, pk]).out().out()'),
@@ -55,19 +54,16 @@ try {
       await traverse(ADD_GROUP, { hubs, members: [...Array(100).keys()] })(`g${groups}`);
     }
     await settled(server.pid);
-    const rows = [];
-    for (const [name, operation] of Object.entries(operations)) {
-      const checked = async (n) => assert.equal((await operation(`g${(n * 37) % groups}`)).length, 100);
-      rows.push([
-        name,
-        number((await measureOperation(server.pid, checked, { seconds, callers: 8 })).cpuUs, 0),
-      ]);
-    }
-    printTable(
-      `Gremlin, ${edges} edges, peak ${number(memory(server.pid).peakMb, 0)} MB`,
-      ['', 'server CPU us/op'],
-      rows,
-    );
+    const targets = [
+      { name: 'Gremlin', pid: server.pid, client: (name, pk) => traversals[name](pk) },
+      { name: 'an SQL filter for 100 items', pid: server.pid, client: (_name, pk) => sqlFilter(pk) },
+    ];
+    const operations = {};
+    for (const name of Object.keys(traversals))
+      operations[name] = async (run, n) =>
+        assert.equal((await run(name, `g${(n * 37) % groups}`)).length, 100);
+    await compareOperations(`Gremlin, ${edges} edges`, targets, operations, { seconds, callers: 8 });
+    console.log(memory(server.pid));
   }
   await client.close();
 } finally {

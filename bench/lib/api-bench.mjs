@@ -1,6 +1,6 @@
 // Server CPU per operation of an API, beside a peer in the same run.
 import { cpuSeconds, processTree } from './process-figures.mjs';
-import { number, printTable } from './report.mjs';
+import { printComparison } from './ratios.mjs';
 import { startOrrery } from './servers.mjs';
 
 /** A durable server with one region; `apis` has the connection strings of the ready line. */
@@ -16,46 +16,53 @@ export async function startOrreryWithApis(options) {
   throw new Error('the management listener does not answer');
 }
 
-/** Calls `operation(n)` from several callers, with a new `n` each time. An equally long warm-up comes first. */
-export async function measureOperation(pid, operation, { seconds = 2, callers = 32, countMin = 0 } = {}) {
-  let count = 0;
-  const load = async () => {
-    const endMs = performance.now() + seconds * 1000;
-    // On a busy machine the time alone would not warm the server up.
-    const endCount = count + countMin;
-    const call = async () => {
-      while (performance.now() < endMs || count < endCount) await operation(count++);
-    };
-    await Promise.all(Array.from({ length: callers }, call));
-  };
-  await load();
+/** Targets alternate in turns of this length, because the speed of a shared machine drifts. */
+const TURN_MS = 1_000;
+
+/** Calls `next()` from several callers for one turn, and at least `countMin` times. */
+async function runTurn(pid, next, { callers, countMin = 0 }) {
   const pids = processTree(pid);
-  const before = { count, cpu: cpuSeconds(pids), ms: performance.now() };
-  await load();
-  const operations = count - before.count;
-  return {
-    cpuUs: ((cpuSeconds(pids) - before.cpu) * 1e6) / operations,
-    perSecond: (operations * 1000) / (performance.now() - before.ms),
+  const before = cpuSeconds(pids);
+  const endMs = performance.now() + TURN_MS;
+  let count = 0;
+  const call = async () => {
+    for (; performance.now() < endMs || count < countMin; count++) await next();
   };
+  await Promise.all(Array.from({ length: callers }, call));
+  return { count, cpuUs: 1e6 * (cpuSeconds(pids) - before) };
+}
+
+/** CPU per operation of each target over `seconds`, after an equally long warm-up. */
+async function measureInTurns(targets, operation, { seconds, callers, countMin }) {
+  const sides = targets.map((target) => ({ ...target, sent: 0, count: 0, cpuUs: 0 }));
+  const turns = Math.ceil((seconds * 1_000) / TURN_MS);
+  for (let turn = -turns; turn < turns; turn++) {
+    for (const side of sides) {
+      const next = () => operation(side.client, side.sent++);
+      const { count, cpuUs } = await runTurn(
+        side.pid,
+        next,
+        turn === -1 ? { callers, countMin } : { callers },
+      );
+      if (turn < 0) continue;
+      side.count += count;
+      side.cpuUs += cpuUs;
+    }
+  }
+  return sides.map(({ count, cpuUs }) => cpuUs / count);
 }
 
 /**
- * Measures each of `operations`, `{ name: (client, n) => promise }`, against each of `targets`,
- * `[{ name, pid, client }]`, and prints a table. The ratio is the first target's CPU over the row's.
+ * Measures each of `operations`, `{ name: (client, n) => promise }`, against Orrery and a peer, `[{ name, pid,
+ * client }]`. Prints the rows, returns them, and sends them to the parent of a forked script.
  */
-export async function compareOperations(title, targets, operations, settings) {
+export async function compareOperations(title, targets, operations, { callers = 32, ...settings }) {
   const rows = [];
   for (const [name, operation] of Object.entries(operations)) {
-    let firstUs;
-    for (const target of targets) {
-      const { cpuUs, perSecond } = await measureOperation(
-        target.pid,
-        (n) => operation(target.client, n),
-        settings,
-      );
-      firstUs ??= cpuUs;
-      rows.push([name, target.name, number(perSecond, 0), number(cpuUs, 1), number(firstUs / cpuUs)]);
-    }
+    const [oursUs, peerUs] = await measureInTurns(targets, operation, { callers, ...settings });
+    rows.push({ name, callers, oursUs, peerUs });
   }
-  printTable(title, ['', '', 'ops/s', 'server CPU us/op', `${targets[0].name} / this`], rows);
+  printComparison(`${title}, beside ${targets[1].name}`, rows);
+  if (process.send) await new Promise((resolve) => process.send(rows, resolve));
+  return rows;
 }

@@ -1,150 +1,96 @@
-// PostgreSQL, from the folder of an installation that the user names; it has its own load client.
+// A temporary PostgreSQL server on loopback, from an installation that the user names.
 import { execFile, spawn } from 'node:child_process';
-import { chown, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { chown, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { cpuSecondsWithEnded, proportionalMemoryMb } from './process-figures.mjs';
-import { percentile } from './statistics.mjs';
+import pg from 'pg';
+import { freePorts } from './servers.mjs';
 
-const run = promisify(execFile);
-/** It refuses to run as root; this is nobody. */
-const NOBODY = 65_534;
-const SETTINGS = ['listen_addresses=', 'shared_buffers=512MB', 'maintenance_work_mem=1GB'];
+/** PostgreSQL refuses to run as root, so root starts it as this user. */
+const UNPRIVILEGED_ID = 65_534;
+const SETTINGS = [
+  'listen_addresses=127.0.0.1',
+  'unix_socket_directories=',
+  'shared_buffers=512MB',
+  'maintenance_work_mem=1GB',
+  'random_page_cost=1.1',
+  // One core for a query, as in Orrery.
+  'max_parallel_workers_per_gather=0',
+];
 const READY_MS_MAX = 30_000;
-/** So long a process of a connection takes to end, and more. */
-const EXIT_MS = 300;
 const CHUNK_ROWS = 1_000;
 
 export class Postgres {
-  #bin;
   #folder;
   #child;
+  #pool;
+  #statements = new Map();
 
-  constructor(bin, folder, child) {
-    this.#bin = bin;
+  constructor(folder, child, connection) {
     this.#folder = folder;
     this.#child = child;
+    this.pid = child.pid;
+    const types = { getTypeParser: () => (text) => text };
+    this.#pool = new pg.Pool({ ...connection, types, max: 32, idleTimeoutMillis: 0 });
   }
 
-  /** `installed` has `bin/postgres`. Its data is in a fresh folder. */
-  static async start(installed) {
-    const bin = join(installed, 'bin');
+  /** `installed` contains `bin/postgres`. */
+  static async start(installed, moreSettings = []) {
     const folder = await mkdtemp(join(tmpdir(), 'orrery-bench-'));
-    const user = process.getuid() === 0 ? { uid: NOBODY, gid: NOBODY } : {};
-    if (user.uid !== undefined) await chown(folder, NOBODY, NOBODY);
-    const data = join(folder, 'data');
-    // Without a locale texts are compared by their bytes: as ours are, and as LIKE needs it of an index.
-    const argv = ['-D', data, '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale'];
-    await run(join(bin, 'initdb'), argv, { ...user, cwd: folder });
-    const settings = [...SETTINGS, `unix_socket_directories=${folder}`].flatMap((one) => ['-c', one]);
-    const child = spawn(join(bin, 'postgres'), ['-D', data, ...settings], {
-      ...user,
-      cwd: folder,
-      stdio: 'ignore',
-    });
-    const postgres = new Postgres(bin, folder, child);
-    const deadline = performance.now() + READY_MS_MAX;
-    for (;;) {
+    const user = process.getuid() === 0 ? { uid: UNPRIVILEGED_ID, gid: UNPRIVILEGED_ID } : {};
+    if (user.uid !== undefined) await chown(folder, user.uid, user.gid);
+    const connection = {
+      host: '127.0.0.1',
+      port: await freePorts(),
+      user: 'postgres',
+      password: randomUUID(),
+    };
+    await writeFile(join(folder, 'password'), connection.password);
+    // Without a locale, texts compare by their bytes, as in Orrery, and an index can serve LIKE.
+    const argv = '-D data -U postgres -A scram-sha-256 --pwfile password -E UTF8 --no-locale'.split(' ');
+    const options = { ...user, cwd: folder, stdio: 'ignore' };
+    await promisify(execFile)(join(installed, 'bin/initdb'), argv, options);
+    const settings = [...SETTINGS, ...moreSettings, `port=${connection.port}`].flatMap((one) => ['-c', one]);
+    const child = spawn(join(installed, 'bin/postgres'), ['-D', 'data', ...settings], options);
+    const postgres = new Postgres(folder, child, connection);
+    for (const deadline = performance.now() + READY_MS_MAX; ; await setTimeout(100)) {
       try {
         await postgres.query('SELECT 1');
         return postgres;
       } catch (error) {
         if (performance.now() > deadline) throw error;
-        await new Promise((resolve) => setTimeout(resolve, 100));
       }
     }
   }
 
-  get #connection() {
-    return ['-h', this.#folder, '-U', 'postgres'];
+  /** Runs a prepared statement. Each row is an array of texts. */
+  async query(text, values = []) {
+    if (!this.#statements.has(text)) this.#statements.set(text, `s${this.#statements.size}`);
+    return (await this.#pool.query({ name: this.#statements.get(text), text, values, rowMode: 'array' }))
+      .rows;
   }
 
-  /** Rows as lines. `text` may be a script of several commands. */
-  async query(text) {
-    const file = join(this.#folder, 'query.sql');
-    await writeFile(file, text);
-    const argv = [...this.#connection, '-XqAt', '-v', 'ON_ERROR_STOP=1', '-f', file, 'postgres'];
-    const { stdout } = await run(join(this.#bin, 'psql'), argv, { maxBuffer: 1 << 26 });
-    return stdout.split('\n').filter((line) => line !== '');
-  }
-
-  /** Fills a table with `rows`, which are lines as COPY has them, however many. */
-  async copy(table, rows) {
-    const argv = [...this.#connection, '-Xq', '-c', `COPY ${table} FROM STDIN`, 'postgres'];
-    const copying = run(join(this.#bin, 'psql'), argv);
-    await Promise.all([copying, pipeline(Readable.from(inChunks(rows)), copying.child.stdin)]);
-  }
-
-  /** One caller asks the same again and again; its text comes anew each time, unless it `isPrepared`. */
-  async measure(text, seconds, { isPrepared = false } = {}) {
-    const file = join(this.#folder, 'load.sql');
-    await writeFile(file, `${text}\n`);
-    const logs = await mkdtemp(join(this.#folder, 'log-'));
-    const common = [...this.#connection, '-n', '-f', file, '-M', isPrepared ? 'prepared' : 'simple'];
-    const load = (length, more) =>
-      run(join(this.#bin, 'pgbench'), [...common, '-T', String(length), ...more, 'postgres'], { cwd: logs });
-    await load(1, []);
-    const before = await this.#cpuSeconds();
-    let memoryMb = 0;
-    const timer = setInterval(() => {
-      memoryMb = Math.max(memoryMb, proportionalMemoryMb(this.#child.pid));
-    }, 200);
-    try {
-      await load(seconds, ['-l']);
-    } finally {
-      clearInterval(timer);
+  /** Creates `items (id, doc)` with `count` rows from `rowOf(n)`, and then the indexes and statistics. */
+  async load({ type, count, rowOf, indexes }) {
+    await this.query(`CREATE TABLE items (id text PRIMARY KEY, doc ${type} NOT NULL)`);
+    const insert = `INSERT INTO items SELECT id, doc::${type} FROM unnest($1::text[], $2::text[]) AS t (id, doc)`;
+    for (let first = 0; first < count; first += CHUNK_ROWS) {
+      const rows = Array.from({ length: Math.min(CHUNK_ROWS, count - first) }, (_, at) => rowOf(first + at));
+      await this.query(insert, [rows.map(([id]) => id), rows.map(([, doc]) => doc)]);
     }
-    const after = await this.#cpuSeconds();
-    const [log] = await readdir(logs);
-    const ms = latencies(await readFile(join(logs, log), 'utf8'));
-    const [p50Ms, p99Ms] = [percentile(ms, 0.5), percentile(ms, 0.99)];
-    const cpuUs = (1e6 * (after - before)) / ms.length;
-    const perSecond = (1_000 * ms.length) / ms.reduce((sum, one) => sum + one, 0);
-    return { perSecond, p50Ms, p99Ms, cpuUs, peakMb: memoryMb };
-  }
-
-  /** Each connection has a process, which ends soon after it; meanwhile its time is on its way to another's figures. */
-  async #cpuSeconds() {
-    await new Promise((resolve) => setTimeout(resolve, EXIT_MS));
-    return cpuSecondsWithEnded(this.#child.pid);
+    for (const index of indexes) await this.query(`CREATE INDEX ON items ${index}`);
+    await this.query('VACUUM (ANALYZE) items');
+    await this.query('CHECKPOINT');
   }
 
   async dispose() {
-    const exited = new Promise((resolve) => {
-      this.#child.once('exit', resolve);
-    });
-    this.#child.kill('SIGINT');
-    await exited;
+    await this.#pool.end();
+    this.#child.kill('SIGTERM');
+    await once(this.#child, 'exit');
     await rm(this.#folder, { recursive: true, force: true });
   }
-}
-
-/** A write for each row would take longer than the rows do. */
-function* inChunks(rows) {
-  let chunk = [];
-  for (const row of rows) {
-    chunk.push(row, '\n');
-    if (chunk.length < CHUNK_ROWS * 2) continue;
-    yield chunk.join('');
-    chunk = [];
-  }
-  yield chunk.join('');
-}
-
-/** Milliseconds of each answer in a log of pgbench. */
-function latencies(log) {
-  const answers = log
-    .trim()
-    .split('\n')
-    .map((line) => {
-      const [, , latencyUs, , epochSeconds, microseconds] = line.split(' ').map(Number);
-      return { latencyMs: latencyUs / 1_000, endMs: 1_000 * epochSeconds + microseconds / 1_000 };
-    });
-  // It may have 0 for quick answers; but each question follows on the answer before, whose moment is exact.
-  return answers.map(({ latencyMs, endMs }, place) =>
-    place === 0 ? latencyMs : endMs - answers[place - 1].endMs,
-  );
 }

@@ -27,16 +27,6 @@ export function cpuSeconds(pids) {
   return ticks / TICKS_PER_SECOND;
 }
 
-/** The same of `pid` and all its descendants, with those that have ended: whoever waited for them has their time. */
-export function cpuSecondsWithEnded(pid) {
-  const tree = processTree(pid);
-  const ticks = tree.reduce((sum, one) => {
-    const fields = statFields(one);
-    return fields === undefined ? sum : sum + Number(fields[13]) + Number(fields[14]);
-  }, 0);
-  return cpuSeconds(tree) + ticks / TICKS_PER_SECOND;
-}
-
 /**
  * Seconds so far, summed over the cores, in which this machine had work to do and its host ran something else
  * (steal time). 0 on a machine that is not virtual.

@@ -3,6 +3,11 @@ import { requestBytes } from './wire.mjs';
 
 const ITEM_BYTES = 1000;
 const JSON_HEADERS = { 'content-type': 'application/json' };
+export const QUERY_HEADERS = {
+  'content-type': 'application/query+json',
+  'x-ms-documentdb-isquery': 'True',
+  'x-ms-documentdb-query-enablecrosspartition': 'True',
+};
 
 /** An item of 1 KB. `group` is what filters ask for; all ids have one length, so that one can replace another. */
 export function itemText(number, groups) {
@@ -64,7 +69,7 @@ function vectorText(number) {
   return JSON.stringify({ id: idOf(number), pk: keyOf(number), v: vectorOf(number) });
 }
 
-function keyHeader(number) {
+export function keyHeader(number) {
   return { 'x-ms-documentdb-partitionkey': JSON.stringify([keyOf(number)]) };
 }
 
@@ -136,21 +141,11 @@ const SCENARIOS = {
     };
   },
   sql: (job) => {
-    const headers = {
-      'content-type': 'application/query+json',
-      'x-ms-documentdb-isquery': 'True',
-      'x-ms-documentdb-query-enablecrosspartition': 'True',
-    };
     const body = JSON.stringify({ query: job.sql, parameters: job.parameters ?? [] });
-    return cycle([documents(job.containerLink, headers, body)]);
+    return cycle([documents(job.containerLink, QUERY_HEADERS, body)]);
   },
   query: (job) => {
-    const headers = {
-      'content-type': 'application/query+json',
-      'x-ms-documentdb-isquery': 'True',
-      'x-ms-documentdb-query-enablecrosspartition': 'True',
-      'x-ms-max-item-count': '100',
-    };
+    const headers = { ...QUERY_HEADERS, 'x-ms-max-item-count': '100' };
     const bodies = Array.from({ length: Math.min(job.groups, 200) }, (_, group) => {
       const query = 'SELECT * FROM c WHERE c["group"] = @group';
       return JSON.stringify({ query, parameters: [{ name: '@group', value: group }] });

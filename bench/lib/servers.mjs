@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -61,6 +61,11 @@ export class Server {
     await this.stop();
     if (this.data !== undefined) await rm(this.data, { recursive: true, force: true });
   }
+}
+
+/** The folder of PATH that has the program, if any. */
+export function folderOnPath(program) {
+  return process.env.PATH.split(':').find((folder) => existsSync(join(folder, program)));
 }
 
 export function startBare() {

@@ -1,8 +1,9 @@
 // What queries of every kind cost over many items, what they read for it, and what the peer needs for the same.
-import { memoryText } from '../lib/document.mjs';
+
 import { runLoad } from '../lib/load.mjs';
 import { cpuSeconds, processTree, resetPeak } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
+import { QUERY_HEADERS } from '../lib/requests.mjs';
 import { startOrrery, startPeer } from '../lib/servers.mjs';
 import { callWhole, makeContainer, makeDatabase } from '../lib/wire.mjs';
 
@@ -11,11 +12,11 @@ export const PER_GROUP = 50;
 /** The peer looks at every item for every query; one round is enough to know it. */
 const PEER_SECONDS = 1;
 /** So long it is given for one query of a million items. */
-export const PATIENCE_SECONDS = 120;
+const PATIENCE_SECONDS = 120;
 /** A million items fit into so much of the peer's memory. */
 const PEER_HEAP_MB = 14_000;
 
-const QUERIES = {
+export const QUERIES = {
   'point filter': 'SELECT * FROM c WHERE c["group"] = 7',
   range: 'SELECT * FROM c WHERE c["group"] >= 7 AND c["group"] < 9',
   'ORDER BY, TOP 100': 'SELECT TOP 100 * FROM c ORDER BY c.name',
@@ -99,7 +100,7 @@ export function measureOne(server, common, query, seconds) {
   return withMemory(server, async () => {
     const first = await ask(server.port, common.containerLink, query);
     if (first === undefined || first.isLate) return first;
-    const load = { ...common, ...query, scenario: 'sql', seconds, connections: 1, warmupSeconds: 0.5 };
+    const load = { ...common, ...query, scenario: 'sql', seconds, connections: 1, warmupSeconds: seconds };
     return { ...(await runLoad(load)), ...first };
   });
 }
@@ -146,12 +147,7 @@ export async function touchedBy(port, containerLink, query) {
 }
 
 function send(port, link, { sql, parameters = [] }, also = {}) {
-  const headers = {
-    'content-type': 'application/query+json',
-    'x-ms-documentdb-isquery': 'True',
-    'x-ms-documentdb-query-enablecrosspartition': 'True',
-    ...also,
-  };
+  const headers = { ...QUERY_HEADERS, ...also };
   const request = { method: 'POST', target: `/${link}/docs`, type: 'docs', link, headers };
   return callWhole(port, { ...request, body: { query: sql, parameters } });
 }
@@ -175,7 +171,6 @@ export function queryRows(name, { queries, items }, bareUs) {
     const title = `${name}, ${number(items, 0)}: ${query}`;
     if (figures === undefined) return [title, 'refused'];
     if (figures.isLate) return [title, 'no answer in time'];
-    if (figures.isDifferent) return [title, 'another answer'];
     if (figures.isNotAsked) return [title, 'not asked'];
     const { perSecond, p50Ms, p99Ms, cpuUs, rows, itemsRead, entriesRead } = figures;
     return [
@@ -191,4 +186,9 @@ export function queryRows(name, { queries, items }, bareUs) {
       bareUs === undefined ? '' : number(cpuUs / bareUs, 1),
     ];
   });
+}
+
+/** The peak, and in brackets its growth during the query. */
+function memoryText({ peakMb, grownMb }) {
+  return peakMb === undefined ? 'not available' : `${number(peakMb, 0)} (+${number(grownMb, 0)})`;
 }

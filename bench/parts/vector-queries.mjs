@@ -1,29 +1,35 @@
 // The ten nearest of many vectors: by the graph that is built of them, by a bare loop over all, and by PostgreSQL.
+import { compareOperations } from '../lib/api-bench.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { nearestOfAll, vectorTable } from '../lib/nearest.mjs';
 import { Postgres } from '../lib/postgres.mjs';
 import { settled } from '../lib/process-figures.mjs';
+import { number } from '../lib/report.mjs';
 import { DIMENSIONS, idOf, vectorOf } from '../lib/requests.mjs';
 import { startBareVectors, startOrrery } from '../lib/servers.mjs';
-import { callWhole, makeContainer, makeDatabase } from '../lib/wire.mjs';
+import { SqlClient } from '../lib/sql-client.mjs';
+import { makeContainer, makeDatabase } from '../lib/wire.mjs';
+import { NO_POSTGRES } from './postgres-queries.mjs';
 import { ask, measureOne, overall, touchedBy } from './queries.mjs';
 
 const VECTORS = 50_000;
 const NEAREST = 10;
 /** Searches by which the share of the true nearest is known. */
 const SEARCHES = 30;
+/** Different vectors that a comparison searches for, so that no CPU cache holds all their neighbours. */
+const PROBES = 2_000;
 const NAME = 'vector, TOP 10';
-const SQL = `SELECT TOP ${NEAREST} c.id FROM c ORDER BY VectorDistance(c.v, @vector)`;
+const SQL = `SELECT TOP ${NEAREST} c.id FROM c ORDER BY VectorDistance(c.v, @p)`;
 
 /** A vector that no item has. */
 const soughtVector = (vectors, search = 0) => vectorOf(vectors + 77 + search);
 
 function queryFor(vectors, search) {
-  return { sql: SQL, parameters: [{ name: '@vector', value: soughtVector(vectors, search) }] };
+  return { sql: SQL, parameters: [{ name: '@p', value: soughtVector(vectors, search) }] };
 }
 
-export async function measureVectorQueries({ seconds, vectors = VECTORS }) {
-  const server = await startOrrery({ regions: 1 });
+/** Fills a container and waits until its graph is built. */
+async function loadVectors(server, vectors) {
   await makeDatabase(server.port);
   const kind = { dataType: 'float32', dimensions: DIMENSIONS, distanceFunction: 'cosine' };
   const containerLink = await makeContainer(server.port, 'vectors', {
@@ -40,9 +46,17 @@ export async function measureVectorQueries({ seconds, vectors = VECTORS }) {
   // The first query begins to build the graph.
   await ask(server.port, containerLink, queryFor(vectors));
   await settled(server.pid);
-  const recall = await recallOf(vectors, (search) =>
-    idsFrom(server, containerLink, queryFor(vectors, search)),
+  const client = new SqlClient(server.port, containerLink);
+  const recall = await recallOf(vectors, async (search) =>
+    (await client.rows(client.queryRequest(SQL, soughtVector(vectors, search)))).map(({ id }) => id),
   );
+  return { common, load, loaded, client, recall };
+}
+
+export async function measureVectorQueries({ seconds, vectors = VECTORS }) {
+  const server = await startOrrery({ regions: 1 });
+  const { common, load, loaded, recall } = await loadVectors(server, vectors);
+  const { containerLink } = common;
   const measured = await measureOne(server, common, queryFor(vectors), seconds);
   const queries = {
     [NAME]: { ...measured, ...(await touchedBy(server.port, containerLink, queryFor(vectors))) },
@@ -63,28 +77,49 @@ export async function measureBareVectorQueries({ seconds, vectors = VECTORS }) {
   return figures;
 }
 
-/** The same of PostgreSQL with pgvector, when its folder is named; its lists are as long as ours. */
+/** A comparison with pgvector, whose graph is searched with the same list size; see `lib/ratios.mjs`. */
 export async function measurePostgresVectorQueries({ seconds, vectors = VECTORS, postgres: installed }) {
-  if (installed === undefined) return undefined;
-  const postgres = await Postgres.start(installed);
+  const [title, peer] = [`Vectors, ${number(vectors, 0)} of ${DIMENSIONS} dimensions`, 'pgvector'];
+  if (installed === undefined) return { title, peer, skipped: NO_POSTGRES };
+  const postgres = await Postgres.start(installed, [`hnsw.ef_search=${10 * NEAREST}`]);
+  const server = await startOrrery();
   try {
-    const rows = Array.from({ length: vectors }, (_, i) => `${idOf(i)}\t${JSON.stringify(vectorOf(i))}`);
-    await postgres.query(
-      `CREATE EXTENSION vector;\nCREATE TABLE items (id text PRIMARY KEY, v vector(${DIMENSIONS}));\n`,
-    );
-    await postgres.copy('items', rows);
-    await postgres.query(
-      'CREATE INDEX ON items USING hnsw (v vector_cosine_ops);\nANALYZE items;\n' +
-        `ALTER DATABASE postgres SET hnsw.ef_search = ${10 * NEAREST};\n`,
-    );
-    const textOf = (search) =>
-      `SELECT id FROM items ORDER BY v <=> '${JSON.stringify(soughtVector(vectors, search))}' LIMIT ${NEAREST};`;
-    const recall = await recallOf(vectors, (search) => postgres.query(textOf(search)));
-    const figures = { ...(await postgres.measure(textOf(0), seconds)), rows: NEAREST };
-    return { items: vectors, recall, queries: { [NAME]: figures }, peakMb: figures.peakMb };
+    if ((await postgres.query("SELECT 1 FROM pg_available_extensions WHERE name = 'vector'")).length === 0)
+      return { title, peer, skipped: 'this PostgreSQL lacks pgvector' };
+    const [{ client, recall }] = await Promise.all([
+      loadVectors(server, vectors),
+      loadPgvector(postgres, vectors),
+    ]);
+    const probes = Array.from({ length: PROBES }, (_, search) => soughtVector(vectors, search));
+    const askPeer = (probe) =>
+      postgres.query(`SELECT id FROM items ORDER BY doc <=> $1 LIMIT ${NEAREST}`, [JSON.stringify(probe)]);
+    const peerRecall = await recallOf(vectors, async (search) => (await askPeer(probes[search])).flat());
+    const targets = [
+      { name: 'Orrery', pid: server.pid, client: (probe) => client.send(client.queryRequest(SQL, probe)) },
+      { name: peer, pid: postgres.pid, client: askPeer },
+    ];
+    const operations = { 'ten nearest': (send, n) => send(probes[n % PROBES]) };
+    const rows = await compareOperations(title, targets, operations, {
+      seconds,
+      callers: 1,
+      countMin: 2 * PROBES,
+    });
+    const note = `Recall over ${SEARCHES} searches: ${number(recall)} for Orrery, ${number(peerRecall)} for pgvector.`;
+    return { title, peer, rows, note };
   } finally {
-    await postgres.dispose();
+    await Promise.all([server.dispose(), postgres.dispose()]);
   }
+}
+
+async function loadPgvector(postgres, count) {
+  await postgres.query('CREATE EXTENSION vector');
+  const rowOf = (n) => [idOf(n), JSON.stringify(vectorOf(n))];
+  await postgres.load({
+    type: `vector(${DIMENSIONS})`,
+    count,
+    rowOf,
+    indexes: ['USING hnsw (doc vector_cosine_ops)'],
+  });
 }
 
 /** The share of the true nearest that searches find. */
@@ -97,15 +132,4 @@ async function recallOf(vectors, idsOf) {
     found += nearest.filter((id) => ids.has(id)).length;
   }
   return found / (SEARCHES * NEAREST);
-}
-
-async function idsFrom({ port }, link, { sql, parameters }) {
-  const headers = {
-    'content-type': 'application/query+json',
-    'x-ms-documentdb-isquery': 'True',
-    'x-ms-documentdb-query-enablecrosspartition': 'True',
-  };
-  const request = { method: 'POST', target: `/${link}/docs`, type: 'docs', link, headers };
-  const answer = await callWhole(port, { ...request, body: { query: sql, parameters } });
-  return answer.body.Documents.map(({ id }) => id);
 }
