@@ -22,7 +22,7 @@ export {
   TEXT_WORDS,
 } from './path-id.ts';
 export type { Coverage } from './path-tree.ts';
-export { PostingBlock, type TermText } from './postings/posting-block.ts';
+export { PostingBlock, type TermRange, type TermText, termBytes } from './postings/posting-block.ts';
 export { PostingGatherer } from './postings/posting-gatherer.ts';
 export { PostingMerge, type TermPart } from './postings/posting-merge.ts';
 export {
@@ -67,6 +67,14 @@ export {
   type TextAnalyzer,
 } from './text/text-analyzer.ts';
 export { COUNT_MAX, countOfRepeats, repeatsRange } from './text/word-counts.ts';
+export {
+  decodeValues,
+  entriesOfBlock,
+  type IndexedValue,
+  OPAQUE,
+  type ValueBlock,
+  ValueBlockBuilder,
+} from './value-block.ts';
 export { decodeIndexValue, encodeIndexValue, encodePlace, indexValueAt, isExact } from './value-encoding.ts';
 export {
   allRange,

@@ -222,7 +222,7 @@ export function decodeIndexValue(encoded: Uint8Array): Exclude<Json, object> | n
     case TAG_TRUE:
       return true;
     case TAG_NUMBER:
-      return decodeNumber(encoded);
+      return decodeNumber(encoded, 0);
     case TAG_STRING:
       return isExact(encoded)
         ? decodePayload(encoded.subarray(1, encodedValueLength(encoded, 0) - 1))
@@ -232,8 +232,19 @@ export function decodeIndexValue(encoded: Uint8Array): Exclude<Json, object> | n
   }
 }
 
-function decodeNumber(encoded: Uint8Array): number {
-  for (let i = 0; i < 8; i++) view.setUint8(i, encoded[i + 1] as number);
+/** Whether the value in `bytes[from..to)` is a whole string with one byte for each character. */
+export function isPlainAscii(bytes: Uint8Array, from: number, to: number): boolean {
+  if (bytes[from] !== TAG_STRING || bytes[to - 1] !== STRING_END) return false;
+  for (let at = from + 1; at < to - 1; at++) {
+    const byte = bytes[at] as number;
+    if (byte >= 0x80 || byte === ESCAPE) return false;
+  }
+  return true;
+}
+
+/** The number whose tag is at `offset`. */
+export function decodeNumber(encoded: Uint8Array, offset: number): number {
+  for (let i = 0; i < 8; i++) view.setUint8(i, encoded[offset + i + 1] as number);
   const high = view.getInt32(0);
   view.setInt32(0, high < 0 ? high ^ 0x8000_0000 : ~high);
   if (high >= 0) view.setInt32(4, ~view.getInt32(4));

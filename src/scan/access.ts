@@ -1,4 +1,5 @@
 import { assert, finish, prefixEnd, SpreadMap, StepCounter, type Steps } from '../base/index.ts';
+import type { IndexedValue } from '../index/index.ts';
 
 /**
  * A condition bound to the indexes of a container and to parameter values: which numbers can satisfy it.
@@ -42,8 +43,8 @@ export interface FilterAccess {
   readonly kind: 'filter';
   readonly pathId: Buffer;
   readonly range: { readonly from: Buffer; readonly to: Buffer };
-  /** Undefined when the encoded value does not tell. */
-  readonly holds: (value: Buffer) => boolean | undefined;
+  /** Undefined when only the item can tell. */
+  readonly holds: (value: IndexedValue) => boolean | undefined;
   /** As far as values tell; gathering them finds out. */
   readonly isExact: boolean;
 }

@@ -1,10 +1,12 @@
 /** From an access to all the numbers that it finds, sorted, as long as they are not too many. */
 import { prefixEnd } from '../base/index.ts';
+import { decodeValues, OPAQUE, type ValueBlock } from '../index/index.ts';
 import type { EpkRange } from '../resource/index.ts';
 import type { Access, ExceptAccess, FilterAccess, PointsAccess, ScanAccess } from './access.ts';
 import { intersectSorted, sortDistinct } from './number-stream.ts';
 import { type PostingMeter, postingsOfScans } from './posting-meter.ts';
-import type { Estimate, ItemNumber, QuerySource } from './source.ts';
+import type { Estimate, IndexScope, ItemNumber, QuerySource } from './source.ts';
+import { valueBlocks } from './value-blocks.ts';
 
 /** What candidates are chosen for. */
 export interface CandidateScope {
@@ -280,7 +282,8 @@ async function gatherScan(
 ): Promise<boolean> {
   const { source, after, meter } = scope;
   await meter.began();
-  const seek = after >= 0 && isPoint ? { after: { value: range.from, number: after } } : {};
+  if (!isPoint) return gatherRange(scope, { pathId, range }, numbers, limit);
+  const seek = after >= 0 ? { after: { value: range.from, number: after } } : {};
   const cursor = source.scanIndexNumbers({ pathId, range, ...seek });
   try {
     for (let read = 0; ; ) {
@@ -298,6 +301,38 @@ async function gatherScan(
   }
 }
 
+async function gatherRange(
+  scope: CandidateScope,
+  range: IndexScope,
+  numbers: ItemNumber[],
+  limit: number,
+): Promise<boolean> {
+  let read = 0;
+  for await (const block of valueBlocks(scope, range, limit + 1)) {
+    read += block.numbers.length;
+    if (read > limit || isTooLate(scope)) return false;
+    keep(scope, block, 0, block.numberOffsets.length - 1, numbers);
+  }
+  return true;
+}
+
+/** Appends the wanted numbers of the values of a block from `from` up to, but excluding, `to`. */
+function keep(
+  { after, meter }: CandidateScope,
+  block: ValueBlock,
+  from: number,
+  to: number,
+  kept: ItemNumber[],
+): void {
+  const start = block.numberOffsets[from] as number;
+  const end = block.numberOffsets[to] as number;
+  for (let at = start; at < end; at++) {
+    const number = block.numbers[at] as ItemNumber;
+    if (number > after) kept.push(number);
+  }
+  meter.memory?.take((end - start) * NUMBER_BYTES);
+}
+
 /**
  * As `gatherScan`, of many values: each is looked up, or all between the first and the last are read,
  * whichever costs less.
@@ -308,8 +343,7 @@ async function gatherPoints(
   numbers: ItemNumber[],
   limit: number,
 ): Promise<boolean> {
-  const { source, after, meter } = scope;
-  if (source.estimate(access).atMost > postingsOfScans(access.values.size)) {
+  if (scope.source.estimate(access).atMost > postingsOfScans(access.values.size)) {
     const { pathId, isExact } = access;
     for (const from of access.values.values()) {
       const range = { from, to: Buffer.from(prefixEnd(from) ?? from) };
@@ -319,27 +353,15 @@ async function gatherPoints(
     }
     return true;
   }
-  const cursor = source.scanValues(access);
-  try {
-    for (
-      let parts = await cursor.next(GATHER_CHUNK);
-      parts.length > 0;
-      parts = await cursor.next(GATHER_CHUNK)
-    ) {
-      let read = 0;
-      for (const { value, numbers: found } of parts) {
-        read += found.length;
-        if (!access.values.has(value.toString('latin1'))) continue;
-        for (const number of found) if (number > after) numbers.push(number);
-        meter.memory?.take(found.length * NUMBER_BYTES);
-      }
-      await meter.read(read);
-      if (numbers.length > limit || isTooLate(scope)) return false;
-    }
-    return true;
-  } finally {
-    await cursor.close();
+  for await (const block of valueBlocks(scope, access)) {
+    const { bytes, valueOffsets } = block;
+    const text = bytes.toString('latin1');
+    for (let at = 1; at < valueOffsets.length; at++)
+      if (access.values.has(text.slice(valueOffsets[at - 1], valueOffsets[at])))
+        keep(scope, block, at - 1, at, numbers);
+    if (numbers.length > limit || isTooLate(scope)) return false;
   }
+  return true;
 }
 
 /** Items whose value at a path satisfies a condition; those whose value an index does not tell may do. */
@@ -348,34 +370,22 @@ async function gatherFiltered(
   access: FilterAccess,
   limit: number,
 ): Promise<Gathered | undefined> {
-  const { source, after, meter } = scope;
+  const { source, meter } = scope;
   if (source.estimate(access).atMost > (scope.valuesMax ?? limit * valuesPerLoad(meter))) return undefined;
   await meter.began();
   const numbers: ItemNumber[] = [];
   let { isExact } = access;
-  const cursor = source.scanValues(access);
-  try {
-    for (
-      let parts = await cursor.next(GATHER_CHUNK);
-      parts.length > 0;
-      parts = await cursor.next(GATHER_CHUNK)
-    ) {
-      let read = 0;
-      for (const { value, numbers: found } of parts) {
-        read += found.length;
-        const holds = access.holds(value);
-        const waiting = meter.looked(1);
-        if (waiting !== undefined) await waiting;
-        if (holds === false) continue;
-        if (holds === undefined) isExact = false;
-        for (const number of found) if (number > after) numbers.push(number);
-        meter.memory?.take(found.length * NUMBER_BYTES);
-      }
-      await meter.read(read);
-      if (numbers.length > limit || isTooLate(scope)) return undefined;
+  for await (const block of valueBlocks(scope, access)) {
+    const values = decodeValues(block);
+    for (let at = 0; at < values.length; at++) {
+      const value = values[at];
+      const holds = value === OPAQUE ? undefined : access.holds(value);
+      if (holds === undefined) isExact = false;
+      if (holds !== false) keep(scope, block, at, at + 1, numbers);
+      const waiting = meter.looked(1);
+      if (waiting !== undefined) await waiting;
     }
-  } finally {
-    await cursor.close();
+    if (numbers.length > limit || isTooLate(scope)) return undefined;
   }
   return { numbers: await sortDistinct(numbers, meter.turn), isExact, isConfined: true };
 }

@@ -14,6 +14,8 @@ export {
   unionSteps,
 } from './access.ts';
 export { type Candidates, chooseCandidates, mayGather } from './candidates.ts';
+export { listRows, readColumns } from './column-reader.ts';
+export { type Column, type ColumnTable, itemOfRow, RowMemo } from './columns.ts';
 export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
 export { conjuncts, planFilter, valueRangeOf } from './filter-access.ts';
 export { filterPredicate, isDecidable, isWithin } from './filter-match.ts';
@@ -55,10 +57,10 @@ export type {
   QuerySource,
   SourceItem,
   ValueCursor,
-  ValuePostings,
   ValueRange,
 } from './source.ts';
 export { nearShape, termScan } from './term-access.ts';
+export { valueBlocks } from './value-blocks.ts';
 export {
   canonicalText,
   compareForOrder,

@@ -45,10 +45,20 @@ export class JoinedSource implements QuerySource {
   }
 
   scanValues(scan: IndexScope): ValueCursor {
-    return new MergedCursor(
-      this.#sources.map((source) => source.scanValues(scan)),
-      () => 0,
-    );
+    const cursors = this.#sources.map((source) => source.scanValues(scan));
+    let at = 0;
+    return {
+      async next(count) {
+        for (; at < cursors.length; at++) {
+          const block = await cursors[at]?.next(count);
+          if (block !== undefined) return block;
+        }
+        return undefined;
+      },
+      async close() {
+        await Promise.all(cursors.map((cursor) => cursor.close()));
+      },
+    };
   }
 
   scanNumbers(scan: Parameters<QuerySource['scanNumbers']>[0]): NumberCursor {

@@ -1,6 +1,6 @@
 /** Conditions on one property that must all hold, as one. */
 import { assert, compareBytes } from '../base/index.ts';
-import { intersectRanges, isEmptyRange } from '../index/index.ts';
+import { type IndexedValue, intersectRanges, isEmptyRange } from '../index/index.ts';
 import { type Access, type FilterAccess, NOTHING, type ScanAccess } from './access.ts';
 
 /** Up to so many paths are compared one by one, without a Map of their texts for each execution. */
@@ -87,7 +87,7 @@ function filterOfAll(filters: readonly FilterAccess[]): Access {
     if (range.to !== to && Buffer.compare(range.to, to) < 0) to = range.to;
   }
   if (Buffer.compare(from, to) >= 0) return NOTHING;
-  const holds = (value: Buffer): boolean | undefined => {
+  const holds = (value: IndexedValue): boolean | undefined => {
     let isTold = true;
     for (const filter of filters) {
       const own = filter.holds(value);

@@ -90,11 +90,18 @@ export class MergedNumbers implements NumberStream {
   }
 }
 
+function isAscending(numbers: readonly ItemNumber[]): boolean {
+  for (let at = 1; at < numbers.length; at++)
+    if ((numbers[at - 1] as number) >= (numbers[at] as number)) return false;
+  return true;
+}
+
 /** Sorted, without repetitions. `turn` lets others run. */
 export async function sortDistinct(
   numbers: readonly ItemNumber[],
   turn: () => Promise<void>,
 ): Promise<Float64Array> {
+  if (isAscending(numbers)) return new Float64Array(numbers);
   const sorted = await sortNumbersInTurns(new Float64Array(numbers), turn);
   let length = 0;
   for (let place = 0; place < sorted.length; place++) {

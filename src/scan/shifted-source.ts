@@ -48,7 +48,13 @@ export class ShiftedSource implements QuerySource {
 
   scanValues(scan: IndexScope): ValueCursor {
     const cursor = this.#source.scanValues(scan);
-    return mapped(cursor, ({ value, numbers }) => ({ value, numbers: numbers.map(this.#up) }));
+    return {
+      next: async (count) => {
+        const block = await cursor.next(count);
+        return block && { ...block, numbers: block.numbers.map(this.#up) };
+      },
+      close: () => cursor.close(),
+    };
   }
 
   scanNumbers(scan: Parameters<QuerySource['scanNumbers']>[0]): NumberCursor {

@@ -1,4 +1,4 @@
-import type { Indexer } from '../index/index.ts';
+import type { Indexer, ValueBlock } from '../index/index.ts';
 import type { EffectivePartitionKey, EpkRange } from '../resource/index.ts';
 
 /** Number of an item within its partition; grows with the order of insertion. See merge's `Incarnation`. */
@@ -38,16 +38,9 @@ export interface PostingCursor {
   close(): Promise<void>;
 }
 
-/** Some of the items that have `value` (encoded) at a path. */
-export interface ValuePostings {
-  readonly value: Buffer;
-  /** Ascending and non-empty. */
-  readonly numbers: readonly ItemNumber[];
-}
-
 export interface ValueCursor {
-  /** The next values, totalling about `count` postings; empty only at the end. */
-  next(count: number): Promise<ValuePostings[]>;
+  /** The next values, with roughly `count` postings, or a few thousand; undefined at the end. */
+  next(count: number): Promise<ValueBlock | undefined>;
   close(): Promise<void>;
 }
 
@@ -84,7 +77,7 @@ export interface QuerySource {
    */
   scanIndexNumbers(scan: IndexScope & { readonly after?: Posting }): NumberCursor;
   /**
-   * Values with their item numbers, unordered; a long posting list arrives in several chunks. The cheapest
+   * Values with their item numbers, unordered; a value may come again with other numbers. The cheapest
    * way to scan a whole index.
    */
   scanValues(scan: IndexScope): ValueCursor;

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { compareBytes, type Json, type JsonObject } from '../../src/base/index.ts';
-import { compileIndexingPolicy, type Indexer } from '../../src/index/index.ts';
+import { compileIndexingPolicy, type Indexer, termBytes, ValueBlockBuilder } from '../../src/index/index.ts';
 import type { EpkRange, IndexingPolicy } from '../../src/resource/index.ts';
 import type { IndexScope, Posting, QuerySource, SourceItem } from '../../src/scan/index.ts';
 import {
@@ -83,8 +83,17 @@ export class ArraySource implements QuerySource {
   scanValues(scan: Parameters<QuerySource['scanValues']>[0]) {
     const postings = this.scanIndex(scan);
     return {
-      next: async (count: number) =>
-        (await postings.next(count)).map(({ value, number }) => ({ value, numbers: [number] })),
+      next: async (count: number) => {
+        const found = await postings.next(count);
+        const builder = new ValueBlockBuilder();
+        const numbers: number[] = [];
+        for (const [at, { value, number }] of found.entries()) {
+          numbers.push(number);
+          if (found[at + 1]?.value.equals(value)) continue;
+          builder.add(termBytes(Buffer.concat([scan.pathId, value]).toString('latin1')), numbers.splice(0));
+        }
+        return builder.finish();
+      },
       close: () => postings.close(),
     };
   }

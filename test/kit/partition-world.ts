@@ -1,6 +1,6 @@
 import type { JsonObject } from '../../src/base/index.ts';
 import { HybridClock } from '../../src/causality/index.ts';
-import { allRange, type Indexer, pathId } from '../../src/index/index.ts';
+import { allRange, entriesOfBlock, type Indexer, pathId } from '../../src/index/index.ts';
 import { createMemoryLog, type Log } from '../../src/log/index.ts';
 import { itemKey, type Partition, PartitionHost } from '../../src/partition/index.ts';
 import type { EpkRange } from '../../src/resource/index.ts';
@@ -152,8 +152,8 @@ export class PartitionWorld {
     const ordered = source.scanIndex(scope);
     try {
       const byValue: string[] = [];
-      for (let parts = await values.next(7); parts.length > 0; parts = await values.next(7)) {
-        for (const { value, numbers } of parts) {
+      for (let block = await values.next(7); block !== undefined; block = await values.next(7)) {
+        for (const { value, numbers } of entriesOfBlock(block)) {
           for (const number of numbers) byValue.push(`${value.toString('hex')} ${number}`);
         }
       }

@@ -44,6 +44,18 @@ export function termRoom(): TermBytes {
   return { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), from: 0, length: 0 };
 }
 
+/** The bytes of a term that is given as text. */
+export function termBytes(term: TermText): TermBytes {
+  const { buffer, byteOffset, length } = Buffer.from(term, 'latin1');
+  return { view: new DataView(buffer, byteOffset, length), from: 0, length };
+}
+
+/** The terms from `from` up to, but excluding, `to`. */
+export interface TermRange {
+  readonly from: TermText;
+  readonly to: TermText;
+}
+
 /** `room`: from `termRoom`, and known to hold the first `shared` bytes already. */
 export function copyTerm({ view, from, length }: TermBytes, room: TermBytes, shared = 0): void {
   let at = shared;
@@ -174,10 +186,13 @@ export class EntryReader {
   #place: ByteCursor = { bytes: scratch, at: 0 };
   #end = 0;
 
-  /** It stands before the first entry. */
-  open(block: Buffer): void {
-    this.#place = { bytes: block, at: 0 };
-    this.#end = entriesEnd(block);
+  /** Stands before the first entry. With a `range`, it reads only the entries in that range. */
+  open(block: Buffer, range?: TermRange): void {
+    this.#end = range === undefined ? entriesEnd(block) : seek(block, range.to);
+    this.#place = { bytes: block, at: range === undefined ? 0 : seek(block, range.from) };
+    // The first entry may share a prefix with the skipped one. A bound between the two has that prefix too.
+    const prefix = range?.from.slice(0, TERM_LENGTH_MAX) ?? '';
+    for (let i = 0; i < prefix.length; i++) this.term.view.setUint8(i, prefix.charCodeAt(i));
   }
 
   /** False behind the last entry. */
@@ -198,7 +213,66 @@ export class EntryReader {
 
 /** Where the entries of a block end and the list of its groups begins. */
 function entriesEnd(block: Buffer): number {
-  return block.length - 2 - 2 * block.readUInt16LE(block.length - 2);
+  return block.length - 2 - 2 * groupCountOf(block);
+}
+
+function groupCountOf(block: Buffer): number {
+  return block.readUInt16LE(block.length - 2);
+}
+
+/** Where a group begins; for the group after the last, where the entries end. */
+function groupStart(block: Buffer, group: number): number {
+  const end = entriesEnd(block);
+  return group < groupCountOf(block) ? block.readUInt16LE(end + 2 * group) : end;
+}
+
+/** A term while it is put together. */
+const scratch = Buffer.alloc(TERM_LENGTH_MAX);
+
+/** Reads the term of an entry into `scratch`, which holds the term before it. Returns its length. */
+function readTerm(place: ByteCursor): number {
+  const shared = readVarint(place);
+  const length = readVarint(place);
+  const { bytes, at } = place;
+  for (let i = 0; i < length; i++) scratch[shared + i] = bytes[at + i] as number;
+  place.at = at + length;
+  return shared + length;
+}
+
+/** Whether the term in `bytes[at..at + length)` sorts before `bound`. */
+function isBelow(bytes: Buffer, at: number, length: number, bound: TermText): boolean {
+  const least = Math.min(length, bound.length);
+  for (let i = 0; i < least; i++) {
+    const difference = (bytes[at + i] as number) - bound.charCodeAt(i);
+    if (difference !== 0) return difference < 0;
+  }
+  return length < bound.length;
+}
+
+/** The last group whose first term is below `term`; 0 when there is none. */
+function groupBefore(block: Buffer, term: TermText): number {
+  let low = 0;
+  let high = groupCountOf(block);
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const place = { bytes: block, at: groupStart(block, middle) + 1 };
+    const length = readVarint(place);
+    if (isBelow(block, place.at, length, term)) low = middle + 1;
+    else high = middle;
+  }
+  return Math.max(0, low - 1);
+}
+
+/** Where the first entry begins whose term is not below `term`. */
+function seek(block: Buffer, term: TermText): number {
+  const end = entriesEnd(block);
+  const place = { bytes: block, at: groupStart(block, groupBefore(block, term)) };
+  while (place.at < end) {
+    const { at } = place;
+    if (!isBelow(scratch, 0, readTerm(place), term)) return at;
+    skipList(place);
+  }
+  return end;
 }
 
 /** One group of a block: its entries' terms, and where their lists are. */
@@ -207,61 +281,35 @@ export interface EntryGroup {
   readonly listPlaces: readonly number[];
 }
 
-/** A term while it is put together. */
-const scratch = Buffer.alloc(TERM_LENGTH_MAX);
-
 /** Reading of a block. */
 export class PostingBlock {
+  readonly groupCount: number;
   readonly #bytes: Buffer;
-  readonly #groups: number;
-  readonly #end: number;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.#groups = bytes.readUInt16LE(bytes.length - 2);
-    this.#end = entriesEnd(bytes);
-    assert(this.#groups > 0 && this.#end > 0, 'a block has entries');
-  }
-
-  get groupCount(): number {
-    return this.#groups;
+    this.groupCount = groupCountOf(bytes);
+    assert(this.groupCount > 0 && entriesEnd(bytes) > 0, 'a block has entries');
   }
 
   /** The last group whose first term is below `term`; 0 when there is none. */
   groupBefore(term: TermText): number {
-    let low = 0;
-    let high = this.#groups;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#firstTerm(middle) < term) low = middle + 1;
-      else high = middle;
-    }
-    return Math.max(0, low - 1);
+    return groupBefore(this.#bytes, term);
   }
 
-  #groupStart(group: number): number {
-    return group < this.#groups ? this.#bytes.readUInt16LE(this.#end + 2 * group) : this.#end;
-  }
-
-  #firstTerm(group: number): TermText {
-    const place = { bytes: this.#bytes, at: this.#groupStart(group) + 1 };
-    const length = readVarint(place);
-    return this.#bytes.toString('latin1', place.at, place.at + length);
-  }
-
-  readGroup(group: number): EntryGroup {
+  /** Terms outside the range are not decoded: those below it read as '', those above it as `to`. */
+  readGroup(group: number, { from, to }: TermRange): EntryGroup {
     const bytes = this.#bytes;
-    const end = this.#groupStart(group + 1);
-    const place: ByteCursor = { bytes, at: this.#groupStart(group) };
+    const end = groupStart(bytes, group + 1);
+    const place: ByteCursor = { bytes, at: groupStart(bytes, group) };
     const terms: TermText[] = [];
     const listPlaces: number[] = [];
+    let term = '';
     while (place.at < end) {
-      const shared = readVarint(place);
-      const length = readVarint(place);
-      const from = place.at;
-      for (let i = 0; i < length; i++) scratch[shared + i] = bytes[from + i] as number;
-      terms.push(scratch.toString('latin1', 0, shared + length));
-      place.at = from + length;
+      const length = readTerm(place);
+      if (term !== to && (term !== '' || !isBelow(scratch, 0, length, from)))
+        term = isBelow(scratch, 0, length, to) ? scratch.toString('latin1', 0, length) : to;
+      terms.push(term);
       listPlaces.push(place.at);
       skipList(place);
     }
@@ -270,14 +318,12 @@ export class PostingBlock {
 
   /** Numbers with terms in [from, to): those added, less those taken away. */
   sumBetween(from: TermText, to: TermText): number {
+    const bytes = this.#bytes;
+    const end = seek(bytes, to);
     let sum = 0;
-    for (let group = this.groupBefore(from); group < this.#groups; group++) {
-      const { terms, listPlaces } = this.readGroup(group);
-      for (let entry = 0; entry < terms.length; entry++) {
-        const term = terms[entry] as TermText;
-        if (term >= to) return sum;
-        if (term >= from) sum += this.#sumOfList(listPlaces[entry] as number);
-      }
+    for (const place = { bytes, at: seek(bytes, from) }; place.at < end; skipList(place)) {
+      readTerm(place);
+      sum += this.#sumOfList(place.at);
     }
     return sum;
   }

@@ -92,7 +92,7 @@ export class RunCursor {
   }
 
   #enterGroup(block: PostingBlock): void {
-    this.#group = block.readGroup(this.#groupPlace);
+    this.#group = block.readGroup(this.#groupPlace, this.#range);
     this.#entry = this.#reverse ? this.#group.terms.length - 1 : 0;
   }
 

@@ -1,9 +1,9 @@
 /**
- * Makes one run of several. Every posting goes through here once for each tier, so, unlike the sum that
- * queries read (posting-merge.ts), it takes whole runs forward only, and makes no object of a term or a list.
+ * Merges runs, for compaction and for scans of whole blocks. Unlike posting-merge.ts, it reads forward only,
+ * and allocates nothing for a term or a list.
  */
 import { assert } from '../../base/index.ts';
-import { compareTerms, copyTerm, EntryReader, termRoom } from './posting-block.ts';
+import { compareTerms, copyTerm, EntryReader, type TermRange, termRoom } from './posting-block.ts';
 import type { RunBuilder } from './posting-run.ts';
 import { hasRemovals, numberIn, type SignedNumber } from './signed-numbers.ts';
 
@@ -24,7 +24,7 @@ interface Head {
 
 /** It reads nothing itself: while it `lacks` the next block of a run, that must be supplied. */
 export class RunMerger {
-  readonly #builder: RunBuilder;
+  readonly #builder: Pick<RunBuilder, 'add'>;
   readonly #isOldest: boolean;
   /** By term, then next number, then age: so what gives and what takes away a posting comes in turns. */
   readonly #front: Head[] = [];
@@ -38,7 +38,7 @@ export class RunMerger {
    * `blockCounts`: of consecutive runs, oldest first. `isOldest`: the index has none before them, so nothing
    * can be left that takes away.
    */
-  constructor(blockCounts: readonly number[], builder: RunBuilder, isOldest: boolean) {
+  constructor(blockCounts: readonly number[], builder: Pick<RunBuilder, 'add'>, isOldest: boolean) {
     this.#builder = builder;
     this.#isOldest = isOldest;
     this.#lacking = blockCounts.map((blocksLeft, age) => ({
@@ -59,11 +59,12 @@ export class RunMerger {
     return this.#front.length === 0 && this.#lacking.length === 0;
   }
 
-  supply(block: Buffer): void {
+  /** With a `range`, the block's other entries are ignored. */
+  supply(block: Buffer, range?: TermRange): void {
     const head = this.#lacking.shift();
     assert(head !== undefined, 'only a block that lacks is supplied');
     head.blocksLeft--;
-    head.entry.open(block);
+    head.entry.open(block, range);
     this.#front.unshift(head);
     this.#advance(head);
   }
@@ -126,19 +127,20 @@ export class RunMerger {
   /** Moves the first head to its place. */
   #sink(head: Head): void {
     const front = this.#front;
-    let at = 0;
-    for (; at + 1 < front.length; at++) {
-      const next = front[at + 1] as Head;
-      if (
-        (compareTerms(head.entry.term, next.entry.term) ||
-          numberAt(head) - numberAt(next) ||
-          head.age - next.age) < 0
-      )
-        break;
-      front[at] = next;
+    let low = 1;
+    let high = front.length;
+    // A binary search that begins with the neighbour: the head of a large run often stays first.
+    for (let probe = 1; low < high; probe = (low + high) >>> 1) {
+      if (compareHeads(head, front[probe] as Head) < 0) high = probe;
+      else low = probe + 1;
     }
-    front[at] = head;
+    for (let at = 1; at < low; at++) front[at - 1] = front[at] as Head;
+    front[low - 1] = head;
   }
+}
+
+function compareHeads(a: Head, b: Head): number {
+  return compareTerms(a.entry.term, b.entry.term) || numberAt(a) - numberAt(b) || a.age - b.age;
 }
 
 function numberAt({ entry, place }: Head): number {

@@ -127,8 +127,9 @@ export function readNumbers(
       sequence = code;
       origin = readVarint(place);
     } else {
-      sequence += Math.floor(code / 2);
-      if (code % 2 === 1) origin = readVarint(place);
+      const step = Math.floor(code / 2);
+      sequence += step;
+      if (code !== 2 * step) origin = readVarint(place);
     }
     const number = sequence * ORIGINS + origin;
     list[i] = isRemoved ? -1 - number : number;

@@ -8,8 +8,11 @@ import {
   PostingMerge,
   type PostingRange,
   RunCursor,
+  RunMerger,
   type TermPart,
+  type TermRange,
   type TermText,
+  type ValueBlockBuilder,
 } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
@@ -51,6 +54,38 @@ export class IndexReader {
       if (cursor.wanted !== undefined) cursors.set(cursor, run);
     }
     return new PostingScan(cursors, range.reverse === true, (wanted) => this.#supply(wanted));
+  }
+
+  /** The same, block by block into `builder`. */
+  scanBlocks(range: TermRange, builder: ValueBlockBuilder): BlockScan {
+    const spans = this.#runs
+      .map(
+        (run): RunSpan => ({ run, fetched: [], ...blocksWithin(this.#fencesOf(run), range.from, range.to) }),
+      )
+      .filter(({ first, end }) => first < end);
+    const merger = new RunMerger(
+      spans.map(({ first, end }) => end - first),
+      builder,
+      true,
+    );
+    return async (postings) => {
+      while (merger.lacks !== undefined) {
+        const span = spans[merger.lacks] as RunSpan;
+        const block = span.fetched.shift() ?? this.#cache.get(this.#nameOf(span.run, span.first));
+        merger.supply(block ?? (await this.#readAhead(span)), range);
+        span.first++;
+      }
+      merger.work(postings);
+      return !merger.isDone;
+    };
+  }
+
+  /** Returns the first block of the span, and keeps the following ones in it. */
+  async #readAhead(span: RunSpan): Promise<Buffer> {
+    const { run, first, end } = span;
+    const length = Math.min(AHEAD_MAX, end - first);
+    span.fetched = await this.#load(Array.from({ length }, (_, at) => ({ run, place: first + at })));
+    return span.fetched.shift() as Buffer;
   }
 
   /** Postings in [from, to): whole blocks are counted unread. */
@@ -138,6 +173,17 @@ export class IndexReader {
   #nameOf(run: IndexRun, place: number): string {
     return `${this.#partition}/${run.id}/${place}`;
   }
+}
+
+/** Merges about so many further postings. Resolves to false at the end. */
+export type BlockScan = (postings: number) => Promise<boolean>;
+
+/** The blocks of a run that a scan has yet to read. */
+interface RunSpan {
+  readonly run: IndexRun;
+  first: number;
+  readonly end: number;
+  fetched: Buffer[];
 }
 
 interface WantedBlocks {

@@ -243,7 +243,7 @@ class PartitionSource implements QuerySource {
   scanValues(scan: IndexScope): ValueCursor {
     const range = termRange(scan);
     const added = () => this.#postings.scan(range);
-    return new StoredValues(this.#reader.scan(range), this.#passing, added, scan.pathId.length);
+    return new StoredValues((builder) => this.#reader.scanBlocks(range, builder), this.#passing, added);
   }
 
   async count(scope?: IndexScope): Promise<number> {

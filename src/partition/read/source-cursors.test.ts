@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { PostingScan } from '../indexing/index-reader.ts';
 import { type Cursor, HiddenNumbers, StoredNumbers, StoredPostings, StoredValues } from './source-cursors.ts';
+import { termBytes } from '../../index/index.ts';
 
 /** As many items have each value, and of all those only the last is shown. */
 const VALUES = 9;
@@ -25,18 +26,29 @@ function passing() {
 const KINDS = {
   postings: (how: ReturnType<typeof passing>): Cursor<unknown> => new StoredPostings(makeScan(), how),
   numbers: (how: ReturnType<typeof passing>): Cursor<unknown> => new StoredNumbers(makeScan(), how),
-  values: (how: ReturnType<typeof passing>): Cursor<unknown> =>
-    new StoredValues(makeScan(), how, () => [], 1),
 };
 
 test.each([
   ['postings', { term: `p${VALUES - 1}`, number: LAST }],
   ['numbers', LAST],
-  ['values', { value: Buffer.from(`${VALUES - 1}`), numbers: [LAST] }],
 ] as const)('%s behind many hidden items are found, and others have their turn', async (kind, last) => {
   const how = passing();
   const cursor = KINDS[kind](how);
   expect(await cursor.next(1)).toEqual([last]);
   expect(how.turns).toBeGreaterThanOrEqual(4);
   expect(await cursor.next(1)).toEqual([]);
+});
+
+test('values behind many hidden items are found, and other requests may run', async () => {
+  const how = passing();
+  const scan = makeScan();
+  const open = (builder) => async () => {
+    const part = scan.next();
+    if (part !== undefined) builder.add(termBytes(part.term.padStart(9)), part.numbers);
+    return part !== undefined;
+  };
+  const cursor = new StoredValues(open, how, () => []);
+  expect(await cursor.next(1)).toMatchObject({ bytes: Buffer.from(`${VALUES - 1}`), numbers: [LAST] });
+  expect(how.turns).toBeGreaterThanOrEqual(4);
+  expect(await cursor.next(1)).toBeUndefined();
 });

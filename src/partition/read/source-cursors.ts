@@ -1,15 +1,24 @@
 /** What a source's cursors are made of: the store's postings without hidden items, merged with memory's. */
 import { assert, sortNumbersInTurns } from '../../base/index.ts';
-import type { TermPart, TermText } from '../../index/index.ts';
+import {
+  type TermPart,
+  type TermText,
+  termBytes,
+  type ValueBlock,
+  ValueBlockBuilder,
+} from '../../index/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import type { ItemNumber, Posting, PostingCursor, ValueCursor, ValuePostings } from '../../scan/index.ts';
+import type { ItemNumber, Posting, PostingCursor, ValueCursor } from '../../scan/index.ts';
 import type { StoreCursor } from '../../store/index.ts';
-import type { IndexReader, PostingScan } from '../indexing/index-reader.ts';
+import type { BlockScan, IndexReader, PostingScan } from '../indexing/index-reader.ts';
 import { keyOfTerm } from '../indexing/index-runs.ts';
 import type { NumberSet } from './number-set.ts';
 
 /** Read before others are asked whether they have waited: a fraction of a millisecond. */
 const POSTINGS_PER_TURN = 1_024;
+
+/** A merger counts a value as several postings; without this factor, distinct values make tiny blocks. */
+const MERGE_WORK_PER_POSTING = 4;
 
 /** Numbers under which the store shows something that is no longer so. */
 export class HiddenNumbers {
@@ -351,55 +360,42 @@ export class StoredNumbers implements Cursor<ItemNumber> {
 
 /** Values with their numbers: those of the store, and then those of memory. */
 export class StoredValues implements ValueCursor {
-  readonly #scan: PostingScan;
-  readonly #hidden: HiddenNumbers;
+  readonly #builder: ValueBlockBuilder;
+  readonly #scan: BlockScan;
   readonly #turn: () => Promise<void>;
   readonly #makeExtra: Late<TermPosting>;
   #extra: readonly TermPosting[] | undefined;
-  readonly #pathLength: number;
   #extraPlace = 0;
 
-  constructor(scan: PostingScan, { hidden, turn }: Passing, extra: Late<TermPosting>, pathLength: number) {
-    this.#scan = scan;
-    this.#hidden = hidden;
+  constructor(
+    open: (builder: ValueBlockBuilder) => BlockScan,
+    { hidden, turn }: Passing,
+    extra: Late<TermPosting>,
+  ) {
+    this.#builder = new ValueBlockBuilder(hidden.isEmpty ? undefined : hidden);
+    this.#scan = open(this.#builder);
     this.#turn = turn;
     this.#makeExtra = extra;
-    this.#pathLength = pathLength;
   }
 
-  async next(count: number): Promise<ValuePostings[]> {
-    const found: ValuePostings[] = [];
-    const hidden = this.#hidden;
-    let sinceTurn = 0;
-    // Nothing would mean that this is the end.
-    for (let read = 0; read < count || found.length === 0; ) {
-      if (sinceTurn > POSTINGS_PER_TURN) {
-        sinceTurn = 0;
-        await this.#turn();
-      }
-      const part = this.#scan.next();
-      if (part === undefined) {
-        if (this.#scan.pending === undefined) break;
-        await this.#scan.pending;
-        continue;
-      }
-      const shown = hidden.isEmpty ? part.numbers : part.numbers.filter((number) => !hidden.has(number));
-      read += part.numbers.length;
-      sinceTurn += 1 + part.numbers.length;
-      if (shown.length > 0) found.push({ value: this.#valueOf(part.term), numbers: shown });
-    }
-    if (found.length > 0) return found;
+  async next(count: number): Promise<ValueBlock | undefined> {
+    const builder = this.#builder;
+    while ((await this.#scan(count * MERGE_WORK_PER_POSTING)) && builder.postingCount === 0)
+      await this.#turn();
+    return builder.finish() ?? this.#nextInMemory(count);
+  }
+
+  async #nextInMemory(count: number): Promise<ValueBlock | undefined> {
     this.#extra ??= await this.#makeExtra();
-    for (; found.length < count; this.#extraPlace++) {
-      const posting = this.#extra[this.#extraPlace];
-      if (posting === undefined) break;
-      found.push({ value: this.#valueOf(posting.term), numbers: [posting.number] });
+    const postings = this.#extra.slice(this.#extraPlace, this.#extraPlace + count);
+    this.#extraPlace += postings.length;
+    const builder = new ValueBlockBuilder();
+    const numbers: ItemNumber[] = [];
+    for (const [at, { term, number }] of postings.entries()) {
+      numbers.push(number);
+      if (postings[at + 1]?.term !== term) builder.add(termBytes(term), numbers.splice(0));
     }
-    return found;
-  }
-
-  #valueOf(term: TermText): Buffer {
-    return Buffer.from(term.slice(this.#pathLength), 'latin1');
+    return builder.finish();
   }
 
   close(): Promise<void> {

@@ -9,6 +9,8 @@ export interface ColumnPaths {
   readonly all: readonly DocumentPath[];
   /** Those that are needed once it is known that the condition holds. */
   readonly ofRows: readonly DocumentPath[];
+  /** Those that some expressions of the query read. */
+  readonly pathsIn: (expressions: readonly Expression[]) => readonly DocumentPath[];
 }
 
 /** Reading more indexes than items have properties costs more than reading the items. */
@@ -35,7 +37,12 @@ export function columnPaths(query: Query, itemNames: ReadonlySet<string>): Colum
   if (!expressionsOf({ ...query, where: undefined }).every((one) => paths.addFrom(one))) return undefined;
   const ofRows = paths.list;
   if (query.where !== undefined && !paths.addFrom(query.where)) return undefined;
-  return { all: paths.list, ofRows };
+  const all = paths.list;
+  const pathsIn = (expressions: readonly Expression[]) => {
+    const some = new ItemPaths(itemNames, PATHS_MAX);
+    return expressions.every((one) => some.addFrom(one)) ? some.list : all;
+  };
+  return { all, ofRows, pathsIn };
 }
 
 /** The only property of the item that an expression looks at; undefined when it looks at none, or at more. */

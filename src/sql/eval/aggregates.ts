@@ -98,7 +98,9 @@ class Extreme implements Accumulator {
 
   add(value: Value): void {
     if (value === undefined) return;
-    if (!isPrimitive(value)) this.#isSpoiled = true;
+    if (typeof value === 'number' && typeof this.#best === 'number') {
+      if ((value - this.#best) * this.#sign < 0) this.#best = value;
+    } else if (!isPrimitive(value)) this.#isSpoiled = true;
     else if (this.#best === undefined || compareForOrder(value, this.#best) * this.#sign < 0) {
       if (typeof this.#best === 'string') this.#memory.release(sizeOf(this.#best));
       if (typeof value === 'string') this.#memory.take(sizeOf(value));

@@ -37,8 +37,9 @@ export class Groups {
   readonly #byIdentity = new SpreadMap<Group>();
   /** All of them with their sort values, once they have been sorted. */
   sorted: readonly SortedGroup[] = [];
-  /** Of the row that is being added. */
-  readonly #values: Value[] = [];
+  /** The group of the row that was added last, and the arguments of its aggregates. */
+  lastGroup: Group | undefined;
+  readonly lastOperands: Value[] = [];
   readonly #identities: string[] = [];
   /** The only one there is, when there are no keys. */
   readonly #whole: Group | undefined;
@@ -54,7 +55,7 @@ export class Groups {
   /** Adds the row in the frame to its group. */
   add(frame: Frame, origin = 0): void {
     const { aggregates, site } = this.#grouping;
-    const values = this.#values;
+    const values = this.lastOperands;
     const identities = this.#identities;
     // All values before the first is added: an evaluation that is put off is made again.
     for (let i = 0; i < aggregates.length; i++) {
@@ -64,7 +65,8 @@ export class Groups {
       if (aggregate.isSet && value !== undefined) identities[i] = identityOf(value, site, frame);
     }
     // Last: a new group is measured, a known one is not, and a replay must make the same calls at the site.
-    const { accumulators } = this.#whole ?? this.#groupOf(frame, origin);
+    this.lastGroup = this.#whole ?? this.#groupOf(frame, origin);
+    const { accumulators } = this.lastGroup;
     for (let i = 0; i < aggregates.length; i++) accumulators[i]?.add(values[i], identities[i]);
   }
 

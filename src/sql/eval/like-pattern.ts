@@ -10,6 +10,8 @@ export interface LikePattern {
   readonly escapeUnit: number;
   /** Most units of the source between two runs. */
   readonly longest: number;
+  /** Of a short pattern of the form `%text%`: the text. */
+  readonly infix: string | undefined;
 }
 
 /** Behind the pattern; no unit, nor what stands for no escape unit. */
@@ -37,7 +39,8 @@ export function compileLike(source: string, escapeWith: string | undefined): Lik
     if (i < 0 || i >= source.length) return undefined;
     longest = Math.max(longest, i + 1 - from);
   }
-  return { source, escapeUnit, longest };
+  const infix = escapeWith === undefined ? /^%([^%_[]{1,64})%$/.exec(source)?.[1] : undefined;
+  return { source, escapeUnit, longest, infix };
 }
 
 /** Whether the unit is one of the set that stands between the brackets at two places. */
@@ -107,6 +110,7 @@ function matchFrom(
 
 /** Whether the whole text matches. */
 export function matchesLike(pattern: LikePattern, text: string): boolean {
+  if (pattern.infix !== undefined) return text.includes(pattern.infix);
   const place: MatchPosition = { at: 0, step: 0, runStep: -1, runAt: 0 };
   return matchFrom(place, pattern, text, Number.POSITIVE_INFINITY) === true;
 }

@@ -3,13 +3,14 @@
  * group or are DISTINCT. Every page reads all items again and gives the groups that come after the last one
  * given; what is kept meanwhile is bounded.
  */
+
+import { assert } from '../../base/index.ts';
 import {
   type Access,
   type CandidateScope,
   type Candidates,
   chooseCandidates,
   type Gathered,
-  gatherCandidates,
   type ItemNumber,
   intersection,
 } from '../../scan/index.ts';
@@ -21,22 +22,20 @@ import { RowCursor } from '../eval/row-levels.ts';
 import { rowText } from '../eval/row-text.ts';
 import type { Condition } from '../planner/condition.ts';
 import { bindCondition } from '../planner/plan.ts';
-import { type ColumnScan, isColumnScan, scanColumnsOrItems } from './column-scan.ts';
+import { ColumnAggregator } from './column-aggregator.ts';
+import { type ColumnRows, openColumns, RowItems } from './column-scan.ts';
 import type { Continuation, PartialItem } from './continuation.ts';
 import type { QueryPage } from './execute-options.ts';
 import type { Execution } from './execution.ts';
 import { countUpTo, positionBehind, sortGroups } from './group-order.ts';
 import { aggregateFromIndex, type Reply } from './index-aggregates.ts';
+import { countExactly } from './index-count.ts';
 import { ENTRY_BYTES } from './query-memory.ts';
 
-/** Numbers or postings counted at once. */
-const COUNT_CHUNK = 1_024;
+/** The cost of building and evaluating the item of a row of columns, in rows. */
+const ROWS_LIKE_EVALUATION = 4;
 /** Groups whose functions are called together. */
 const GROUPS_PER_CALL = 128;
-/** What counting without reading is charged as, in postings: it opens the blocks at the edges. */
-const COUNTED_BLOCKS_COST = 200;
-/** Counting may gather far more than reading would: nothing is loaded, and a number takes eight bytes. */
-const COUNT_GATHER_MAX = 1_000_000;
 
 /** One query of a chain in which each reads the rows of the one before: takes rows, passes rows on. */
 class Collector {
@@ -176,8 +175,8 @@ export async function executeGathering(
   else if (!(await execution.meter.attempt(() => aggregateFromIndexes(execution, access, first)))) {
     for (const source of execution.source.apart ?? [execution.source]) {
       execution.source = source;
-      const found = await scanColumnsOrItems(execution, access);
-      if (found !== undefined && isColumnScan(found)) await readColumns(execution, found, first);
+      const found = await execution.meter.attempt(() => openColumns(execution, access, -1));
+      if (found !== undefined && 'columns' in found) await addColumns(execution, found, first);
       else await readAll(execution, access, first, found);
     }
   }
@@ -212,17 +211,26 @@ async function readAll(
 }
 
 /** The same from the indexes of the properties that are needed. */
-async function readColumns(execution: Execution, found: ColumnScan, first: Collector): Promise<void> {
+async function addColumns(execution: Execution, table: ColumnRows, first: Collector): Promise<void> {
+  assert(first.groups !== undefined, 'a gathering query without a subquery has groups');
+  const { numbers } = table;
+  const aggregator = new ColumnAggregator(execution.compiled, table, first.groups);
+  const items = new RowItems(execution, table);
   const rows = new ItemRows(execution, first);
-  for (let chunk = await found.next(); chunk !== undefined; chunk = await found.next()) {
-    for (const { number, item } of chunk) {
-      if (!rows.begin(number, () => execution.holds(item, found))) await rows.goOn();
-      if (!rows.isAdmitted) continue;
-      execution.hits++;
-      execution.noteRows();
+  for (let from = 0; from < numbers.length; from += aggregator.rowsPerPause) {
+    const to = Math.min(numbers.length, from + aggregator.rowsPerPause);
+    for (let row = aggregator.addKnown(from, to); row < to; row = aggregator.addKnown(row + 1, to)) {
+      const item = items.known(row) ?? (await items.load(row));
+      if (item === undefined) continue;
+      if (!rows.begin(numbers[row] as ItemNumber, () => execution.holds(item, table))) await rows.goOn();
+      aggregator.learn(row, rows.isAdmitted);
+      if (rows.isAdmitted) execution.hits++;
+      execution.noteRows(ROWS_LIKE_EVALUATION);
       if (execution.isPauseDue) await execution.pause();
     }
+    await execution.pause();
   }
+  execution.noteReused(aggregator.addedCount, table);
 }
 
 async function addChunk(
@@ -445,47 +453,4 @@ async function aggregateFromIndexes(
 function countedScope({ frame }: Execution, scope: CandidateScope, counted: Condition): CandidateScope {
   const { indexer } = scope.source;
   return { ...scope, access: intersection([scope.access, bindCondition(counted, indexer, frame)]) };
-}
-
-/** How many items an exact access finds; undefined when that cannot be told without loading items. */
-async function countExactly(execution: Execution, scope: CandidateScope): Promise<number | undefined> {
-  const { access, epkRange, source, meter } = scope;
-  if (access.kind === 'nothing') return 0;
-  if (!access.isExact) return undefined;
-  if (epkRange === undefined) {
-    // Where an item can have several entries, only those with one value are as many as items.
-    const isEachOnce = access.kind === 'scan' && (access.isPoint || !access.isBelowArray);
-    if (isEachOnce || access.kind === 'everything') {
-      meter.postings += COUNTED_BLOCKS_COST;
-      return source.count(access.kind === 'everything' ? undefined : access);
-    }
-    if (access.kind === 'except') {
-      meter.postings += COUNTED_BLOCKS_COST;
-      return (await source.count()) - (await source.count(access));
-    }
-  } else if (access.kind === 'everything') {
-    const cursor = source.scanNumbers({ epkRange, isBare: true });
-    const count = await countAll(execution, cursor);
-    meter.postings += count;
-    return count;
-  }
-  const gathered = await gatherCandidates({ ...scope, postingsPerLoad: COUNT_GATHER_MAX }, COUNT_GATHER_MAX);
-  if (gathered === undefined || !gathered.isExact || !gathered.isConfined) return undefined;
-  return gathered.numbers.length;
-}
-
-async function countAll(
-  execution: Execution,
-  cursor: { next(count: number): Promise<unknown[]>; close(): Promise<void> },
-): Promise<number> {
-  try {
-    for (let count = 0; ; ) {
-      const chunk = await cursor.next(COUNT_CHUNK);
-      count += chunk.length;
-      if (chunk.length < COUNT_CHUNK) return count;
-      await execution.worked(chunk.length);
-    }
-  } finally {
-    await cursor.close();
-  }
 }

@@ -1,13 +1,23 @@
+/** Reads the properties that a query needs from their indexes, instead of from the items. */
+import type { JsonObject } from '../../base/index.ts';
 import {
   type Access,
-  estimateAccess,
+  type ColumnTable,
   type Gathered,
-  gatherCandidates,
   type ItemNumber,
+  itemOfRow,
+  listRows,
+  RowMemo,
+  readColumns,
+  type SourceItem,
 } from '../../scan/index.ts';
-import type { DocumentPath } from '../binder/document-path.ts';
 import type { Execution } from './execution.ts';
-import { areColumnsWorthwhile, type ColumnItem, ItemColumns } from './item-columns.ts';
+
+export interface ColumnItem {
+  readonly number: ItemNumber;
+  /** The item itself, or an object with the properties that the query looks at. */
+  readonly item: JsonObject;
+}
 
 /** Items that may satisfy a condition, in the order of their numbers. */
 export interface ColumnScan {
@@ -17,108 +27,99 @@ export interface ColumnScan {
   next(): Promise<readonly ColumnItem[] | undefined>;
 }
 
-/** Numbers listed at once. */
-const LIST_CHUNK = 1_024;
-/** Numbers of items that are kept while their properties are looked up. */
-const NUMBERS_MAX = 2_500_000;
-/**
- * Postings worth reading to be spared looking at the properties of one item; all of them are in memory.
- */
-const POSTINGS_PER_ITEM = 4;
-/** Items given at once. */
-const ROWS = 64;
+/** Candidates with their columns. */
+export type ColumnRows = Gathered & ColumnTable;
+
+/** Items built or loaded at once. */
+const ITEMS_PER_CHUNK = 64;
+/** Rows that a tight loop passes before other requests may run. */
+export const ROWS_PER_PAUSE = 4_096;
 
 /**
- * The items above `after` that indexes cannot rule out, told by their properties alone; undefined when the
- * query needs more than those, or reading the items is cheaper.
+ * The candidates above `after`, with their columns unless loading the items is cheaper. Undefined if the query
+ * needs more than indexed properties, or the candidates are not known.
  */
-export function scanColumns(
+export async function openColumns(
+  execution: Execution,
+  access: Access,
+  after: ItemNumber,
+): Promise<ColumnRows | Gathered | undefined> {
+  const { compiled, source, epkRange, meter } = execution;
+  const wanted = compiled.columns();
+  if (wanted === undefined) return undefined;
+  const found = await listRows({ source, access, epkRange, after, meter }, wanted.ofRows);
+  if (found === undefined) return undefined;
+  const paths = found.isExact ? wanted.ofRows : wanted.all;
+  const table = await meter.attempt(() => readColumns(execution, paths, found.numbers));
+  if (table !== undefined) return { ...found, ...table };
+  return found.isExact ? found : undefined;
+}
+
+/** For DISTINCT: the candidates above `after`, without those that repeat the properties of an earlier one. */
+export async function scanDistinctColumns(
   execution: Execution,
   access: Access,
   after: ItemNumber,
 ): Promise<ColumnScan | undefined> {
-  return execution.meter.attempt(async () => {
+  const table = await execution.meter.attempt(async () => {
     const found = await openColumns(execution, access, after);
-    return found !== undefined && isColumnScan(found) ? found : undefined;
+    return found !== undefined && 'columns' in found ? found : undefined;
   });
-}
-
-/** The same of all items; or the items to be read, when the index has named them by then. */
-export function scanColumnsOrItems(
-  execution: Execution,
-  access: Access,
-): Promise<ColumnScan | Gathered | undefined> {
-  return execution.meter.attempt(() => openColumns(execution, access, -1));
-}
-
-export function isColumnScan(found: ColumnScan | Gathered): found is ColumnScan {
-  return 'next' in found;
-}
-
-async function openColumns(
-  execution: Execution,
-  access: Access,
-  after: ItemNumber,
-): Promise<ColumnScan | Gathered | undefined> {
-  const { compiled, source, epkRange } = execution;
-  const wanted = compiled.columns();
-  if (wanted === undefined) return undefined;
-  const bounds = [estimateAccess(source, access).atMost, source.estimate(epkRange && { epkRange }).atMost];
-  // Few items at the most: this costs nothing to find out.
-  if (!areColumnsWorthwhile(source, wanted.ofRows, Math.min(...bounds))) return undefined;
-  const found = await listItems(execution, access, after);
-  if (found === undefined) return undefined;
-  const paths: readonly DocumentPath[] = found.isExact ? wanted.ofRows : wanted.all;
-  const columns = areColumnsWorthwhile(source, paths, found.numbers.length)
-    ? await execution.meter.attempt(() => ItemColumns.read(execution, paths, found.numbers))
-    : undefined;
-  if (columns === undefined) return found.isExact ? found : undefined;
-  let place = 0;
+  if (table === undefined) return undefined;
+  const { numbers, isOpaque, isExact } = table;
+  const items = new RowItems(execution, table);
+  const seen = new RowMemo<true>(table.columns);
+  let row = 0;
   return {
-    isExact: found.isExact,
+    isExact,
     async next() {
-      if (place >= found.numbers.length) return undefined;
-      const from = place;
-      place = Math.min(found.numbers.length, place + Math.min(ROWS, execution.chunkMax));
-      await execution.evaluated(place - from);
-      return columns.items(execution, from, place);
+      const chunk: ColumnItem[] = [];
+      for (const size = items.chunkSize; row < numbers.length && chunk.length < size; row++) {
+        if (row % ROWS_PER_PAUSE === 0) await execution.pause();
+        if (isOpaque[row] === 0) {
+          if (seen.get(row)) continue;
+          seen.set(row, true);
+        }
+        const item = items.known(row) ?? (await items.load(row));
+        if (item !== undefined) chunk.push({ number: numbers[row] as ItemNumber, item });
+      }
+      await execution.evaluated(chunk.length);
+      return chunk.length === 0 ? undefined : chunk;
     },
   };
 }
 
-async function listItems(
-  execution: Execution,
-  access: Access,
-  after: ItemNumber,
-): Promise<Gathered | undefined> {
-  const { source, epkRange, meter } = execution;
-  if (access.kind !== 'everything' || epkRange !== undefined) {
-    const scope = { source, access, epkRange, after, meter, postingsPerLoad: POSTINGS_PER_ITEM };
-    const gathered = await gatherCandidates(scope, NUMBERS_MAX);
-    return gathered?.isConfined === true ? gathered : undefined;
-  }
-  const cursor = source.scanNumbers({ isBare: true, ...(after < 0 ? {} : { after }) });
-  let numbers = new Float64Array(source.estimate(undefined).atMost + LIST_CHUNK);
-  let length = 0;
-  try {
-    for (;;) {
-      const chunk = await cursor.next(LIST_CHUNK);
-      if (length + chunk.length > NUMBERS_MAX) return undefined;
-      if (length + chunk.length > numbers.length) numbers = doubled(numbers);
-      numbers.set(chunk, length);
-      length += chunk.length;
-      if (chunk.length < LIST_CHUNK) {
-        return { numbers: numbers.subarray(0, length), isExact: access.isExact, isConfined: true };
-      }
-      await meter.read(chunk.length);
-    }
-  } finally {
-    await cursor.close();
-  }
-}
+/** The items of rows, asked for in ascending order. Those of opaque rows are loaded in batches. */
+export class RowItems {
+  readonly chunkSize: number;
+  readonly #execution: Execution;
+  readonly #table: ColumnRows;
+  #loaded = new Map<number, SourceItem | undefined>();
 
-function doubled(numbers: Float64Array<ArrayBuffer>): Float64Array<ArrayBuffer> {
-  const larger = new Float64Array(2 * numbers.length);
-  larger.set(numbers);
-  return larger;
+  constructor(execution: Execution, table: ColumnRows) {
+    this.chunkSize = Math.min(ITEMS_PER_CHUNK, execution.chunkMax);
+    this.#execution = execution;
+    this.#table = table;
+  }
+
+  /** Undefined for an opaque row. */
+  known(row: number): JsonObject | undefined {
+    const { columns, isOpaque } = this.#table;
+    return isOpaque[row] === 0 ? itemOfRow(columns, row) : undefined;
+  }
+
+  /** The item of an opaque row. */
+  async load(row: number): Promise<JsonObject | undefined> {
+    const execution = this.#execution;
+    const { numbers, isOpaque } = this.#table;
+    if (!this.#loaded.has(row)) {
+      const size = Math.min(this.chunkSize, execution.nextChunk(false));
+      const rows: number[] = [];
+      for (let at = row; at >= 0 && rows.length < size; at = isOpaque.indexOf(1, at + 1)) rows.push(at);
+      const items = await execution.load(rows.map((at) => numbers[at] as ItemNumber));
+      this.#loaded = new Map(rows.map((at, place) => [at, items[place]]));
+    }
+    const item = this.#loaded.get(row);
+    return item && execution.reader.read(item, execution.frame.work);
+  }
 }

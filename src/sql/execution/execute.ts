@@ -14,7 +14,7 @@ import { withComposites } from '../planner/composite-access.ts';
 import { hasOneRowEach } from '../planner/one-row-each.ts';
 import { accessSteps, planOrder } from '../planner/plan.ts';
 import { executeGathering } from './aggregate-execution.ts';
-import { type ColumnScan, scanColumns } from './column-scan.ts';
+import { type ColumnScan, scanDistinctColumns } from './column-scan.ts';
 import { type Continuation, decodeContinuation } from './continuation.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
 import { Execution } from './execution.ts';
@@ -190,7 +190,7 @@ async function fillPage(
         const { after } = position;
         const columns =
           (await scanFirstValues(execution, access, { after, valuesMax: MANY_VALUES })) ??
-          (await scanColumns(execution, access, after));
+          (await scanDistinctColumns(execution, access, after));
         if (columns !== undefined) return fillFromColumns(execution, columns, position);
       }
       distinctBefore = execution.distinctCount;

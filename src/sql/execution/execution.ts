@@ -314,6 +314,11 @@ export class Execution {
     return isExact || predicate === undefined || predicate(this.frame);
   }
 
+  /** Counts rows that satisfy the condition because an evaluated row had the same values. */
+  noteReused(count: number, _known: { isExact: boolean }): void {
+    this.hits += count;
+  }
+
   /** As `offer`, of what is known of an item that has one row. */
   offerColumns(item: JsonObject, known: { isExact: boolean }): Outcome {
     return this.#do(() => {

@@ -14,9 +14,8 @@ import {
 } from '../../scan/index.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { type DocumentPath, itemWith } from '../binder/document-path.ts';
-import type { ColumnScan } from './column-scan.ts';
+import type { ColumnItem, ColumnScan } from './column-scan.ts';
 import type { Execution } from './execution.ts';
-import type { ColumnItem } from './item-columns.ts';
 import { parseItem } from './item-reader.ts';
 
 /** Items to be read because the index does not tell their values: arrays, objects and long strings. */

@@ -2,6 +2,7 @@ import {
   allRange,
   decodeIndexValue,
   definedRange,
+  entriesOfBlock,
   type IndexRange,
   intersectRanges,
   isEmptyRange,
@@ -16,6 +17,7 @@ import {
   indexedPath,
   type PostingMeter,
   type QuerySource,
+  valueBlocks,
 } from '../../scan/index.ts';
 import type { AggregateCall } from '../binder/binder.ts';
 import type { Accumulator } from '../eval/aggregates.ts';
@@ -33,7 +35,6 @@ export interface AggregateScope {
 
 /** What opening the blocks at the edges of a range is charged as, in postings. */
 const EDGE_COST = 200;
-const CHUNK = 1_024;
 
 /**
  * An aggregate over a property from its index alone: COUNT of those that have it, MIN and MAX; undefined when
@@ -114,19 +115,10 @@ async function sumOf(
   meter: PostingMeter,
 ): Promise<Reply | undefined> {
   if (!source.indexer.coverage(segments).indexed) return undefined;
-  const cursor = source.scanValues({ pathId: id, range: definedRange() });
   let sum = 0;
-  try {
-    for (let parts = await cursor.next(CHUNK); parts.length > 0; parts = await cursor.next(CHUNK)) {
-      let read = 0;
-      for (const { value, numbers } of parts) {
-        sum += Number(decodeIndexValue(value)) * numbers.length;
-        read += numbers.length;
-      }
-      await meter.read(read);
-    }
-    return (accumulator) => accumulator.add(sum);
-  } finally {
-    await cursor.close();
+  for await (const block of valueBlocks({ source, meter }, { pathId: id, range: definedRange() })) {
+    for (const { value, numbers } of entriesOfBlock(block))
+      sum += Number(decodeIndexValue(value)) * numbers.length;
   }
+  return (accumulator) => accumulator.add(sum);
 }

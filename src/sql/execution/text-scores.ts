@@ -13,6 +13,7 @@ import {
   COUNT_MAX,
   countOfRepeats,
   decodeIndexValue,
+  entriesOfBlock,
   equalRange,
   occurrenceSteps,
   repeatsRange,
@@ -28,6 +29,7 @@ import {
   type SourceItem,
   VALUES_PER_LOAD,
   type ValueRange,
+  valueBlocks,
 } from '../../scan/index.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
 import type { TextSearch } from '../binder/ranking.ts';
@@ -219,22 +221,14 @@ async function eachPlace(
   { path, range }: { readonly path: IndexedPath; readonly range: ValueRange },
   visit: (place: number, value: Buffer) => void,
 ): Promise<void> {
-  const cursor = source.scanValues({ pathId: path.id, range });
-  try {
-    for (let parts = await cursor.next(CHUNK); parts.length > 0; parts = await cursor.next(CHUNK)) {
-      let read = 0;
-      for (const { value, numbers: found } of parts) {
-        let place = -1;
-        for (const number of found) {
-          place = rankOf(numbers, number, place + 1);
-          if (numbers[place] === number) visit(place, value);
-          else place--;
-        }
-        read += found.length;
+  for await (const block of valueBlocks({ source, meter }, { pathId: path.id, range })) {
+    for (const { value, numbers: found } of entriesOfBlock(block)) {
+      let place = -1;
+      for (const number of found) {
+        place = rankOf(numbers, number, place + 1);
+        if (numbers[place] === number) visit(place, value);
+        else place--;
       }
-      await meter.read(read);
     }
-  } finally {
-    await cursor.close();
   }
 }

@@ -59,6 +59,11 @@ export class MeasuredExecution extends Execution {
     return holds;
   }
 
+  override noteReused(count: number, known: { isExact: boolean }): void {
+    super.noteReused(count, known);
+    if (!known.isExact && this.compiled.predicate !== undefined) this.#times.count('filter', count);
+  }
+
   override offer(...offered: Parameters<Execution['offer']>): Outcome {
     return this.#times.during(this.#giving, () => super.offer(...offered));
   }

@@ -59,7 +59,7 @@ export class MeteredSource implements QuerySource {
     return {
       next: async (count) => {
         const found = await this.#trace.waiting(read, () => cursor.next(count));
-        for (const { numbers } of found) read.entries += numbers.length;
+        read.entries += found?.numbers.length ?? 0;
         return found;
       },
       close: () => cursor.close(),

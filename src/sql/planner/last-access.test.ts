@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { DEFAULT_POLICY } from '../../../test/kit/array-source.ts';
-import { compileIndexingPolicy, encodeIndexValue } from '../../index/index.ts';
+import { compileIndexingPolicy } from '../../index/index.ts';
 import type { Access, Value } from '../../scan/index.ts';
 import { compileQuery, compileTree, frameFor } from '../binder/compiled-query.ts';
 import { beginEnvironment } from '../eval/environment.ts';
@@ -39,7 +39,7 @@ const VALUES: readonly Value[] = [1, 5, 'a', 'a%', 'a_b', null, true, [1, 'a'], 
 function sayingsOf(access: Access): unknown {
   if (access.kind === 'and' || access.kind === 'or') return { ...access, terms: access.terms.map(sayingsOf) };
   if (access.kind !== 'filter') return access;
-  return { ...access, holds: VALUES.map((value) => access.holds(encodeIndexValue(value))) };
+  return { ...access, holds: VALUES.map((value) => access.holds(value)) };
 }
 
 test.each([

@@ -3,6 +3,7 @@ import {
   compareBytes,
   finish,
   type Json,
+  type JsonObject,
   StepCounter,
   type Steps,
   unreachable,
@@ -11,10 +12,8 @@ import { DatabaseError } from '../../errors/index.ts';
 import {
   allRange,
   type CompositeIndex,
-  decodeIndexValue,
   definedRange,
   type IndexRange,
-  isExact,
   orderIn,
   prefixRange,
   rangeAbove,
@@ -267,13 +266,19 @@ function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
   if (known.kind === 'nothing' || !indexes.coverage(path.segments).indexed) return known;
   // Others are in the middle of a row.
   const own: Frame = { ...frame, slots: [...frame.slots], work: new LongWork() };
+  // One item serves for all values.
+  const name = property.at(-1) as string;
+  const parent: JsonObject = { [name]: null };
+  const item = itemWith(property.slice(0, -1), parent);
+  const evaluate = () => holds(own);
   const holdsFor = (value: Json | undefined): boolean | undefined => {
-    own.slots[ITEM_SLOT] = itemWith(property, value);
+    parent[name] = value ?? null;
+    own.slots[ITEM_SLOT] = value === undefined ? {} : item;
     own.work.beginRow();
     own.work.effort = 0;
     try {
       // What takes long is left to the rows, which can wait for it.
-      const isHeld = own.work.attempt(() => holds(own));
+      const isHeld = own.work.attempt(evaluate);
       return isHeld === LATER ? undefined : isHeld;
     } catch (error) {
       // A row says so, if there is one.
@@ -288,7 +293,7 @@ function valuesAccess(condition: ValuesCondition, binding: Binding): Access {
     kind: 'filter',
     pathId: path.id,
     range: { from, to },
-    holds: (value) => (isExact(value) ? holdsFor(decodeIndexValue(value)) : undefined),
+    holds: holdsFor,
     isExact: true,
   };
   if (!isForMissing) return filter;

@@ -1,0 +1,23 @@
+import type { ValueBlock } from '../index/index.ts';
+import type { PostingMeter } from './posting-meter.ts';
+import type { IndexScope, QuerySource } from './source.ts';
+
+const BLOCK_POSTINGS = 1_024;
+
+/** The blocks of an index range, counted by the meter. A caller that may stop early asks for a small first. */
+export async function* valueBlocks(
+  { source, meter }: { readonly source: QuerySource; readonly meter: PostingMeter },
+  scope: IndexScope,
+  firstPostings = BLOCK_POSTINGS,
+): AsyncGenerator<ValueBlock> {
+  const cursor = source.scanValues(scope);
+  try {
+    let block = await cursor.next(Math.min(firstPostings, BLOCK_POSTINGS));
+    for (; block !== undefined; block = await cursor.next(BLOCK_POSTINGS)) {
+      await meter.read(block.numbers.length);
+      yield block;
+    }
+  } finally {
+    await cursor.close();
+  }
+}
