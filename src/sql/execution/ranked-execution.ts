@@ -24,6 +24,7 @@ import type { Continuation } from './continuation.ts';
 import type { QueryPage } from './execute-options.ts';
 import type { Execution } from './execution.ts';
 import { ENTRY_BYTES } from './query-memory.ts';
+import { RankedLoader } from './ranked-loader.ts';
 import { scoresFromIndex } from './text-scores.ts';
 
 interface Known {
@@ -61,8 +62,9 @@ export async function executeRanked(
   const name = start.order?.value ?? newName(execution);
   // Under DISTINCT any number of items may yield the same row.
   const count = execution.isDistinct ? Number.POSITIVE_INFINITY : consumed + page.skip + page.take;
-  const numbers = remembered(execution, name) ?? (await rank(execution, access, ranking, count));
-  const end = await offerAll(execution, numbers, consumed);
+  const loader = new RankedLoader(execution);
+  const numbers = remembered(execution, name) ?? (await rank(execution, access, ranking, count, loader));
+  const end = await offerAll(execution, numbers, consumed, loader);
   // Elsewhere a page that filled up has a token even when nothing is left. Here we know, and some clients
   // would
   // ask for ever when the last page of a range is empty.
@@ -90,11 +92,16 @@ function remembered({ compiled }: Execution, name: Buffer): Float64Array | undef
 }
 
 /** Gives the rows of `numbers` from a place on; returns the place behind the last one consumed. */
-async function offerAll(execution: Execution, numbers: Float64Array, from: number): Promise<number> {
+async function offerAll(
+  execution: Execution,
+  numbers: Float64Array,
+  from: number,
+  loader: RankedLoader,
+): Promise<number> {
   let place = execution.hasToReplay ? 0 : from;
   while (place < numbers.length && !execution.page.isClosed) {
     const chunk = Array.from(numbers.subarray(place, place + execution.nextChunk(true)));
-    for (const item of await execution.load(chunk)) {
+    for (const item of await loader.load(chunk)) {
       execution.isReplaying = place < from;
       // The item may have changed since it was ranked, on an earlier page.
       let outcome = execution.offer(item, UNKNOWN);
@@ -116,10 +123,11 @@ async function rank(
   access: Access,
   ranking: Ranking,
   count: number,
+  loader: RankedLoader,
 ): Promise<Float64Array> {
   if (count <= 0 || access.kind === 'nothing') return new Float64Array(0);
   const isDescending = await execution.evaluate(() => ranking.isDescending(execution.frame));
-  const scored = new ScoredItems(execution, ranking.score, isDescending, count);
+  const scored = new ScoredItems(execution, ranking.score, isDescending, count, loader);
   const { vector, texts } = ranking;
   const { meter } = execution;
   const isIndexed =
@@ -242,6 +250,7 @@ async function rankByIndex(
     ...(members === undefined ? {} : { members }),
   };
   const seen = new Set<ItemNumber>();
+  scored.loader.keepNext();
   // A filter that no index knows, or items that expired, may leave too few of those found.
   let count = scored.countMax;
   let isExact = members !== undefined || (await execution.evaluate(() => search.bruteForce(frame))) === true;
@@ -260,13 +269,21 @@ async function rankByIndex(
 /** The best of the items looked at. */
 class ScoredItems {
   readonly countMax: number;
+  readonly loader: RankedLoader;
   readonly #execution: Execution;
   readonly #score: Ranking['score'];
   readonly #compare: (a: Scored, b: Scored) => number;
   #best: Scored[] = [];
   #takenFor = 0;
 
-  constructor(execution: Execution, score: Ranking['score'], isDescending: boolean, countMax: number) {
+  constructor(
+    execution: Execution,
+    score: Ranking['score'],
+    isDescending: boolean,
+    countMax: number,
+    loader: RankedLoader,
+  ) {
+    this.loader = loader;
     this.#execution = execution;
     this.countMax = countMax;
     this.#score = score;
@@ -286,7 +303,7 @@ class ScoredItems {
     const execution = this.#execution;
     let hits = 0;
     for (let place = 0; place < numbers.length; place += execution.chunkMax) {
-      for (const item of await execution.load(numbers.slice(place, place + execution.chunkMax))) {
+      for (const item of await this.loader.load(numbers.slice(place, place + execution.chunkMax))) {
         if (item === undefined) continue;
         const { isExact, isConfined } = known;
         const evaluated = execution.evaluate(() =>
