@@ -1,5 +1,6 @@
 # One of the three members of a region's log. Replace the names, addresses and paths.
-# Passwords come from PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD and PATRONI_RESTAPI_PASSWORD.
+# Passwords come from PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD, PATRONI_REWIND_PASSWORD and
+# PATRONI_RESTAPI_PASSWORD.
 scope: orrery-west-us
 name: pg1
 
@@ -30,7 +31,7 @@ bootstrap:
       parameters:
         fsync: "on"
         synchronous_commit: "on"
-        # Up to three for each shard on each node.
+        # Up to three for each shard's leader and standby, and one for each node while a shard has no leader.
         max_connections: 500
         max_wal_size: 8GB
         wal_retrieve_retry_interval: 500ms
@@ -40,6 +41,10 @@ bootstrap:
   initdb:
     - encoding: UTF8
     - data-checksums
+  pg_hba: &access
+    - local all postgres peer
+    - hostssl all all 10.0.0.0/8 scram-sha-256
+    - hostssl replication replicator 10.0.0.0/8 scram-sha-256
 
 postgresql:
   listen: pg1.internal:5432
@@ -51,11 +56,10 @@ postgresql:
       username: postgres
     replication:
       username: replicator
+    rewind:
+      username: rewinder
   parameters:
     ssl: "on"
     ssl_cert_file: /etc/orrery/pg1.pem
     ssl_key_file: /etc/orrery/pg1.key
-  pg_hba:
-    - local all postgres peer
-    - hostssl all all 10.0.0.0/8 scram-sha-256
-    - hostssl replication replicator 10.0.0.0/8 scram-sha-256
+  pg_hba: *access

@@ -68,6 +68,11 @@ export const UP_OPTIONS = {
   ...shared('regions', 'port', 'key', 'logLevel'),
   nodes: { type: 'integer', placeholder: 'N', default: 2, min: 1, max: 16, help: 'Nodes in each region.' },
   ...ACCOUNT_OPTIONS,
+  shards: {
+    ...ACCOUNT_OPTIONS.shards,
+    default: undefined,
+    help: 'Shards of a new cluster; as many as --nodes unless given.',
+  },
 } as const satisfies OptionTable;
 
 /** What `orrery node` takes. */

@@ -34,6 +34,8 @@ type HttpApiName = 'sql' | 'table';
 
 /** Only a backstop: the leader has its own deadlines, and gossip notices one that hangs. */
 export const RELAY_TIMEOUT_MS = 660_000;
+/** A node that has just handed over its last shard passes a request on once more. */
+const HOPS_MAX = 2;
 const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
 
 /** Serves a client here if this node leads, and otherwise passes it to the leader. */
@@ -86,8 +88,8 @@ export class ClientRouter {
   };
 
   /** A request that another node passes on. */
-  readonly serveRequest: NodeHandlers['request'] = async ({ api, request }) => {
-    const { onSent, ...response } = await this.#serve(api, request);
+  readonly serveRequest: NodeHandlers['request'] = async ({ api, request, hops = HOPS_MAX }) => {
+    const { onSent, ...response } = await this.#route(api, request, hops);
     // The response is serialized before any other event.
     if (onSent !== undefined) this.#options.runtime.soon(onSent);
     return response;
@@ -108,12 +110,12 @@ export class ClientRouter {
     });
   };
 
-  #route(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+  #route(api: HttpApiName, request: HttpRequest, hops = 0): HttpResponse | Promise<HttpResponse> {
     const { peers, shard, leader } = this.#options;
-    const address = shard()?.leased === undefined ? leader() : undefined;
+    const address = shard()?.leased === undefined && hops < HOPS_MAX ? leader() : undefined;
     if (address === undefined) return this.#serve(api, request);
     return peers
-      .call(address, 'request', { api, request }, RELAY_TIMEOUT_MS)
+      .call(address, 'request', { api, request, hops: hops + 1 }, RELAY_TIMEOUT_MS)
       .catch((error) =>
         error instanceof NoResponseError ? this.#interrupted(api, request) : this.#unavailable[api](request),
       );

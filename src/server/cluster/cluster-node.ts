@@ -28,10 +28,11 @@ import { NodeShards } from './node-shards.ts';
 import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts';
 import { ServiceNetwork } from './service-network.ts';
 import { Shard, type ShardOptions, type SharedRegionOptions } from './shard.ts';
+import { ShardBalancer } from './shard-balancer.ts';
 import { collectedHorizons } from './standby.ts';
 import { TUNNEL_SERVICE } from './tunnel.ts';
 
-export interface ClusterNodeOptions extends Pick<ShardOptions, 'openStore' | 'onFatal'> {
+export interface ClusterNodeOptions extends Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal'> {
   /** Its `network` is the transport between nodes. */
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;
   readonly clusterId: string;
@@ -68,6 +69,7 @@ export class ClusterNode {
   readonly #link: CoordinatorLink;
   readonly #loop: Loop;
   readonly #placement: NodeShards;
+  readonly #balancer: ShardBalancer;
   #origin: Origin | undefined;
 
   /** Resolves once the node listens. It reaches the directory, its log and other nodes when it can. */
@@ -102,8 +104,9 @@ export class ClusterNode {
     this.#listener = parts.listener;
     this.peers = new Peers(runtime, network);
     const common = { runtime, logger, network, peers: this.peers, self: () => this.#self() };
-    const members = new Members({ ...common, saved, onChange: () => this.#membersChanged() });
+    const members = new Members({ ...common, address, saved, onChange: () => this.#membersChanged() });
     this.members = members;
+    this.#balancer = new ShardBalancer({ runtime, region, address, members, shards: this.shards });
     this.#coordinator = new Coordinator({
       ...common,
       members,
@@ -196,8 +199,7 @@ export class ClusterNode {
       term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
     );
     const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
-    const isWarm = this.shards.size > 1 && [...this.shards.values()].every((shard) => shard.isWarm);
-    return { address, region, endpoint, apiPorts, leads, ...(isWarm && { isWarm }) };
+    return { address, region, endpoint, apiPorts, leads, holdings: this.#balancer.holdings() };
   }
 
   #membersChanged(): void {
@@ -217,7 +219,7 @@ export class ClusterNode {
       throw new ClusterError(`the account has no region '${shared.region}'; see orrery regions add`);
     for (const number of shardNumbers(account.state))
       if (!this.shards.has(number)) this.#openShard(number, origin, account);
-    this.#placement.rebalance(account.state);
+    this.#balancer.rebalance();
   }
 
   #openShard(number: number, origin: Origin, account: Directory): void {
@@ -231,7 +233,7 @@ export class ClusterNode {
       account,
       writeLease: this.#link.lease,
       transport: this.#placement,
-      mayClaim: (vacantMs) => this.#placement.mayClaim(number, vacantMs),
+      policy: this.#balancer,
       root: `${data}/${stream}`,
       home: shardHome(stream),
       members: this.members,

@@ -8,3 +8,4 @@ export { askCoordinator } from './setup/admin-client.ts';
 export { renewCredentials } from './setup/credentials.ts';
 export { initCluster } from './setup/init-cluster.ts';
 export { startNode } from './setup/start-node.ts';
+export { isSettled } from './shard-balancer.ts';

@@ -7,6 +7,16 @@ import type { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import type { Peers } from './peers.ts';
 
+/** The shards that a node stores. */
+export interface Holdings {
+  /** The id of the placement that the node works towards, and whether it has reached its part. */
+  readonly placement: number;
+  readonly isSettled: boolean;
+  readonly held: readonly number[];
+  /** The shards that it leads, or could lead without a long replay. */
+  readonly warm: readonly number[];
+}
+
 /** What a node says about itself. */
 export interface Member {
   /** `host:port` for other nodes. Identifies the node. */
@@ -15,8 +25,8 @@ export interface Member {
   /** The URL of the region's SQL API. */
   readonly endpoint: string;
   readonly apiPorts: ApiPorts;
-  /** With several shards: whether the node could take one over without a long replay. */
-  readonly isWarm?: boolean;
+  /** Absent with one shard, and while the node is stopping or cannot reach the log. */
+  readonly holdings?: Holdings | undefined;
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
 }
 
@@ -24,6 +34,7 @@ export interface MembersOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly peers: Peers;
+  readonly address: string;
   readonly self: () => Member;
   /** The nodes known at the last run, so that a restart needs no coordinator. */
   readonly saved: LoggedValue<readonly Member[]>;
@@ -47,6 +58,8 @@ const FORGET_MS = 3_600_000;
 export class Members {
   readonly #options: MembersOptions;
   readonly #contacts = new Map<string, Contact>();
+  /** Every routed request asks for a leader, so the answers are kept until a node changes. */
+  readonly #leaders = new Map<string, Member | undefined>();
   #isStopped = false;
 
   constructor(options: MembersOptions) {
@@ -69,12 +82,15 @@ export class Members {
 
   /** The live node that reports the highest term for a shard of a region. */
   leaderOf(origin: Origin | undefined, shard: number): Member | undefined {
+    const key = `${origin}/${shard}`;
+    if (this.#leaders.has(key)) return this.#leaders.get(key);
     let leader: Member | undefined;
     let highest = -1;
     for (const member of this.live()) {
       const term = member.leads.find((lead) => lead.origin === origin && lead.shard === shard)?.term ?? -1;
       if (term > highest) [leader, highest] = [member, term];
     }
+    this.#leaders.set(key, leader);
     return leader;
   }
 
@@ -102,7 +118,7 @@ export class Members {
   /** Tells every node of a change here at once. */
   announce(): void {
     for (const { loop } of this.#contacts.values()) loop.wake();
-    this.#options.onChange();
+    this.#notify();
   }
 
   stop(): void {
@@ -113,7 +129,7 @@ export class Members {
   #contact(member: Member): Contact | undefined {
     const { runtime, logger, peers, self } = this.#options;
     const { address } = member;
-    if (this.#isStopped || address === self().address) return undefined;
+    if (this.#isStopped || address === this.#options.address) return undefined;
     const known = this.#contacts.get(address);
     if (known !== undefined) return known;
     const gossip = async () => {
@@ -122,7 +138,7 @@ export class Members {
       } catch (error) {
         const wasLive = contact.isLive;
         contact.isLive = false;
-        if (wasLive) this.#options.onChange();
+        if (wasLive) this.#notify();
         throw error;
       }
     };
@@ -133,10 +149,19 @@ export class Members {
   }
 
   #changed(): void {
-    const { saved, onChange } = this.#options;
-    const members = [...this.#contacts.values()].map(({ member }) => ({ ...member, leads: [] }));
+    const { saved } = this.#options;
+    const members = [...this.#contacts.values()].map(({ member }) => ({
+      ...member,
+      leads: [],
+      holdings: undefined,
+    }));
     // The node watches its log for failures.
     saved.update(() => members).catch(() => undefined);
-    onChange();
+    this.#notify();
+  }
+
+  #notify(): void {
+    this.#leaders.clear();
+    this.#options.onChange();
   }
 }

@@ -1,4 +1,4 @@
-import { servingRegions } from '../../account/index.ts';
+import { servingRegions, shardNumbers } from '../../account/index.ts';
 import { type HttpHandler, type HttpResponse, NoResponseError } from '../../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
@@ -30,6 +30,7 @@ export function describeCluster({ coordinator, account, members }: ClusterNode):
     coordinator: coordinator ?? null,
     revision: account?.revision ?? null,
     regions,
+    shards: account === undefined ? null : shardNumbers(account).length,
     nodes: members.all(),
   });
 }

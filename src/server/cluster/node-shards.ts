@@ -1,14 +1,12 @@
-import { type AccountState, findRegion, shardNumbers } from '../../account/index.ts';
+import { type AccountState, findRegion } from '../../account/index.ts';
 import type { ShardCall, ShardOutcome, ShardTransport } from '../../engine/index.ts';
-import { NoResponseError, type Runtime } from '../../runtime/index.ts';
-import { type Candidate, heirOf, surplusOf } from '../shards/placement.ts';
+import { NoResponseError } from '../../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import type { Members } from './members.ts';
 import type { Peers } from './peers.ts';
 import type { Shard } from './shard.ts';
 
 export interface NodeShardsOptions {
-  readonly runtime: Runtime;
   readonly region: string;
   readonly address: string;
   readonly members: Members;
@@ -17,15 +15,9 @@ export interface NodeShardsOptions {
   readonly account: () => AccountState | undefined;
 }
 
-/** After this time any node claims a vacant shard: its heir may be dead or cut from the log. */
-const HEIR_WAIT_MS = 1_000;
-/** An imbalance must last this long before a shard moves. */
-const SETTLE_MS = 2_000;
-
-/** Where a region's shards are led, as one node sees it: routes calls there, and keeps the nodes balanced. */
+/** Where a region's shards are led, as one node sees it. Routes calls there. */
 export class NodeShards implements ShardTransport {
   readonly #options: NodeShardsOptions;
-  #balancedAtMs = 0;
   #front = 0;
 
   constructor(options: NodeShardsOptions) {
@@ -65,33 +57,6 @@ export class NodeShards implements ShardTransport {
       if (leader !== undefined) return leader === address ? undefined : leader;
     }
     return undefined;
-  }
-
-  mayClaim(shard: number, vacantMs: number): boolean {
-    const { shards, address } = this.#options;
-    return shards.size === 1 || vacantMs >= HEIR_WAIT_MS || heirOf(shard, this.#candidates()) === address;
-  }
-
-  /** Releases one shard if this node has led too many for a while. */
-  rebalance(account: AccountState): void {
-    const { runtime, shards, address } = this.#options;
-    const surplus = surplusOf(address, this.#candidates(), shardNumbers(account).length);
-    const nowMs = runtime.monotonicMs();
-    if (surplus !== undefined && nowMs - this.#balancedAtMs < SETTLE_MS) return;
-    this.#balancedAtMs = nowMs;
-    if (surplus !== undefined) shards.get(surplus)?.resign();
-  }
-
-  #candidates(): Candidate[] {
-    const { members, region } = this.#options;
-    return members
-      .live()
-      .filter((member) => member.region === region)
-      .map(({ address, leads, isWarm = false }) => ({
-        address,
-        isWarm,
-        shards: leads.map(({ shard }) => shard),
-      }));
   }
 
   #isOnline(shard: number): boolean {

@@ -26,8 +26,12 @@ export interface NodeCalls {
   horizons(shard: number): readonly CollectedHorizon[];
   /** Whether the shards that the node leads have applied this revision of the account. */
   hasRevision(revision: number): boolean;
-  /** A client's request, which is not passed on again. */
-  request(call: { readonly api: 'sql' | 'table'; readonly request: HttpRequest }): HttpResponse;
+  /** A client's request, passed on `hops` times so far. */
+  request(call: {
+    readonly api: 'sql' | 'table';
+    readonly request: HttpRequest;
+    readonly hops?: number;
+  }): HttpResponse;
   /** Coordinator only: renews the write lease, and lists the live nodes. */
   heartbeat(caller: Member): { readonly revision: number; readonly members: readonly Member[] };
   /** Coordinator only: records which log holds a shard, and refuses any other. */

@@ -28,6 +28,16 @@ export type SharedRegionOptions = Omit<
   'directory' | 'paths' | 'listenAddresses' | 'addressesOf' | 'onFatal'
 >;
 
+/** A node's decisions about a shard. */
+export interface ShardPolicy {
+  /** Whether the node should keep a store of the shard. */
+  shouldHold(shard: number): boolean;
+  /** Whether other nodes have taken its place. */
+  mayDrop(shard: number): boolean;
+  /** See LogCandidate.poll. */
+  mayClaim(shard: number, vacantMs: number): boolean;
+}
+
 export interface ShardOptions {
   readonly shared: SharedRegionOptions;
   readonly number: number;
@@ -45,9 +55,10 @@ export interface ShardOptions {
   readonly transport: ShardTransport;
   /** Registers a new log with the coordinator. */
   readonly bind: (identity: string) => Promise<void>;
-  readonly openStore: (path: string, isDamaged: boolean) => Promise<Store>;
-  /** See LogCandidate.poll. */
-  readonly mayClaim?: (vacantMs: number) => boolean;
+  readonly openStore: (path: string) => Promise<Store>;
+  /** Deletes a closed store, if it exists. */
+  readonly dropStore: (path: string) => Promise<void>;
+  readonly policy: ShardPolicy;
   /** An invariant is broken: the process must end. */
   readonly onFatal: (reason: unknown) => void;
 }
@@ -64,7 +75,7 @@ const POLL_MS = 250;
 /** After a term has ended, other nodes get this head start: the cause may lie in this node. */
 const YIELD_MS = 1_000;
 
-/** A node's part in one shard of its region: standby, then leader until the log fails, then standby again. */
+/** A node's part in one shard of its region: none, standby, or leader until it resigns or the log fails. */
 export class Shard {
   readonly #options: ShardOptions;
   readonly #name: string;
@@ -74,7 +85,12 @@ export class Shard {
   #warmStore: Store | undefined;
   #term: ShardTerm | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
-  #isLeading = false;
+  /** The last term ended in a failure. Until another node leads, the store is as warm as any. */
+  #hasLostTerm = false;
+  /** `unknown`: an earlier run may have left a store. */
+  #storeState: 'unknown' | 'held' | 'dropped' = 'unknown';
+  /** Undefined after a poll has failed. */
+  #reachedSinceMs: number | undefined = Number.NEGATIVE_INFINITY;
   #yieldUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ShardOptions) {
@@ -95,7 +111,19 @@ export class Shard {
 
   /** Whether this node leads the shard, or could do so at once. */
   get isWarm(): boolean {
-    return !this.#loop.isStopped && (this.#isLeading || this.#standby?.isWarm === true);
+    const { home, address } = this.#options;
+    if (!this.isHeld || !this.reachesLog) return false;
+    const isLastLeader = this.#hasLostTerm && home.leader() === address;
+    return this.#term !== undefined || isLastLeader || this.#standby?.isWarm === true;
+  }
+
+  /** Whether this node leads or follows the shard. */
+  get isHeld(): boolean {
+    return this.#storeState === 'held';
+  }
+
+  get reachesLog(): boolean {
+    return !this.#loop.isStopped && this.#reachedSinceMs !== undefined;
   }
 
   /** Flushes, and releases the log to the other nodes. */
@@ -107,31 +135,66 @@ export class Shard {
     this.resign();
     await this.#loop.stop();
     this.#options.home.close?.();
-    await (await this.#standby?.stop())?.close();
+    await this.#closeStandby();
   }
 
   async #campaign(): Promise<void> {
-    const { home, shared, mayClaim = () => true } = this.#options;
+    const { shared, policy, members, origin, number } = this.#options;
     const { runtime } = shared;
-    const leadership = await home.poll(
-      (vacantMs) => runtime.monotonicMs() >= this.#yieldUntilMs && mayClaim(vacantMs),
-    );
+    if (policy.shouldHold(number)) this.#storeState = 'held';
+    else if (this.#storeState !== 'dropped' && policy.mayDrop(number)) await this.#drop();
+    // A node connects to the log of a shard that it does not hold only when that shard has no leader.
+    if (!this.isHeld && members.leaderOf(origin, number) !== undefined) return;
+    const leadership = await this.#poll();
     if (leadership === undefined) {
-      this.#standby ??= this.#createStandby();
+      if (this.isHeld) this.#standby ??= this.#createStandby();
       return;
     }
     try {
-      this.#isLeading = true;
+      this.#storeState = 'held';
+      this.#hasLostTerm = false;
       if (!this.#loop.isStopped) await this.#lead(leadership);
     } catch (error) {
       this.#judge(error, leadership);
       throw error;
     } finally {
-      this.#isLeading = false;
       await leadership.log.close();
       await this.#takeWarmStore()?.close();
       this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
     }
+  }
+
+  async #poll(): Promise<Leadership | undefined> {
+    const { home, shared, policy, number } = this.#options;
+    const mayClaim = (vacantMs: number) => {
+      const nowMs = shared.runtime.monotonicMs();
+      // After an outage of the log, the nodes' head starts begin anew.
+      const reachedMs = nowMs - (this.#reachedSinceMs ?? nowMs);
+      return nowMs >= this.#yieldUntilMs && policy.mayClaim(number, Math.min(vacantMs, reachedMs));
+    };
+    try {
+      const leadership = await home.poll(mayClaim);
+      this.#reachedSinceMs ??= shared.runtime.monotonicMs();
+      return leadership;
+    } catch (error) {
+      this.#reachedSinceMs = undefined;
+      throw error;
+    }
+  }
+
+  async #drop(): Promise<void> {
+    const { shared, root, dropStore } = this.#options;
+    if (this.isHeld) shared.logger.info(`${this.#name}: other nodes hold it now; deleting the store`);
+    this.#storeState = 'unknown';
+    await this.#closeStandby();
+    await dropStore(`${root}/store`);
+    this.#storeState = 'dropped';
+  }
+
+  async #closeStandby(): Promise<void> {
+    const standby = this.#standby;
+    this.#standby = undefined;
+    await (await standby?.stop())?.close();
   }
 
   /** A deposed leader may take its successor's writes for damage, so only a lease holder's finding counts. */
@@ -165,6 +228,7 @@ export class Shard {
       const failure = await ended;
       this.#term = undefined;
       this.#options.members.announce();
+      this.#hasLostTerm = failure !== undefined;
       if (failure === undefined) return await shard.close();
       await local.kill().catch(() => undefined);
       throw failure;
@@ -222,7 +286,7 @@ export class Shard {
       media: {
         log: lend(leadership),
         blobs: leadership.blobs,
-        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store, false),
+        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store),
       },
       listenAddresses: shardAddresses(address, number),
       addressesOf: (region) => {
@@ -240,14 +304,17 @@ export class Shard {
   }
 
   #createStandby(): Standby | undefined {
-    const { shared, number, origin, root, home, peers, openStore } = this.#options;
+    const { shared, number, origin, root, home, peers, openStore, dropStore } = this.#options;
     if (home.follow === undefined) return undefined;
     return new Standby({
       ...shared,
       shard: number,
       origin,
       follow: home.follow,
-      openStore: (isDamaged) => openStore(`${root}/store`, isDamaged),
+      async openStore(isDamaged) {
+        if (isDamaged) await dropStore(`${root}/store`);
+        return openStore(`${root}/store`);
+      },
       leaderHorizons: async () => {
         const leader = home.leader();
         return leader === undefined ? [] : peers.call(leader, 'horizons', number);

@@ -51,12 +51,13 @@ interface Views {
 }
 
 const FOLLOW_MS = 400;
+const WARM_STEP_MS = 3_000;
 const COLLECT_MS = 5_000;
 const MEMORY = { cacheBytesMax: 16 << 20, dirtyBytesMax: 32 << 20 };
 
 /** Applies a shard's log to this node's store, so that a takeover replays only the last moments. */
 export class Standby {
-  /** Whether the last step reached the log and applied all of it. */
+  /** Whether the last step applied the log so quickly that little can have been added since. */
   isWarm = false;
   readonly #options: StandbyOptions;
   readonly #log: StandbyLog;
@@ -91,16 +92,15 @@ export class Standby {
 
   async #step(): Promise<void> {
     // The shard reports an unreachable log.
-    const isReached = await this.#log.refresh().then(
-      () => true,
-      () => false,
-    );
+    await this.#log.refresh().catch(() => undefined);
+    const { runtime } = this.#options;
+    const startMs = runtime.monotonicMs();
     try {
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#views?.accountLsn !== this.#log.tail(DIRECTORY_PARTITION)) await this.#openViews();
       this.#advancing = this.#views?.host;
       if (this.#views !== undefined && !this.#loop.isStopped) await this.#advance(this.#views);
-      this.isWarm = isReached;
+      this.isWarm = this.#views !== undefined && runtime.monotonicMs() - startMs < WARM_STEP_MS;
     } catch (error) {
       this.isWarm = false;
       await this.#closeViews();

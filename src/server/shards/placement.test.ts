@@ -1,18 +1,25 @@
 import { expect, test } from 'vitest';
-import { heirOf, surplusOf } from './placement.ts';
+import { placeShards } from './placement.ts';
 
-const node = (address, shards, isWarm = true) => ({ address, shards, isWarm });
+const nodesOf = (length) => Array.from({ length }, (_, index) => `node-${index}:8071`);
 
-test('vacant shards are dealt evenly', () => {
-  const nodes = [node('b', []), node('a', [1])];
-  expect([0, 2, 3].map((shard) => heirOf(shard, nodes))).toEqual(['b', 'a', 'b']);
+test.each([1, 2, 3, 4, 5, 7, 16])('%i nodes share leaders and standbys evenly, in any order', (size) => {
+  const nodes = nodesOf(size);
+  const spread = (placed) => {
+    const loads = nodes.map((node) => placed.filter((one) => one === node).length);
+    return Math.max(...loads) - Math.min(...loads);
+  };
+  for (let count = 2; count <= 64; count++) {
+    const { holders } = placeShards(nodes, count);
+    expect(holders.map((held) => new Set(held).size)).toEqual(Array(count).fill(Math.min(2, size)));
+    expect(spread(holders.map(([leader]) => leader))).toBeLessThanOrEqual(1);
+    expect(spread(holders.flat())).toBeLessThanOrEqual(1);
+  }
+  expect(placeShards(nodes.toReversed(), 8)).toEqual(placeShards(nodes, 8));
 });
 
-test('the busiest node releases a shard only for a warm node, and not during a vacancy', () => {
-  const busy = node('a', [0, 1, 2]);
-  expect(surplusOf('a', [busy, node('b', [3])], 4)).toBe(2);
-  expect(surplusOf('b', [busy, node('b', [3])], 4)).toBeUndefined();
-  expect(surplusOf('a', [busy, node('b', [3], false)], 4)).toBeUndefined();
-  expect(surplusOf('a', [busy, node('b', [])], 4)).toBeUndefined();
-  expect(surplusOf('a', [busy, node('b', [3, 4])], 5)).toBeUndefined();
+test.each([3, 5, 8, 16])('joining as node %i copies at most twice the minimum', (size) => {
+  const [before, after] = [size - 1, size].map((length) => placeShards(nodesOf(length), 64).holders);
+  const copied = after.flatMap((held, shard) => held.filter((node) => !before[shard].includes(node)));
+  expect(copied.length).toBeLessThanOrEqual((2 * 128) / size);
 });

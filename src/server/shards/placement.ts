@@ -1,38 +1,46 @@
 /**
- * Which node of a region should lead which shard. Each node works this out from gossip. Nodes that disagree
- * only cause a delay or another move, because the log decides who leads.
+ * Which nodes of a region should hold which shard: rendezvous hashing with bounded loads. The result depends
+ * only on the set of nodes, so each node computes it alone, and most shards stay when that set changes.
  */
+import { murmur3x86Hash32 } from '../../base/index.ts';
 
-export interface Candidate {
-  readonly address: string;
-  /** The shards that the node leads. */
-  readonly shards: readonly number[];
-  /** A node whose standbys lag, or cannot reach the log, is given no more shards. */
-  readonly isWarm: boolean;
+export interface Placement {
+  /** Equal on nodes that placed the shards over the same set of nodes. */
+  readonly id: number;
+  /** For each shard, the address of its leader and then, unless there is only one node, of its standby. */
+  readonly holders: readonly (readonly string[])[];
 }
 
-/** The node that should claim a vacant shard: in order, each vacancy goes to the least busy node. */
-export function heirOf(shard: number, nodes: readonly Candidate[]): string | undefined {
-  const loads = nodes.map((node) => ({ ...node, shards: node.shards.filter((one) => one !== shard) }));
-  for (let earlier = 0; earlier < shard; earlier++)
-    if (!loads.some(({ shards }) => shards.includes(earlier))) byLoad(loads)[0]?.shards.push(earlier);
-  return byLoad(loads)[0]?.address;
+/** The `id` of the placement over these nodes. */
+export function placementId(nodes: readonly string[]): number {
+  return hashOf(nodes.toSorted().join());
 }
 
-/** The shard that the node at `address` should release. One moves at a time, none during a vacancy. */
-export function surplusOf(address: string, nodes: readonly Candidate[], count: number): number | undefined {
-  const sorted = byLoad(nodes);
-  const busiest = sorted.at(-1);
-  if (busiest?.address !== address || new Set(nodes.flatMap(({ shards }) => shards)).size < count)
-    return undefined;
-  return busiest.shards.length > (sorted[0]?.shards.length ?? 0) + 1
-    ? Math.max(...busiest.shards)
-    : undefined;
+/** Any two nodes differ by at most one in the shards that they lead, and in the shards that they hold. */
+export function placeShards(addresses: readonly string[], count: number): Placement {
+  const nodes = addresses.toSorted();
+  const holders = Array.from({ length: count }, (): string[] => []);
+  const pairs = holders
+    .flatMap((held, shard) => nodes.map((node) => ({ held, node, rank: hashOf(`${shard} ${node}`) })))
+    .sort((a, b) => a.rank - b.rank);
+  const loadOf = (node: string) => holders.filter((held) => held.includes(node)).length;
+  const hasRoom = (node: string, total: number) => {
+    const share = Math.floor(total / nodes.length);
+    if (loadOf(node) !== share) return loadOf(node) < share;
+    return nodes.filter((other) => loadOf(other) > share).length < total % nodes.length;
+  };
+  for (const copies of [1, 2]) {
+    for (const { held, node } of pairs)
+      if (held.length < copies && !held.includes(node) && hasRoom(node, copies * count)) held.push(node);
+  }
+  // Where only a shard's own leader had room left, that node trades places with another shard's standby.
+  for (const held of holders.filter(({ length }) => length === 1)) {
+    const other = holders.find((pair) => pair.length === 2 && !pair.some((node) => held.includes(node)));
+    if (other !== undefined) held.push(...other.splice(1, 1, ...held));
+  }
+  return { id: placementId(nodes), holders };
 }
 
-/** The warm nodes, those with the fewest shards first. */
-function byLoad<T extends Candidate>(nodes: readonly T[]): T[] {
-  return nodes
-    .filter(({ isWarm }) => isWarm)
-    .sort((a, b) => a.shards.length - b.shards.length || (a.address < b.address ? -1 : 1));
+function hashOf(text: string): number {
+  return murmur3x86Hash32(Buffer.from(text));
 }

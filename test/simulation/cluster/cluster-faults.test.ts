@@ -39,7 +39,7 @@ const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => 
     return () => cluster.sleep(5_000).then(() => ends.map((end) => end()));
   },
   isolateNode: (cluster, node) => cluster.isolate([node]),
-  isolateRegion: (cluster, node) => cluster.isolate(NODES.filter((name) => name[0] === node[0])),
+  isolateRegion: (cluster, node) => cluster.isolate(cluster.nodes.filter((name) => name[0] === node[0])),
   split(cluster, node) {
     void cluster
       .manage(node, 'POST', '/split', { container: 'c' })
@@ -49,7 +49,7 @@ const FAULTS: Record<string, (cluster: SimulatedCluster, node: string) => () => 
   forcedFailover(cluster, node) {
     const region = cluster.running.get(node).node.account?.regions[0].name;
     const heal = FAULTS.isolateRegion(cluster, `${region}`);
-    const operator = NODES.find((name) => name[0] !== region);
+    const operator = cluster.nodes.find((name) => name[0] !== region);
     const order = cluster
       .sleep(5_000)
       .then(() => cluster.manage(operator, 'POST', '/regions/offline', { region }));
@@ -68,6 +68,21 @@ function shardFailover(cluster: SimulatedCluster, node: string) {
   return () => ordered.then(() => order('online'));
 }
 
+/** Crashes the leader and the standby of a shard in region A, at times for so long that they lose their places. */
+function loseHolders(cluster: SimulatedCluster, _node: string, busy: Set<string>) {
+  const shard = cluster.random.pick([0, 1, 2]);
+  const victims = cluster.nodes.filter(
+    (name) => name[0] === 'A' && !busy.has(name) && cluster.running.get(name).node.shards.get(shard)?.isHeld,
+  );
+  for (const name of victims) busy.add(name);
+  const restarts = victims.map((name) => FAULTS.crash(cluster, name));
+  return async () => {
+    await cluster.sleep(cluster.random.pick([0, 28_000]));
+    for (const restart of restarts) await restart();
+    for (const name of victims) busy.delete(name);
+  };
+}
+
 /** Two series of faults overlap, never at the same node. */
 async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise<void> {
   const { random } = cluster;
@@ -78,13 +93,13 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
       const targets = [
         cluster.coordinator,
         ...REGIONS.map((region) => cluster.leader(region)),
-        random.pick(NODES),
+        random.pick(cluster.nodes),
       ];
       const [node, kind] = [random.pick(targets.filter(Boolean)), random.pick(kinds)];
       if (busy.has(node)) continue;
       busy.add(node);
       cluster.note(`${kind} at ${node}`);
-      const end = { ...FAULTS, shardFailover }[kind](cluster, node);
+      const end = { ...FAULTS, shardFailover, loseHolders }[kind](cluster, node, busy);
       await cluster.sleep(random.between(1_000, 12_000));
       await end();
       cluster.note(`end of ${kind} at ${node}`);
@@ -112,10 +127,10 @@ async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = O
     for (const { name, phase } of regions) {
       if (phase === 'offline') await cluster.manage('A1', 'POST', '/regions/online', { region: name });
     }
-    return handover === null && NODES.every((name) => cluster.running.get(name).node.isReady);
+    return handover === null && cluster.nodes.every((name) => cluster.running.get(name).node.isReady);
   };
   await cluster.play(async () => {
-    const clients = Promise.all(NODES.map(runClient));
+    const clients = Promise.all(cluster.nodes.map(runClient));
     await injectFaults(cluster, kinds);
     await cluster.sleep(10_000);
     await cluster.until(isWhole);
@@ -123,11 +138,13 @@ async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = O
     await cluster.until(
       () => REGIONS.filter((region) => history.firstWrite(region, healedAtMs)).length >= (isStrong ? 1 : 3),
     );
+    if (cluster.running.get('A1').node.shards.size > 1) await cluster.until(() => cluster.isSettled());
     isOver = true;
     await clients;
     await cluster.sleep(5_000);
-    history.check(await Promise.all(NODES.map((node) => cluster.items(node))));
+    history.check(await Promise.all(cluster.nodes.map((node) => cluster.items(node))));
   });
+  expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
 }
 
 const SEEDS = Array.from({ length: LAST - FIRST + 1 }, (_, index) => FIRST + index);
@@ -136,19 +153,16 @@ test.each(SEEDS)('seed %i loses nothing', async (seed) => {
   const isStrong = seed % 2 === 0;
   const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session');
   await playWorld(cluster, isStrong);
-  expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
 });
 
 test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))(
-  'seed %i loses nothing with three shards',
+  'seed %i loses nothing with three shards on two to five nodes',
   async (seed) => {
     const isStrong = seed % 2 === 0;
-    const kinds = [...Object.keys(FAULTS), ...Array(isStrong ? 4 : 0).fill('shardFailover')];
-    await playWorld(
-      new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', { shards: 3 }),
-      isStrong,
-      kinds,
-    );
+    const kinds = [...Object.keys(FAULTS), 'loseHolders', ...Array(isStrong ? 4 : 0).fill('shardFailover')];
+    const nodes = [...NODES, ...['A3', 'A4', 'A5'].slice(0, Math.ceil(seed / 2) % 4)];
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', { shards: 3, nodes });
+    await playWorld(cluster, isStrong, kinds);
   },
 );
 

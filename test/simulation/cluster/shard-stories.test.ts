@@ -7,15 +7,6 @@ const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`).sort();
 const put = (item) => ({ kind: 'put', body: Buffer.from(JSON.stringify(item)) });
 const idsOf = (rows) => rows.map((row) => JSON.parse(String(row)).id);
 
-/** How many shards each of the nodes leads. */
-function loads(cluster: SimulatedCluster, ...names: string[]): string {
-  const led = (name) => [...cluster.running.get(name).node.shards.values()].filter((shard) => shard.leased);
-  return names
-    .map((name) => led(name).length)
-    .sort()
-    .join();
-}
-
 /** The distinct statuses of upserting every item. */
 async function writeAll(cluster: SimulatedCluster, node: string, value: number) {
   return [...new Set(await Promise.all(IDS.map((id) => cluster.client(node).upsert({ id, value }))))];
@@ -35,32 +26,10 @@ function remoteEngine(cluster: SimulatedCluster) {
   });
 }
 
-test('shards follow nodes that join and leave without a failed request, and survive a crash', async () => {
-  const cluster = new SimulatedCluster(1, 'Session', { shards: 4 });
-  await cluster.play(async () => {
-    await cluster.until(() => loads(cluster, 'A1', 'A2') === '2,2');
-    expect(await writeAll(cluster, 'A1', 0)).toEqual([201]);
-    let value = 0;
-    const writeUntil = (isDone) =>
-      cluster.until(async () => {
-        expect(await writeAll(cluster, 'A1', ++value)).toEqual([200]);
-        return isDone();
-      });
-    await cluster.start('A3');
-    await writeUntil(() => loads(cluster, 'A1', 'A2', 'A3') === '1,1,2');
-    const leaving = cluster.running.get('A2').node.close();
-    await writeUntil(() => loads(cluster, 'A1', 'A3') === '2,2');
-    await leaving;
-    cluster.crash('A1', { losesDisk: true });
-    expect(await cluster.until(() => loads(cluster, 'A3') === '4')).toBeLessThan(5_000);
-    expect((await cluster.items('A3')).map((item) => item.value)).toEqual(IDS.map(() => value));
-  });
-});
-
 test('reads combine the shards of a container, or are refused', async () => {
   const cluster = new SimulatedCluster(2, 'Session', { shards: 2 });
   await cluster.play(async () => {
-    await cluster.until(() => loads(cluster, 'A1', 'A2') === '1,1');
+    await cluster.until(() => cluster.isSettled());
     await writeAll(cluster, 'A1', 1);
     const { items, resources } = remoteEngine(cluster);
     expect(resources.containerOf(PATH).shards.toSorted()).toEqual([0, 1]);
@@ -101,7 +70,7 @@ test('reads combine the shards of a container, or are refused', async () => {
 test('callbacks that run on another node are atomic, and see unique violations', async () => {
   const cluster = new SimulatedCluster(3, 'Session', { shards: 2 });
   await cluster.play(async () => {
-    await cluster.until(() => loads(cluster, 'A1', 'A2') === '1,1');
+    await cluster.until(() => cluster.isSettled());
     const [one, other] = [remoteEngine(cluster), remoteEngine(cluster)];
     const uniqueKeyPolicy = { uniqueKeys: [{ paths: ['/n'] }] };
     await one.resources.createContainer('d', { id: 'u', partitionKey: { paths: ['/pk'] }, uniqueKeyPolicy });

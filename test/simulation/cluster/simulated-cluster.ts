@@ -18,7 +18,8 @@ import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { Trace } from '../environment/trace.ts';
 import { SimulatedEngine } from './simulated-engine.ts';
 
-const { ClusterNode, COORDINATOR_LEASE_MS, createNodeManagement, remoteHome } = await loadCluster();
+const { ClusterNode, COORDINATOR_LEASE_MS, createNodeManagement, isSettled, remoteHome } =
+  await loadCluster();
 
 export const REGIONS = ['A', 'B', 'C'];
 /** A node's name begins with its region. */
@@ -34,6 +35,8 @@ export class SimulatedCluster {
   readonly network: SimulatedNetwork;
   readonly directory: SimulatedEngine;
   readonly logs: Record<string, SimulatedEngine>;
+  /** The nodes that `play` starts. */
+  readonly nodes: string[];
   readonly running = new Map();
   readonly lines: string[] = [];
   readonly fatal: unknown[] = [];
@@ -46,8 +49,9 @@ export class SimulatedCluster {
   constructor(
     seed: number,
     level = 'Session',
-    { shards = 1, ...plan }: Partial<AccountPlan> & { shards?: number } = {},
+    { shards = 1, nodes = NODES, ...plan }: Partial<AccountPlan> & { shards?: number; nodes?: string[] } = {},
   ) {
+    this.nodes = nodes;
     this.random = new SeededRandom(seed);
     this.runtime = new SimulatedRuntime({ random: this.random.split('runtime'), trace: new Trace() });
     this.network = new SimulatedNetwork({ runtime: this.runtime, random: this.random.split('network') });
@@ -93,9 +97,9 @@ export class SimulatedCluster {
     await logAccount(log, this.#account);
     await log.close();
     await Promise.all(
-      NODES.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name))),
+      this.nodes.map((name) => this.sleep(this.random.between(0, 1_500)).then(() => this.start(name))),
     );
-    await this.until(() => NODES.every((name) => this.running.get(name).node.isReady));
+    await this.until(() => this.nodes.every((name) => this.running.get(name).node.isReady));
     expect((await this.request('A1', 'POST', '/dbs', { id: 'd' })).body).toMatchObject({ id: 'd' });
     const made = await this.request(
       'A1',
@@ -165,9 +169,10 @@ export class SimulatedCluster {
         if (!stores.has(path)) stores.set(path, new MemoryStoreState());
         return createMemoryStore({ state: stores.get(path), runtime });
       },
+      dropStore: async (path) => void stores.delete(path),
       onFatal: (reason) => this.fatal.push(reason),
     });
-    this.running.set(name, { node, machine: runtime, log });
+    this.running.set(name, { node, machine: runtime, log, stores });
   }
 
   crash(name: string, { losesDisk = false } = {}): void {
@@ -185,13 +190,18 @@ export class SimulatedCluster {
     )?.[0];
   }
 
+  /** Whether every shard has reached its place among the running nodes. */
+  isSettled(): boolean {
+    return isSettled([...this.running.values()].map(({ node }) => node.members.all()[0]));
+  }
+
   get coordinator(): string {
     return this.directory.streams.get('directory').head.owner.split(':')[0];
   }
 
   /** Cuts nodes from all others and from the directory. Returns the cure. */
   isolate(names: string[]): () => void {
-    const others = NODES.filter((name) => !names.includes(name));
+    const others = this.nodes.filter((name) => !names.includes(name));
     const links = names.flatMap((one) =>
       others.flatMap((other) => [
         [one, other],

@@ -4,9 +4,10 @@ import { ClusterError } from '../cluster-error.ts';
 import { askCoordinator } from '../setup/admin-client.ts';
 import { ADMIN, credentialsPath, renewCredentials } from '../setup/credentials.ts';
 import { initCluster } from '../setup/init-cluster.ts';
+import { isSettled } from '../shard-balancer.ts';
 import { type Endpoints, LoadBalancer } from './load-balancer.ts';
 import { LocalEtcd } from './local-etcd.ts';
-import { LocalNodes } from './local-nodes.ts';
+import { LocalNodes, type NodeView } from './local-nodes.ts';
 import { LocalPostgres } from './local-postgres.ts';
 import { requirePrograms } from './required-programs.ts';
 import { type LocalClusterOptions, type ProcessRow, Workspace } from './workspace.ts';
@@ -49,14 +50,18 @@ export class LocalCluster {
     };
   }
 
-  /** Whether the coordinator and every node of a serving region answer. */
+  /** Whether the coordinator and every node of a serving region answer, and no shard is about to move. */
   async isReady(): Promise<boolean> {
     const expected = this.nodes.all.filter(({ region }) => this.#balancer.regions.includes(region));
     if (!expected.every((node) => this.nodes.isReady(node))) return false;
-    return this.manage('GET', '/readyz').then(
-      ({ ok }) => ok,
-      () => false,
-    );
+    try {
+      if (!(await this.manage('GET', '/readyz')).ok) return false;
+      const { nodes, shards } = (await (await this.manage('GET', '/cluster')).json()) as NodeView;
+      const live = nodes.filter(({ isLive, region }) => isLive && this.#balancer.regions.includes(region));
+      return shards === 1 || (live.length >= expected.length && isSettled(live));
+    } catch {
+      return false;
+    }
   }
 
   /** A request to the coordinator's management API. */
@@ -101,6 +106,7 @@ export class LocalCluster {
     await this.workspace.disk.removeTree(folder);
     await initCluster({
       ...values,
+      shards: values.shards ?? values.nodes,
       folder,
       directory,
       endpoints,

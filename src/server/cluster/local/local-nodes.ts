@@ -22,7 +22,8 @@ export interface LocalNode {
 export interface NodeView {
   readonly coordinator: string | null;
   readonly regions: readonly string[];
-  readonly nodes: readonly Member[];
+  readonly shards: number | null;
+  readonly nodes: readonly (Member & { readonly isLive: boolean })[];
 }
 
 /** The `orrery node` processes. */

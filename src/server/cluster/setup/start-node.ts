@@ -135,10 +135,9 @@ async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<Cl
     shardHome: await logHomes(context, `${values.log}`, values.logDurability),
     bindings: cluster.bindings,
     seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
-    async openStore(store, isDamaged) {
-      if (isDamaged) await destroyLevelStore(store);
-      return openRegionStore({ disk, logger, region, paths: { store }, regionsInProcess: () => 1 });
-    },
+    openStore: (store) =>
+      openRegionStore({ disk, logger, region, paths: { store }, regionsInProcess: () => 1 }),
+    dropStore: destroyLevelStore,
     onRouteChange: apis.dropStale,
     onFatal(reason) {
       logger.error(`stopping: ${reason instanceof Error ? reason.stack : reason}`);
