@@ -84,3 +84,15 @@ test('when leader and standby both die, a node without a store takes over and ge
     await cluster.until(() => cluster.isSettled());
     expect(loads(cluster)).toEqual({ led: '1,1,2', stored: '2,3,3' });
   }));
+
+test('a node whose log fails during a handover returns to its place', () =>
+  play(2, ['A1', 'A2'], async (cluster, writeUntil) => {
+    cluster.logs.A.loseQuorum();
+    for (const id of IDS) void cluster.client('A1').upsert({ id });
+    await cluster.sleep(100);
+    cluster.running.get(cluster.leader('A')).node.shards.get(0).resign();
+    await cluster.sleep(8_000);
+    cluster.logs.A.regainQuorum({ byFailover: true });
+    await cluster.until(() => cluster.isSettled());
+    await writeUntil(() => true);
+  }));
