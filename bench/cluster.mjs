@@ -1,25 +1,29 @@
 // Majority commit beside plain batched inserts into the same PostgreSQL cluster, and the CPU of a node.
-// Usage: node bench/cluster.mjs [SECONDS]. Needs what `orrery cluster up` needs, and a build.
+// Usage: node bench/cluster.mjs [OPERATIONS]. Needs what `orrery cluster up` needs, and a build.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import { LogCandidate, loadLogEngine } from '../dist/log/index.js';
 import { createNodeRuntime } from '../dist/runtime/index.js';
 import { runLoad } from './lib/load.mjs';
 import { cpuSeconds, processTree } from './lib/process-figures.mjs';
-import { itemText } from './lib/requests.mjs';
+import { variedText } from './lib/requests.mjs';
 import { median } from './lib/statistics.mjs';
 import { makeContainer, makeDatabase } from './lib/wire.mjs';
 
-const seconds = Number(process.argv[2] ?? 4);
+const count = Number(process.argv[2] ?? 8_000);
 const ROUNDS = 3;
 /** As many as the load client has connections. */
 const IN_FLIGHT = 32;
-const ITEM = Buffer.from(itemText(1, 20));
+const ITEM = Buffer.from(variedText(1, 20));
+/** The items that upserts and reads go through. */
+const ITEMS = 4_000;
+const QUIET = { ms: 500, cores: 0.15 };
 
 const data = mkdtempSync(`${tmpdir()}/orrery-bench-`);
 const entry = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
@@ -39,12 +43,36 @@ try {
 }
 
 async function measure({ processes, management }) {
-  const find = (kind, role) => processes.find((one) => one.kind === kind && one.role === role);
-  const [leader, standby, primary] = [
-    find('node', 'leader'),
-    find('node', 'standby'),
-    find('postgres', 'primary'),
-  ];
+  const portOf = ({ endpoint }) => Number(new URL(endpoint).port);
+  const nodes = processes.filter(({ kind }) => kind === 'node');
+  await fetch(`${management}account`, { method: 'PATCH', body: '{"rateLimit":false}' });
+  await makeDatabase(portOf(nodes[0]));
+  const containerLink = await makeContainer(portOf(nodes[0]), 'items');
+  const shards = await (await fetch(`${management}shards`)).json();
+  const { shard } = shards.find(({ containers }) => containers.includes('bench/items'));
+  const [leader, standby] = nodes[0].shards.includes(shard) ? nodes : nodes.toReversed();
+  const primary = processes.find(({ role }) => role === 'primary');
+  const http = (node, scenario, more) =>
+    runLoad({ port: portOf(node), scenario, containerLink, items: ITEMS, count, ...more });
+  let from = ITEMS;
+  const direct = await connectDirectly(primary);
+  const cases = {
+    'plain inserts': () => repeat(direct.insert),
+    'log appends': () => repeat(direct.append),
+    creates() {
+      from += count;
+      return http(leader, 'createEach', { items: 'varied', from });
+    },
+    upserts: () => http(leader, 'upsert'),
+    'routed upserts': () => http(standby, 'upsert'),
+    reads: () => http(leader, 'read', { count: 2 * count }),
+    'routed reads': () => http(standby, 'read', { count: 2 * count }),
+  };
+  await compare({ leader, standby, primary }, cases).finally(direct.close);
+}
+
+/** Two ways to commit IN_FLIGHT items: as rows in one statement, and as appends to Orrery's log. */
+async function connectDirectly(primary) {
   const kept = JSON.parse(readFileSync(`${data}/cluster.json`, 'utf8'));
   const url = `postgres://postgres:${kept.password}@127.0.0.1:${kept[`port of ${primary.name}`]}/postgres`;
   const client = new pg.Client(url);
@@ -67,45 +95,40 @@ async function measure({ processes, management }) {
     silenceMs: 0,
   }).poll();
   let tail = 0;
-  const portOf = ({ endpoint }) => Number(new URL(endpoint).port);
-  await fetch(`${management}account`, { method: 'PATCH', body: '{"rateLimit":false}' });
-  await makeDatabase(portOf(leader));
-  const containerLink = await makeContainer(portOf(leader), 'items');
-  const http = (node, scenario) => () =>
-    runLoad({ port: portOf(node), scenario, containerLink, items: 2000, seconds, warmupSeconds: 0 });
-  for (let done = 0; done < 10_000; ) done += (await http(leader, 'upsert')()).operations;
-  await compare(
-    { leader, standby, primary },
-    {
-      'plain inserts': () => repeat(() => client.query(insert)),
-      'log appends': () => repeat(() => Promise.all(values.map((item) => log.append(2, tail++, [item])))),
-      upserts: http(leader, 'upsert'),
-      'upserts through the standby': http(standby, 'upsert'),
-      reads: http(leader, 'read'),
-    },
-  );
-  await Promise.all([client.end(), log.close()]);
-  engine.close();
+  return {
+    insert: () => client.query(insert),
+    append: () => Promise.all(values.map((item) => log.append(2, tail++, [item]))),
+    close: () => Promise.all([client.end(), log.close()]).finally(() => engine.close()),
+  };
 }
 
 async function repeat(writeBatch) {
   const startMs = performance.now();
   let operations = 0;
-  for (; performance.now() - startMs < seconds * 1000; operations += IN_FLIGHT) await writeBatch();
+  for (; operations < 2 * count; operations += IN_FLIGHT) await writeBatch();
   return { operations, perSecond: (operations * 1000) / (performance.now() - startMs) };
 }
 
-/** Runs the cases in turns, and prints medians. A case's CPU includes the work that follows it. */
+async function untilQuiet(pids) {
+  const before = cpuSeconds(pids);
+  await sleep(QUIET.ms);
+  if (cpuSeconds(pids) - before > (QUIET.cores * QUIET.ms) / 1000) await untilQuiet(pids);
+}
+
+/** Runs the cases in turns, and prints medians. Round 0 warms up. A write's CPU includes the later indexing. */
 async function compare(servers, cases) {
   const samples = [];
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round <= ROUNDS; round++) {
     for (const [name, run] of Object.entries(cases)) {
       const trees = Object.values(servers).map(({ pid }) => processTree(pid));
-      const before = trees.map((pids) => cpuSeconds(pids));
+      const before = trees.map((pids) => pids.map((pid) => cpuSeconds([pid])));
       const { operations, perSecond } = await run();
-      await new Promise((resolve) => setTimeout(resolve, 1000));
-      const cpuUs = trees.map((pids, at) => ((cpuSeconds(pids) - before[at]) * 1e6) / operations);
-      samples.push({ name, figures: [perSecond, ...cpuUs] });
+      if (/creates|upserts/.test(name)) await sleep(QUIET.ms).then(() => untilQuiet(trees.flat()));
+      // A PostgreSQL session that has ended in the meantime counts as nothing.
+      const used = (pids, at) =>
+        pids.reduce((sum, pid, index) => sum + Math.max(0, cpuSeconds([pid]) - before[at][index]), 0);
+      const cpuUs = trees.map((pids, at) => (used(pids, at) * 1e6) / operations);
+      if (round > 0) samples.push({ name, figures: [perSecond, ...cpuUs] });
     }
   }
   const columns = ['per second', ...Object.keys(servers).map((name) => `${name} µs`)];

@@ -2,18 +2,20 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { CosmosClient } from '@azure/cosmos';
 import { TableClient } from '@azure/data-tables';
-import { MongoClient } from 'mongodb';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LogCandidate, loadLogEngine } from '../../src/log/index.ts';
-import { createNodeRuntime } from '../../src/runtime/index.ts';
+import { createClusterCertificate, createNodeRuntime, listenTcp } from '../../src/runtime/index.ts';
+import * as graphs from '../gremlin-judges/graphs.mjs';
+import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import { mongoClients } from '../harness/mongo.ts';
 import { ENTRY, until } from './real-cluster.ts';
 import { clientAt } from './sdk-load.ts';
 
@@ -63,7 +65,7 @@ async function seize(url: string, stream: string = randomUUID()) {
 }
 
 beforeAll(async () => {
-  up = await launch('cluster', 'up', `--data=${data}`);
+  up = await launch('cluster', 'up', `--data=${data}`, '--write=single');
 });
 
 afterAll(async () => {
@@ -73,6 +75,8 @@ afterAll(async () => {
 
 test('it runs twelve processes, and a client of the global endpoint reaches every region', async () => {
   expect(up.processes.map(({ kind }) => kind[0]).join('')).toBe('nnnnnnpppeee');
+  for (const node of up.processes.slice(0, 6))
+    expect(node).toMatchObject({ role: 'leader', shards: [expect.any(Number)] });
   const client = new CosmosClient({ endpoint: up.endpoint, key: WELL_KNOWN_KEY });
   const { database } = await client.databases.create({ id: 'd' });
   const { container } = await database.containers.create({ id: 'c', partitionKey: '/id' });
@@ -85,21 +89,151 @@ test('it runs twelve processes, and a client of the global endpoint reaches ever
   await eventually(() => orrery('status', `--cluster=${data}/credentials/admin.json`));
 });
 
-test('both nodes of a region serve MongoDB and Table clients', async () => {
-  await fetch(`${up.management}account`, { method: 'PATCH', body: '{"rateLimit":false}' });
-  for (const [index, node] of ['West-US-1', 'West-US-2'].entries()) {
-    const at = (api: string) =>
-      up.apis[api].replace(/127\.0\.0\.1:\d+/, `127.0.0.1:${portOf(`${node} ${api}`)}`);
-    const mongo = new MongoClient(at('mongo'));
-    const collection = mongo.db('m').collection('c');
-    await collection.insertMany([1, 2, 3].map(() => ({ text: 'x'.repeat(1_500_000) })));
-    expect(await collection.find().toArray()).toHaveLength(3 * (index + 1));
-    await mongo.close();
-    const table = TableClient.fromConnectionString(at('table'), 'things', { allowInsecureConnection: true });
-    await table.createTable();
-    await table.createEntity({ partitionKey: 'p', rowKey: node });
-    expect(await table.getEntity('p', 'West-US-1')).toMatchObject({ rowKey: 'West-US-1' });
+const NUMBERS = [...Array(12).keys()];
+/** More than one range can have, so the container lies in both shards. */
+const SPREAD = { partitionKey: '/id', throughput: 12_000 };
+const fill = (container, more) =>
+  Promise.all(NUMBERS.map((n) => container.items.upsert({ id: `${n}`, n: n + more })));
+const sorted = async (container) =>
+  (await container.items.query('SELECT VALUE c.n FROM c ORDER BY c.n').fetchAll()).resources;
+
+describe('what one node of a region writes, the other reads', () => {
+  const [mongo, cassandra] = [mongoClients(), cassandraClients()];
+  const at = (node, api, address = up.apis[api]) =>
+    address.replace(/127\.0\.0\.1:\d+/, `127.0.0.1:${portOf(`${node} ${api}`)}`);
+  async function bothWays(connect, work) {
+    const [one, other] = ['West-US-1', 'West-US-2'].map(connect);
+    await work(one, other, 1);
+    await work(other, one, 2);
   }
+  beforeAll(() => fetch(`${up.management}account`, { method: 'PATCH', body: '{"rateLimit":false}' }));
+
+  test('SQL', () =>
+    bothWays(
+      (node) => clientAt(at(node, 'sql', up.endpoint)).database('d'),
+      async (writer, reader, turn) => {
+        await fill((await writer.containers.create({ id: `turn${turn}`, ...SPREAD })).container, 0);
+        expect(await sorted(reader.container(`turn${turn}`))).toEqual(NUMBERS);
+      },
+    ));
+
+  test('MongoDB', () =>
+    bothWays(
+      (node) => mongo(at(node, 'mongo')).db('m'),
+      async (writer, reader, turn) => {
+        // Consecutive collections go to different shards.
+        for (const name of ['first', 'second', 'third']) {
+          await writer.collection(name).insertMany([1, 2].map(() => ({ text: 'x'.repeat(1_500_000) })));
+          expect(await reader.collection(name).find().toArray()).toHaveLength(2 * turn);
+        }
+      },
+    ));
+
+  test('Cassandra', async () => {
+    const settings = up.apis.cassandra;
+    const admin = cassandra(settings);
+    await admin.execute(CREATE_KEYSPACE);
+    await admin.execute(
+      'CREATE TABLE ks.t (k int PRIMARY KEY, n int) WITH cosmosdb_provisioned_throughput=12000',
+    );
+    await bothWays(
+      (node) => cassandra({ ...settings, contactPoint: at(node, 'cassandra', settings.contactPoint) }),
+      async (writer, reader, turn) => {
+        for (const k of NUMBERS) await writer.execute('UPDATE ks.t SET n = ? WHERE k = ?', [turn, k]);
+        expect((await reader.execute('SELECT n FROM ks.t')).rows.map(({ n }) => n)).toEqual(
+          NUMBERS.map(() => turn),
+        );
+      },
+    );
+  });
+
+  test('Gremlin', async () => {
+    await graphs.createGraph(up.endpoint, 'g', '/pk');
+    const submit = (url, script) => {
+      const client = graphs.connect(url, 'g', { mimeType: graphs.GRAPHSON_2 });
+      return graphs.submit(client, script).finally(() => client.close());
+    };
+    await bothWays(
+      (node) => at(node, 'gremlin'),
+      async (writer, reader, turn) => {
+        await submit(
+          writer,
+          "g.addV().property('pk', 'p').as('a').addV().property('pk', 'q').addE('e').to('a')",
+        );
+        expect(await submit(reader, 'g.V().out().count()')).toEqual([turn]);
+      },
+    );
+  });
+
+  test('Table', () =>
+    bothWays(
+      (node) =>
+        TableClient.fromConnectionString(at(node, 'table'), 'things', { allowInsecureConnection: true }),
+      async (writer, reader, turn) => {
+        await writer.createTable();
+        await writer.upsertEntity({ partitionKey: 'p', rowKey: 'r', turn });
+        expect(await reader.getEntity('p', 'r')).toMatchObject({ turn });
+      },
+    ));
+});
+
+test('an SDK client with default settings follows the failover of one shard, and the risk is reported', async () => {
+  const client = new CosmosClient({ endpoint: up.endpoint, key: WELL_KNOWN_KEY });
+  const { container } = await client.database('d').containers.create({ id: 'moving', ...SPREAD });
+  const ask = async (path) => (await fetch(up.management + path)).json();
+  const writers = async () =>
+    (await ask('shards')).map(({ regions }) => regions.find(({ role }) => role === 'readWrite').region);
+  const order = async (...words) =>
+    (await orrery(...words, 'West US', '--shard=1', `--cluster=${data}/credentials/admin.json`)).stdout;
+  await fill(container, 100);
+  expect(await order('regions', 'offline')).toMatch(/at risk: .*writes from the last \d+ ms/);
+  expect(await writers()).toEqual(['West US', 'North Europe']);
+  await fill(container, 0);
+  expect(await sorted(container)).toEqual(NUMBERS);
+  await order('regions', 'online');
+  await eventually(async () =>
+    expect(await ask('failovers')).toMatchObject([
+      { shard: 1, successor: 'North Europe', atRisk: { isExact: true } },
+    ]),
+  );
+  await order('failover');
+  expect(await writers()).toEqual(['West US', 'West US']);
+  await fill(container, 1);
+  expect(await sorted(container)).toEqual(NUMBERS.map((n) => n + 1));
+  client.dispose();
+});
+
+test('etcds:// checks the server, and presents a client certificate', async () => {
+  const { cert, key, authority } = await createClusterCertificate({
+    hosts: ['127.0.0.1'],
+    nowMs: Date.now(),
+  });
+  for (const [name, text] of Object.entries({ ca: authority.cert, cert, key }))
+    writeFileSync(`${data}/${name}.pem`, text);
+  const listener = await listenTcp({ host: '127.0.0.1', port: 0 }, () => undefined);
+  await listener.close();
+  const address = `127.0.0.1:${listener.port}`;
+  const flags = [
+    ...['--data-dir=etcd-tls', '--listen-peer-urls=http://127.0.0.1:0', '--client-cert-auth'],
+    ...[`--listen-client-urls=https://${address}`, `--advertise-client-urls=https://${address}`],
+    ...['--trusted-ca-file=ca.pem', '--cert-file=cert.pem', '--key-file=key.pem'],
+  ];
+  const etcd = spawn('etcd', flags, { cwd: data, stdio: 'ignore' });
+  onTestFinished(() => void etcd.kill('SIGKILL'));
+  const url = (...files) =>
+    `etcds://${address}?${files.map((name) => `${name}=${data}/${name}.pem`).join('&')}`;
+  const { log, stream } = await eventually(() => seize(url('ca', 'cert', 'key')));
+  await log.append(2, 0, [Buffer.from('entry')]);
+  expect(`${await (await seize(url('ca', 'cert', 'key'), stream)).log.read(2, 1, 100)}`).toBe('entry');
+  await orrery(
+    'cluster',
+    'init',
+    `${data}/tls`,
+    `--directory=${url('ca', 'cert', 'key')}`,
+    `--region=A=${up.endpoint}`,
+  );
+  await expect(seize(url('ca'))).rejects.toThrow('etcd at https://');
+  await expect(seize(url('cert', 'key'))).rejects.toThrow('certificate');
 });
 
 describe.each([
@@ -192,8 +326,14 @@ test('a commit whose wait for the standbys is cancelled is not acknowledged', as
   });
 });
 
-test('a stopped server with a trimmed log is imported into PostgreSQL', async () => {
-  const server = await launch('start', `--data=${data}/old`, '--regions=A', '--checkpoint-bytes=16384');
+test('a stopped server with two shards and a trimmed log is imported into PostgreSQL', async () => {
+  const server = await launch(
+    'start',
+    `--data=${data}/old`,
+    '--regions=A',
+    '--workers=2',
+    '--checkpoint-bytes=16384',
+  );
   const { database } = await clientAt(server.endpoint).databases.create({ id: 'd' });
   const { container } = await database.containers.create({ id: 'c', partitionKey: '/id' });
   await container.items.create({ id: 'early' });
@@ -201,6 +341,7 @@ test('a stopped server with a trimmed log is imported into PostgreSQL', async ()
     await container.items.upsert({ id: 'busy', text: 'x'.repeat(20_000) });
     return (await (await fetch(`${server.management}replication`)).json())[0].trimmed > 0;
   });
+  await fill((await database.containers.create({ id: 'spread', ...SPREAD })).container, 0);
   await server.stop();
   const log = `--log=${postgresUrl()}`;
   const plan = [
@@ -219,6 +360,7 @@ test('a stopped server with a trimmed log is imported into PostgreSQL', async ()
   );
   const { resources } = await clientAt(node.endpoint).database('d').container('c').items.readAll().fetchAll();
   expect(resources.map(({ id }) => id).sort()).toEqual(['busy', 'early']);
+  expect(await sorted(clientAt(node.endpoint).database('d').container('spread'))).toEqual(NUMBERS);
   await node.stop();
 });
 

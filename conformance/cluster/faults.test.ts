@@ -4,11 +4,13 @@ import { REGIONS, RealCluster, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';
 
 const IS_SHORT = process.env.CLUSTER_SHORT === '1';
-/** Together, every fault three times. */
-const ACCOUNTS = [
-  { level: 'Session', flags: [], rounds: IS_SHORT ? [1] : [1, 2] },
-  { level: 'Strong', flags: ['--write=single', '--consistency=Strong', '--automatic-failover'], rounds: [3] },
-];
+/** Each round plays every fault. The Session accounts write in all regions. */
+const ROUNDS = [
+  { round: 1, level: 'Session', nodes: 2, shards: 2 },
+  { round: 2, level: 'Session', nodes: 3, shards: 4 },
+  { round: 3, level: 'Strong', nodes: 2, shards: 2 },
+].slice(0, IS_SHORT ? 1 : undefined);
+const STRONG = ['--write=single', '--consistency=Strong', '--automatic-failover'];
 
 interface Fault {
   /** Strikes at a write region, and returns the repair. */
@@ -67,6 +69,15 @@ const FAULTS: Record<string, Fault> = {
   },
 };
 
+/** Needs a third node. */
+const LOSE_HOLDERS: Fault = {
+  async strike(cluster, region) {
+    const holders = (await cluster.nodes()).filter((node) => node.region === region && node.held.includes(0));
+    expect(holders).toHaveLength(2);
+    return cluster.kill(holders);
+  },
+};
+
 /** Waits until everything runs again, and returns the regions by priority. */
 async function recover({ local }: RealCluster): Promise<string[]> {
   await until(() => local.postgres.isHealthy());
@@ -74,67 +85,74 @@ async function recover({ local }: RealCluster): Promise<string[]> {
     const { regions } = await (await local.manage('GET', '/cluster')).json();
     for (const region of REGIONS)
       if (!regions.includes(region)) await local.manage('POST', '/regions/online', { region });
+    for (const { shard, regions: copies } of await (await local.manage('GET', '/shards')).json()) {
+      const region = copies.find(({ status }) => status !== 'online')?.region;
+      if (region === undefined) continue;
+      await local.manage('POST', '/regions/online', { region, shard });
+      return false;
+    }
     return regions.length === REGIONS.length && (await local.isReady()) && regions;
   };
   return until(() => attempt().catch(() => false));
 }
 
-describe.each(IS_SHORT ? ACCOUNTS.slice(0, 1) : ACCOUNTS)('$level', ({ level, flags, rounds }) => {
-  let cluster: RealCluster;
-  let load: SdkLoad;
-  let hasPassed = false;
+describe.each(ROUNDS)(
+  'round $round: $level, $shards shards on $nodes nodes',
+  ({ round, level, nodes, shards }) => {
+    let cluster: RealCluster;
+    let load: SdkLoad;
+    let unfinished = 0;
 
-  beforeAll(async () => {
-    cluster = new RealCluster();
-    await cluster.start(flags);
-    load = new SdkLoad(cluster.local.nodes.all, level === 'Strong');
-    await vi.waitFor(() => load.setUp(), { timeout: 60_000, interval: 500 });
-  });
-  afterAll(() => cluster.close({ keepsFiles: !hasPassed }));
+    beforeAll(async () => {
+      cluster = new RealCluster();
+      await cluster.start([`--nodes=${nodes}`, `--shards=${shards}`, ...(level === 'Strong' ? STRONG : [])]);
+      load = new SdkLoad(cluster.local.nodes.all, level === 'Strong');
+      await vi.waitFor(() => load.setUp(), { timeout: 60_000, interval: 500 });
+    });
+    afterAll(() => cluster.close({ keepsFiles: unfinished > 0 }));
 
-  const nextWrite = (regions: string[], sinceMs = performance.now()) =>
-    until(() => regions.map((region) => load.history.firstWrite(region, sinceMs)).find(Boolean));
+    const nextWrite = (regions: string[], sinceMs = performance.now()) =>
+      until(() => load.resumedAtMs(regions, sinceMs));
 
-  async function play(name: string, { strike, writes }: Fault, region: string): Promise<void> {
-    await nextWrite([region], performance.now() + 1_000);
-    const repair = await strike(cluster, region);
-    const struckAtMs = performance.now();
-    // PostgreSQL's other processes outlive the killed one by a moment.
-    const sinceMs = struckAtMs + 500;
-    try {
-      if (writes === 'nowhere') {
-        await sleep(8_000);
-        expect(load.history.acknowledged.filter(({ startMs }) => startMs > sinceMs)).toEqual([]);
-        return;
+    async function play(name: string, { strike, writes }: Fault, region: string): Promise<void> {
+      await nextWrite([region], performance.now() + 1_000);
+      const repair = await strike(cluster, region);
+      const struckAtMs = performance.now();
+      // PostgreSQL's other processes outlive the killed one by a moment.
+      const sinceMs = struckAtMs + 500;
+      try {
+        if (writes === 'nowhere') {
+          await sleep(8_000);
+          expect(load.history.acknowledged.filter(({ startMs }) => startMs > sinceMs)).toEqual([]);
+          return;
+        }
+        const endMs = await nextWrite(
+          writes === 'elsewhere' || level === 'Strong' ? REGIONS : [region],
+          sinceMs,
+        );
+        process.stdout.write(
+          `${name}: every shard writes after ${((endMs - struckAtMs) / 1000).toFixed(1)} s\n`,
+        );
+        // A coordinator answers before the repair, too.
+        await cluster.nodes();
+        await sleep(2_000);
+      } finally {
+        repair();
       }
-      const { endMs } = await nextWrite(
-        writes === 'elsewhere' || level === 'Strong' ? REGIONS : [region],
-        sinceMs,
-      );
-      process.stdout.write(
-        `${name}: a write is acknowledged after ${((endMs - struckAtMs) / 1000).toFixed(1)} s\n`,
-      );
-      // A coordinator answers before the repair, too.
-      await cluster.nodes();
-      await sleep(2_000);
-    } finally {
-      repair();
     }
-  }
 
-  const names = Object.keys(FAULTS).slice(0, IS_SHORT ? 2 : undefined);
-  test.each(rounds.flatMap((round) => names.map((name) => [round, name])))(
-    'round %i: %s',
-    async (round, name) => {
-      hasPassed = false;
+    const faults = Object.entries(FAULTS).slice(0, IS_SHORT ? 2 : undefined);
+    if (nodes > 2) faults.push(["kill a shard's leader and standby", LOSE_HOLDERS]);
+    test.each(faults)('%s', async (name, fault) => {
+      unfinished++;
       const regions = await recover(cluster);
       await load.during(async () => {
-        await play(name, FAULTS[name], regions[level === 'Strong' ? 0 : round]);
+        await play(name, fault, regions[level === 'Strong' ? 0 : round]);
         await recover(cluster);
-        for (const region of REGIONS) await nextWrite(level === 'Strong' ? REGIONS : [region]);
+        await Promise.all(REGIONS.map((region) => nextWrite(level === 'Strong' ? REGIONS : [region])));
       });
       await vi.waitFor(() => load.check(), { timeout: 60_000, interval: 1_000 });
-      hasPassed = true;
-    },
-  );
-});
+      unfinished--;
+    });
+  },
+);

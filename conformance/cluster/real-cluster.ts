@@ -64,6 +64,7 @@ export class RealCluster {
       ...node,
       pid: this.local.workspace.programs.get(node.name).pid,
       isCoordinator: node.address === coordinator,
+      held: nodes.find(({ address }) => address === node.address)?.holdings?.held ?? [],
       isLeader: nodes.some(
         ({ address, leads, isLive }) => address === node.address && isLive && leads.length > 0,
       ),

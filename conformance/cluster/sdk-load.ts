@@ -12,13 +12,17 @@ export function clientAt(endpoint: string): CosmosClient {
   return new CosmosClient({ endpoint, key: WELL_KNOWN_KEY, connectionPolicy });
 }
 
-function itemClient(container: Container): ItemClient {
+function itemClient(container: Container, onWritten: (range: string) => void): ItemClient {
   const statusOf = (outcome) => {
     const status = outcome.statusCode ?? outcome.code;
     return typeof status === 'number' && outcome.substatus !== SESSION_NOT_AVAILABLE ? status : 0;
   };
   return {
-    upsert: (item) => container.items.upsert(item).then(statusOf, statusOf),
+    upsert: (item) =>
+      container.items.upsert(item).then((response) => {
+        onWritten(`${response.headers['x-ms-session-token']}`.split(':')[0]);
+        return statusOf(response);
+      }, statusOf),
     async read(id) {
       const outcome = await container
         .item(id, id)
@@ -34,6 +38,8 @@ export class SdkLoad {
   readonly history = new ClusterHistory(() => performance.now());
   readonly #targets: { region: string; container: Container }[];
   readonly #isStrong: boolean;
+  readonly #written: { region: string; range: string; startMs: number; endMs: number }[] = [];
+  #ranges: string[] = [];
 
   constructor(nodes, isStrong: boolean) {
     this.#isStrong = isStrong;
@@ -48,6 +54,17 @@ export class SdkLoad {
     await database.client.databases.createIfNotExists({ id: 'd' });
     await database.containers.createIfNotExists({ id: 'c', partitionKey: '/id', throughput: 20_000 });
     for (const { container } of this.#targets) await container.read();
+    const { resources } = await this.#targets[0].container.readPartitionKeyRanges().fetchAll();
+    this.#ranges = resources.map(({ id }) => id);
+  }
+
+  /** When every range, and so every shard, had acknowledged a write that began in `regions` after `sinceMs`. */
+  resumedAtMs(regions: string[], sinceMs: number): number | undefined {
+    const writes = this.#written.filter(
+      ({ region, startMs }) => regions.includes(region) && startMs > sinceMs,
+    );
+    const times = this.#ranges.map((id) => writes.find(({ range }) => range === id)?.endMs);
+    return times.includes(undefined) ? undefined : Math.max(...times);
   }
 
   async during(work: () => Promise<void>): Promise<void> {
@@ -55,9 +72,11 @@ export class SdkLoad {
     let isOver = false;
     const clients = this.#targets.map(async ({ region, container }) => {
       while (!isOver) {
-        steps.push(
-          this.history.step(itemClient(container), region, this.#isStrong ? 'shared' : region, Math.random()),
+        const startMs = performance.now();
+        const client = itemClient(container, (range) =>
+          this.#written.push({ region, range, startMs, endMs: performance.now() }),
         );
+        steps.push(this.history.step(client, region, this.#isStrong ? 'shared' : region, Math.random()));
         await sleep(2 * PAUSE_MS * Math.random());
       }
     });

@@ -193,3 +193,11 @@ export function slug(name: string): string {
   const mark = `+${createHash('sha256').update(name).digest('hex')}`;
   return whole.slice(0, NAME_BYTES_MAX - mark.length) + mark;
 }
+
+export type RegionPaths = ReturnType<DataDirectory['region']>;
+
+/** The folders of a region's shard. Shard 0 has those of the region. */
+export function shardPaths(region: RegionPaths, shard: number): RegionPaths {
+  const root = `${region.root}/shards/${shard}`;
+  return shard === 0 ? region : { ...region, root, log: `${root}/log`, store: `${root}/store` };
+}

@@ -9,6 +9,7 @@ import {
   type ControlResult,
   type RegionProcessConfig,
 } from '../deployment/control.ts';
+import { shardPaths } from '../deployment/data-directory.ts';
 import { RegionDamagedError } from '../region/region-damage.ts';
 import type { RegionAddresses } from '../region/region-interface.ts';
 
@@ -48,8 +49,7 @@ export class Worker {
   async start(): Promise<void> {
     const { runtime, network, config, history } = this.#options;
     const { control: connecting, address: controlAddress, listener } = await awaitControl(network);
-    const root = `${config.paths.root}/shards/${this.#shard}`;
-    const paths = { ...config.paths, root, log: `${root}/log`, store: `${root}/store` };
+    const paths = shardPaths(config.paths, this.#shard);
     const own: RegionProcessConfig = {
       ...config,
       paths,

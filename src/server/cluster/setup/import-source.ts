@@ -1,6 +1,6 @@
-import { type AccountState, logAccount, loggedAccount } from '../../../account/index.ts';
+import { type AccountState, logAccount, loggedAccount, shardNumbers } from '../../../account/index.ts';
 import { createFileBlobStore, type Durability, type Log, openFileLog } from '../../../log/index.ts';
-import { DataDirectory, slug } from '../../deployment/data-directory.ts';
+import { DataDirectory, type RegionPaths, shardPaths, slug } from '../../deployment/data-directory.ts';
 import { needsCatchingUp } from '../../region/catching-up.ts';
 import { checkpointFolder } from '../../region/region-disk.ts';
 import { caughtUpOrigin } from '../../region/region-files.ts';
@@ -46,12 +46,14 @@ export class ImportSource {
     for (const { name, origin } of this.account.regions) {
       const context = { ...this.#context, data: `${this.#context.data}/${slug(name)}.data` };
       const homeOf = await logHomes(context, `${urlOf(name)}`, durability);
-      const stream = streamOf(origin, 0);
-      await fillLog(homeOf(stream), async (target) => {
-        if (target.log.partitions().length > 0) throw new ClusterError(`${context.data} is not empty`);
-        await this.#copyRegion(name, target);
-        bindings[stream] = target.identity;
-      });
+      for (const shard of shardNumbers(this.account)) {
+        const stream = streamOf(origin, shard);
+        await fillLog(homeOf(stream), async (target) => {
+          if (target.log.partitions().length > 0) throw new ClusterError(`${context.data} is not empty`);
+          await this.#copyShard(shardPaths(this.#data.region(name), shard), target);
+          bindings[stream] = target.identity;
+        });
+      }
     }
     return bindings;
   }
@@ -76,8 +78,7 @@ export class ImportSource {
       throw new ClusterError(`the region '${name}' has not caught up; run the server until it is ready`);
   }
 
-  async #copyRegion(name: string, target: Leadership): Promise<void> {
-    const paths = this.#data.region(name);
+  async #copyShard(paths: RegionPaths, target: Leadership): Promise<void> {
     const log = await openFileLog({ ...this.#context, directory: paths.log });
     await copyLog(log, target.log).finally(() => log.close());
     const blobs = createFileBlobStore(this.#context.disk, checkpointFolder(paths.root));

@@ -1,5 +1,11 @@
 import { createHash } from 'node:crypto';
-import { type AccountState, applyCommand, logAccount, type RegionEndpoint } from '../../../account/index.ts';
+import {
+  type AccountState,
+  applyCommand,
+  logAccount,
+  type RegionEndpoint,
+  shardNumbers,
+} from '../../../account/index.ts';
 import type { StartOptions } from '../../../config/index.ts';
 import type { Durability } from '../../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../../runtime/index.ts';
@@ -50,10 +56,6 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
   if (from === undefined) return publish(context, withShards(newAccount(start, runtime.uuid()), plan), {});
   const source = await ImportSource.open(context, from);
   try {
-    if (source.account.shards !== undefined)
-      throw new ClusterError(
-        `${from} was used with --workers; back it up, and import the restored directory`,
-      );
     checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });
     const bindings = await source.copyLogs(plan.log?.split('\n') ?? [], plan.logDurability);
     const files = await publish(context, withShards(source.account, plan), bindings);
@@ -64,8 +66,11 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
   }
 }
 
+/** An imported account keeps its shards, and may gain more. */
 function withShards(account: AccountState, { shards: count = 1 }: ClusterPlan): AccountState {
-  return count === 1 ? account : applyCommand(account, { kind: 'addShards', count }).state;
+  return count <= shardNumbers(account).length
+    ? account
+    : applyCommand(account, { kind: 'addShards', count }).state;
 }
 
 async function publish(context: HomeContext, account: AccountState, bindings: Bindings): Promise<string[]> {
