@@ -111,11 +111,9 @@ describe.each(ROUNDS)(
     });
     afterAll(() => cluster.close({ keepsFiles: unfinished > 0 }));
 
-    const nextWrite = (regions: string[], sinceMs = performance.now()) =>
-      until(() => load.resumedAtMs(regions, sinceMs));
-
     async function play(name: string, { strike, writes }: Fault, region: string): Promise<void> {
-      await nextWrite([region], performance.now() + 1_000);
+      await load.writeEverywhere([region]);
+      await sleep(1_000);
       const repair = await strike(cluster, region);
       const struckAtMs = performance.now();
       // PostgreSQL's other processes outlive the killed one by a moment.
@@ -126,10 +124,11 @@ describe.each(ROUNDS)(
           expect(load.history.acknowledged.filter(({ startMs }) => startMs > sinceMs)).toEqual([]);
           return;
         }
-        const endMs = await nextWrite(
-          writes === 'elsewhere' || level === 'Strong' ? REGIONS : [region],
-          sinceMs,
-        );
+        await sleep(sinceMs - struckAtMs);
+        const others = REGIONS.filter((other) => other !== region);
+        // At Strong, an automatic failover may move the write region.
+        await load.writeEverywhere(writes === 'elsewhere' ? others : level === 'Strong' ? REGIONS : [region]);
+        const endMs = performance.now();
         process.stdout.write(
           `${name}: every shard writes after ${((endMs - struckAtMs) / 1000).toFixed(1)} s\n`,
         );
@@ -148,8 +147,9 @@ describe.each(ROUNDS)(
       const regions = await recover(cluster);
       await load.during(async () => {
         await play(name, fault, regions[level === 'Strong' ? 0 : round]);
-        await recover(cluster);
-        await Promise.all(REGIONS.map((region) => nextWrite(level === 'Strong' ? REGIONS : [region])));
+        const recovered = await recover(cluster);
+        for (const region of recovered.slice(0, level === 'Strong' ? 1 : undefined))
+          await load.writeEverywhere([region]);
       });
       await vi.waitFor(() => load.check(), { timeout: 60_000, interval: 1_000 });
       unfinished--;

@@ -2,8 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Container, CosmosClient } from '@azure/cosmos';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { ClusterHistory, type ItemClient } from '../../test/kit/cluster-history.ts';
+import { until } from './real-cluster.ts';
 
-const PAUSE_MS = 150;
+/** The mean time between two requests to the cluster. */
+const PAUSE_MS = 40;
+const PROBE_MS = 500;
 const SESSION_NOT_AVAILABLE = 1002;
 
 /** An official client that talks to one endpoint only. */
@@ -12,17 +15,13 @@ export function clientAt(endpoint: string): CosmosClient {
   return new CosmosClient({ endpoint, key: WELL_KNOWN_KEY, connectionPolicy });
 }
 
-function itemClient(container: Container, onWritten: (range: string) => void): ItemClient {
+function itemClient(container: Container): ItemClient {
   const statusOf = (outcome) => {
     const status = outcome.statusCode ?? outcome.code;
     return typeof status === 'number' && outcome.substatus !== SESSION_NOT_AVAILABLE ? status : 0;
   };
   return {
-    upsert: (item) =>
-      container.items.upsert(item).then((response) => {
-        onWritten(`${response.headers['x-ms-session-token']}`.split(':')[0]);
-        return statusOf(response);
-      }, statusOf),
+    upsert: (item) => container.items.upsert(item).then(statusOf, statusOf),
     async read(id) {
       const outcome = await container
         .item(id, id)
@@ -38,8 +37,8 @@ export class SdkLoad {
   readonly history = new ClusterHistory(() => performance.now());
   readonly #targets: { region: string; container: Container }[];
   readonly #isStrong: boolean;
-  readonly #written: { region: string; range: string; startMs: number; endMs: number }[] = [];
-  #ranges: string[] = [];
+  /** The id of an item in each range. */
+  readonly #probes = new Map<string, string>();
 
   constructor(nodes, isStrong: boolean) {
     this.#isStrong = isStrong;
@@ -54,17 +53,29 @@ export class SdkLoad {
     await database.client.databases.createIfNotExists({ id: 'd' });
     await database.containers.createIfNotExists({ id: 'c', partitionKey: '/id', throughput: 20_000 });
     for (const { container } of this.#targets) await container.read();
-    const { resources } = await this.#targets[0].container.readPartitionKeyRanges().fetchAll();
-    this.#ranges = resources.map(({ id }) => id);
+    const [{ container }] = this.#targets;
+    const { resources: ranges } = await container.readPartitionKeyRanges().fetchAll();
+    for (let number = 0; this.#probes.size < ranges.length; number++) {
+      const { headers, item } = await container.items.upsert({ id: `probe-${number}` });
+      this.#probes.set(`${headers['x-ms-session-token']}`.split(':')[0], item.id);
+    }
   }
 
-  /** When every range, and so every shard, had acknowledged a write that began in `regions` after `sinceMs`. */
-  resumedAtMs(regions: string[], sinceMs: number): number | undefined {
-    const writes = this.#written.filter(
-      ({ region, startMs }) => regions.includes(region) && startMs > sinceMs,
-    );
-    const times = this.#ranges.map((id) => writes.find(({ range }) => range === id)?.endMs);
-    return times.includes(undefined) ? undefined : Math.max(...times);
+  /** Resolves when every range, and so every shard, has acknowledged a new write in one of the regions. */
+  async writeEverywhere(regions: string[]): Promise<void> {
+    const targets = this.#targets.filter(({ region }) => regions.includes(region));
+    const waiting = new Set(this.#probes.values());
+    const probe = () => {
+      for (const { container } of targets)
+        for (const id of waiting)
+          container.items.upsert({ id }).then(
+            () => waiting.delete(id),
+            () => undefined,
+          );
+    };
+    probe();
+    const timer = setInterval(probe, PROBE_MS);
+    await until(() => waiting.size === 0).finally(() => clearInterval(timer));
   }
 
   async during(work: () => Promise<void>): Promise<void> {
@@ -72,12 +83,10 @@ export class SdkLoad {
     let isOver = false;
     const clients = this.#targets.map(async ({ region, container }) => {
       while (!isOver) {
-        const startMs = performance.now();
-        const client = itemClient(container, (range) =>
-          this.#written.push({ region, range, startMs, endMs: performance.now() }),
+        steps.push(
+          this.history.step(itemClient(container), region, this.#isStrong ? 'shared' : region, Math.random()),
         );
-        steps.push(this.history.step(client, region, this.#isStrong ? 'shared' : region, Math.random()));
-        await sleep(2 * PAUSE_MS * Math.random());
+        await sleep(2 * PAUSE_MS * this.#targets.length * Math.random());
       }
     });
     await work().finally(() => {

@@ -138,7 +138,7 @@ export class EtcdEngine implements LogEngine {
     );
   }
 
-  /** Moves on to the next member after a failure. Only a request that was never sent is sent again. */
+  /** Moves on to the next member after a failure. A write is sent again only if it never arrived. */
   async #call<Result>(method: string, request: object, attempt = 1): Promise<Result> {
     const index = this.#current;
     const member = this.#members[index] as JsonClient;
@@ -147,7 +147,7 @@ export class EtcdEngine implements LogEngine {
     } catch (error) {
       this.#current = (index + 1) % this.#members.length;
       const { code, message } = error as NodeJS.ErrnoException;
-      if (code === 'ECONNREFUSED' && attempt < this.#members.length)
+      if ((method === 'range' || code === 'ECONNREFUSED') && attempt < this.#members.length)
         return this.#call(method, request, attempt + 1);
       throw new LogEngineError(`etcd at ${member.origin}: ${message || code}`);
     }

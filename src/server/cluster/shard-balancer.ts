@@ -16,7 +16,7 @@ const ABSENCE_MS = 30_000;
 /** A handover must have been due for this long. */
 const SETTLE_MS = 1_000;
 /**
- * How long a shard is vacant before a node claims it. The node that can serve soonest goes first, but it may be
+ * How long a shard is vacant before a node claims it. The best prepared node goes first, but it may be
  * dead or cut from the log. A node that has just started leaves the others time to start too.
  */
 const CLAIM_AFTER_MS = {
@@ -101,7 +101,7 @@ export class ShardBalancer implements ShardPolicy {
     return vacantMs >= CLAIM_AFTER_MS[isHeir ? 'coldHeir' : 'cold'];
   }
 
-  /** A warm node before one that is loading, and among equals the planned leader before the planned standby. */
+  /** A warm node before one that is loading, and among equals the planned leader before the standby. */
   #heirOf(shard: number, nodes: readonly Member[]): string | undefined {
     const firstOf = (state: 'warm' | 'held') => {
       const found = nodes

@@ -14,7 +14,7 @@ import type { LocalRegion, LocalRegionOptions } from '../region/local-region.ts'
 import { regionDamage } from '../region/region-damage.ts';
 import type { RegionAddresses } from '../region/region-interface.ts';
 import { ShardRegion } from '../shards/shard-region.ts';
-import { problemReporter, reasonOf } from './cluster-error.ts';
+import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import { type Leadership, type LogHome, lend } from './log-home.ts';
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
@@ -200,7 +200,10 @@ export class Shard {
   /** A deposed leader may take its successor's writes for damage, so only a lease holder's finding counts. */
   #judge(error: unknown, leadership: Leadership): void {
     const { shared, onFatal } = this.#options;
-    if (!leadership.holdsLease()) return;
+    if (!leadership.holdsLease()) {
+      if (regionDamage(shared.region, error) !== undefined) throw new ClusterError('the lease has ended');
+      return;
+    }
     if (error instanceof AssertionError) onFatal(error);
     if (regionDamage(shared.region, error) === undefined) return;
     shared.logger.error(`${this.#name} stays down: ${reasonOf(error)}. Remove the region and add it again`);
@@ -229,7 +232,12 @@ export class Shard {
       this.#term = undefined;
       this.#options.members.announce();
       this.#hasLostTerm = failure !== undefined;
-      if (failure === undefined) return await shard.close();
+      if (failure === undefined) {
+        // The last flush waits for appends, which a failed log never makes durable.
+        const { region } = local;
+        void leadership.log.failed.then(() => region?.abandon());
+        return await shard.close();
+      }
       await local.kill().catch(() => undefined);
       throw failure;
     } finally {
@@ -270,6 +278,11 @@ export class Shard {
     };
     const shard: ShardRegion = new ShardRegion({
       ...shared,
+      // The shard reports the end of a term in one line.
+      logger: {
+        ...shared.logger,
+        error: (line) => shared.logger[leadership.holdsLease() ? 'error' : 'debug'](line),
+      },
       shard: number,
       transport: this.#options.transport,
       holdsLease: () => leadership.holdsLease(),

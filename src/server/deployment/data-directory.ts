@@ -194,7 +194,7 @@ export function slug(name: string): string {
   return whole.slice(0, NAME_BYTES_MAX - mark.length) + mark;
 }
 
-export type RegionPaths = ReturnType<DataDirectory['region']>;
+export type RegionPaths = Omit<ReturnType<DataDirectory['region']>, 'data'>;
 
 /** The folders of a region's shard. Shard 0 has those of the region. */
 export function shardPaths(region: RegionPaths, shard: number): RegionPaths {

@@ -470,8 +470,6 @@ class RegionNode implements Region {
   }
 
   async close(): Promise<void> {
-    // The last flush waits for appends, which a failed log never makes durable.
-    void this.#options.log.failed.then(() => this.#host.abandon());
     await this.#stop();
     await this.#replication?.close();
     await this.#host.close();
