@@ -20,13 +20,14 @@ import type { Forwarder } from './consistency/forwarding.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
 import { LevelItems } from './consistency/level-items.ts';
 import { Prober } from './consistency/prober.ts';
-import type { Engine, Items } from './engine.ts';
+import type { Engine, Items, OtherShards } from './engine.ts';
 import { Feeds } from './feeds/feeds.ts';
 import { runBatch } from './items/item-batch.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
 import { ModelReads } from './models/model-reads.ts';
 import { modifyBy, transact } from './models/model-writes.ts';
+import { SnapshotServer } from './remote/snapshot-server.ts';
 import { Deadlines } from './requests/deadlines.ts';
 import { MergedRanges } from './requests/merged-ranges.ts';
 import { Meter } from './requests/meter.ts';
@@ -47,6 +48,8 @@ export interface EngineOptions {
   readonly directory: Directory;
   readonly host: PartitionHost;
   readonly forwarder: Forwarder;
+  /** Absent in an account with one shard. */
+  readonly otherShards?: OtherShards | undefined;
   readonly gate: LevelGate;
   /** What runs the scripts of users. */
   readonly runner: ScriptRunner;
@@ -110,7 +113,9 @@ export function createEngine(given: EngineOptions): EngineParts {
   const deadlines = new Deadlines(options.runtime, options.operationTimeoutMs);
   const scripts = createScriptOperations(options, containers, options.forwarder);
   const news = new RangeBarrier({ ...options, timeoutMs: options.sessionTimeoutMs });
-  const items = createItems({ ...options, news }, containers, scripts, options.forwarder);
+  const snapshots = new SnapshotServer({ ...options, containers });
+  const shared = { ...options, news, snapshots };
+  const items = createItems(shared, containers, scripts, options.forwarder);
   const { timed, meter, governor, prober } = measure(items, { ...options, deadlines, news });
   const hub = new ConflictHub({ ...options, containers, openSource: openSourceOf(host) });
   const retention = new ConflictRetention(options);
@@ -134,7 +139,7 @@ export function createEngine(given: EngineOptions): EngineParts {
   return {
     engine,
     localItems: createItems(
-      { ...options, news },
+      shared,
       containers,
       createScriptOperations(options, containers, undefined),
       undefined,
@@ -148,6 +153,7 @@ export function createEngine(given: EngineOptions): EngineParts {
       hub.stop();
       retention.stop();
       deadlines.stop();
+      snapshots.stop();
     },
     open: async (record) => {
       if (now(record) === undefined) return;
@@ -208,7 +214,7 @@ function openSourceOf(host: PartitionHost): ScriptTransactionOptions['openSource
 }
 
 function createItems(
-  options: SealedOptions & { readonly news: RangeBarrier },
+  options: SealedOptions & { readonly news: RangeBarrier; readonly snapshots: SnapshotServer },
   containers: Containers,
   scripts: ScriptOperations,
   forwarder: Forwarder | undefined,
@@ -246,6 +252,7 @@ function createItems(
     list: (scope) => feeds.list(scope),
     query: (request) => feeds.query(request),
     changes: (request) => changes.read(request),
+    snapshot: (request) => options.snapshots.serve(request, items),
     batch: (request) => runBatch(shared, request),
     deletePartitionKey: (scope) => deletePartitionKey(shared, scope),
     modify: (target, change) => modifyBy((body) => transact(shared, target, body), target, change),

@@ -7,6 +7,7 @@ import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { ModelOperations } from './model-operations.ts';
+import type { SnapshotRequest, SnapshotResult } from './remote/snapshot-protocol.ts';
 
 /**
  * The internal interface of a region: resource operations as plain data. APIs decode requests into these
@@ -188,6 +189,8 @@ export interface ChangeRequest extends FeedScope {
   readonly withDetails?: boolean;
   /** Long polling: how long to wait for a change if there is none. Ends before the request's deadline. */
   readonly waitMs?: number;
+  /** Set by a shard that reads one partition for its own page. With no room, it asks for the etag alone. */
+  readonly roomBytes?: number;
 }
 
 export interface ChangeResult extends FeedResult {
@@ -223,7 +226,12 @@ export interface Items extends ModelOperations {
   deletePartitionKey(scope: FeedScope): Promise<ResultHead>;
   /** Also resolves when an operation fails, which aborts the whole batch: check `isCommitted`. */
   batch(request: BatchRequest): Promise<BatchResult>;
+  /** Serves another shard, which meters the client's request. */
+  snapshot(request: SnapshotRequest): Promise<SnapshotResult>;
 }
+
+/** How a shard reads the partitions that it does not hold. */
+export type OtherShards = Pick<Items, 'snapshot' | 'changes'>;
 
 /** Metadata as the SQL protocol shows it: complete resources with `_rid`, `_self`, `_etag`, `_ts`. */
 export interface Resources {

@@ -31,6 +31,7 @@ export type {
   Items,
   ItemTarget,
   ItemWrite,
+  OtherShards,
   Preconditions,
   QueryMetrics,
   QueryRequest,

@@ -32,7 +32,7 @@ export { ViewsForgetfulError } from './gc/horizon.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
 export { PartitionHost } from './host/partition-host.ts';
 export { holds } from './host/split-lineage.ts';
-export { conversionPercent } from './indexing/index-conversion.ts';
+export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';
 export type { KeyedText } from './read/key-scan.ts';
 export {

@@ -29,7 +29,7 @@ export {
   VALUES_PER_LOAD,
 } from './gathering.ts';
 export { type IndexCoverage, type IndexedPath, indexedPath } from './indexed-path.ts';
-export { JoinedSource, SourcesApart } from './joined-source.ts';
+export { bandSize, JoinedSource, SourcesApart } from './joined-source.ts';
 export { narrowed } from './narrowing.ts';
 export { rankOf } from './number-stream.ts';
 export {

@@ -115,11 +115,16 @@ export class SourcesApart extends JoinedSource {
 
   /** As `JoinedSource`. */
   constructor(sources: readonly QuerySource[]) {
-    const size = 2 ** (53 - Math.ceil(Math.log2(sources.length)));
+    const size = bandSize(sources.length);
     const shifted = sources.map((source, place) => new ShiftedSource(source, { first: place * size, size }));
     super(shifted);
     this.apart = shifted;
   }
+}
+
+/** How many item numbers each of `count` sources gets in a `SourcesApart`. */
+export function bandSize(count: number): number {
+  return 2 ** (53 - Math.ceil(Math.log2(count)));
 }
 
 function comparePostings(a: Posting, b: Posting): number {

@@ -15,7 +15,7 @@ import {
   writesBefore,
 } from '../../partition/index.ts';
 import { type EpkRange, historyMinutes } from '../../resource/index.ts';
-import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
@@ -29,11 +29,11 @@ import {
 } from '../consistency/request-gate.ts';
 import type { ChangeRequest, ChangeResult, ChangeStart, ContainerPath, ResultHead } from '../engine.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
+import { ownRecords } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { changesCharge } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
-import type { TokenSeal } from '../requests/token-seal.ts';
 import {
   advanced,
   type ChangePosition,
@@ -50,9 +50,9 @@ import {
   encodeChangeToken,
 } from './change-token.ts';
 import { formatLsnEtag, hasLsn, parseLsnEtag, positionsAtLsn } from './lsn-etag.ts';
+import { type RemoteChangesOptions, readRemoteChanges } from './remote-changes.ts';
 
-export interface ChangeFeedOptions {
-  readonly runtime: Runtime;
+export interface ChangeFeedOptions extends RemoteChangesOptions {
   readonly origin: Origin;
   readonly directory: Directory;
   readonly containers: Containers;
@@ -60,7 +60,6 @@ export interface ChangeFeedOptions {
   readonly host: Pick<PartitionHost, 'readNewest' | 'readVersions'>;
   readonly news: Pick<RangeBarrier, 'awaitedRanges'>;
   readonly gate: LevelGate;
-  readonly seal: TokenSeal;
   /** Upper bound of every operation, in milliseconds. */
   readonly operationTimeoutMs: number;
   /** The region can go on no longer. */
@@ -82,13 +81,19 @@ interface Step {
   readonly place: ChangePosition;
 }
 
+/** The same for a range in another shard. It has a head once it was read. */
+interface RemoteStep extends Omit<Step, 'partition'> {
+  readonly head?: ResultHead;
+}
+
 /** An answer in the making. */
 interface Page extends Pace {
   readonly request: ChangeRequest;
   /** The keys that are asked for. */
   readonly confine: EpkRange;
   readonly itemCountMax: number;
-  readonly rows: Buffer[];
+  readonly bytesMax: number;
+  readonly rows: (Buffer | string)[];
   bytes: number;
   /** Whether the reader has come to the end of what was read. */
   isAll: boolean;
@@ -130,24 +135,49 @@ export class ChangeFeed {
     const identity = { container: handle.record.rid, mode: request.mode };
     const steps = await this.#steps(handle, records, request, identity);
     const page = this.#begin(request, intersectRanges(confine, asked) ?? NO_KEYS);
-    const read: Step[] = [];
+    const read: (Step | RemoteStep)[] = [];
     for (const step of steps) {
-      const reached = await this.#reach(step, page);
-      if (typeof reached === 'object') return reached;
-      const from = reached ? step : page.hasWaitedInVain ? this.#withoutOffline(step) : undefined;
-      read.push(from === undefined ? step : { ...step, place: await this.#readRange(from, page) });
-      if (page.rows.length >= page.itemCountMax || page.bytes >= PAGE_BYTES_MAX || page.isOverdue()) break;
+      const outcome = await ('partition' in step
+        ? this.#readLocal(step, page)
+        : this.#readRemote(step, page));
+      if ('etag' in outcome) return outcome;
+      read.push(outcome);
+      if (page.rows.length >= page.itemCountMax || page.bytes >= page.bytesMax || page.isOverdue()) break;
     }
     const left = steps.slice(read.length);
     // Who comes again begins where this answer left off: no range waits for another to be read to its end.
     const places = [...left, ...read].map(({ place }) => place);
+    const feed = { account: directory.state, mode: request.mode };
     const etag =
-      formatLsnEtag([...left, ...read], { account: directory.state, mode: request.mode }) ??
+      (request.roomBytes === undefined ? formatLsnEtag([...left, ...read], feed) : undefined) ??
       encodeChangeToken(seal, identity, { madeMs: runtime.nowMs(), places });
     const isModified = page.rows.length > 0 || left.length > 0 || !page.isAll;
     const { rows } = page;
     const head = this.#headOf(read, changesCharge(rows.length, page.bytes));
     return { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
+  }
+
+  /** The step after reading, or another region's answer to the whole request. */
+  async #readLocal(step: Step, page: Page): Promise<Step | ChangeResult> {
+    if (page.bytesMax === 0) return step;
+    const reached = await this.#reach(step, page);
+    if (typeof reached === 'object') return reached;
+    const from = reached ? step : page.hasWaitedInVain ? this.#withoutOffline(step) : undefined;
+    return from === undefined ? step : { ...step, place: await this.#readRange(from, page) };
+  }
+
+  async #readRemote(step: RemoteStep, page: Page): Promise<RemoteStep> {
+    const { rows, place, isModified, ...head } = await readRemoteChanges(this.#options, step, {
+      ...page.request,
+      itemCountMax: page.itemCountMax - page.rows.length,
+      roomBytes: page.bytesMax - page.bytes,
+    });
+    for (const row of rows) {
+      page.rows.push(row);
+      page.bytes += row.length;
+    }
+    if (isModified) page.isAll = false;
+    return { ...step, place, head };
   }
 
   #begin(request: ChangeRequest, confine: Page['confine']): Page {
@@ -157,6 +187,7 @@ export class ChangeFeed {
       request,
       confine,
       itemCountMax: itemCountMax < 1 ? ITEM_COUNT_DEFAULT : itemCountMax,
+      bytesMax: request.roomBytes ?? PAGE_BYTES_MAX,
       rows: [],
       bytes: 0,
       isAll: true,
@@ -169,21 +200,30 @@ export class ChangeFeed {
   async #steps(
     handle: ContainerHandle,
     records: readonly PartitionRecord[],
-    { path, start, withDetails }: ChangeRequest,
+    request: ChangeRequest,
     identity: ChangeIdentity,
-  ): Promise<Step[]> {
-    const { containers, gate, runtime } = this.#options;
+  ): Promise<(Step | RemoteStep)[]> {
+    const { containers, directory, gate, runtime } = this.#options;
+    const { path, start, withDetails } = request;
     const token =
       start.kind === 'etag' ? await this.#decode(handle, records, identity, start.etag) : undefined;
     const startMs = withDetails && start.kind === 'time' ? start.ms : token?.madeMs;
     if (identity.mode === 'all') checkRetention(handle, start, startMs, runtime.nowMs());
     const known = token?.places ?? [];
     await this.#hearOf(path, known);
-    const steps: (Step & { readonly turn: number })[] = [];
+    const steps: ((Step | RemoteStep) & { readonly turn: number })[] = [];
+    const own = ownRecords(directory.state, handle, records);
     for (const record of records) {
-      const partition = await containers.partition(handle, record);
       const turn = start.kind === 'etag' ? placeIn(known, record) : 0;
       const found = known[turn];
+      if (!own.includes(record)) {
+        const place =
+          found ??
+          (await readRemoteChanges(this.#options, { handle, record }, { ...request, roomBytes: 0 })).place;
+        steps.push({ handle, record, place: { ...place, rangeId: record.id }, turn });
+        continue;
+      }
+      const partition = await containers.partition(handle, record);
       const failure = (error: unknown) => this.#fail({ handle, record, partition }, error);
       const place =
         found === undefined
@@ -207,7 +247,7 @@ export class ChangeFeed {
     const account = directory.state;
     const places = positionsAtLsn(lsn, records, { account, mode: identity.mode });
     let madeMs = runtime.nowMs();
-    for (const record of records) {
+    for (const record of ownRecords(account, handle, records)) {
       const partition = await containers.partition(handle, record);
       const isUnwritten = places.some(({ demand }) => demand.get(origin) > partition.vector.get(origin));
       // During a failover, the next write region may already have given out the LSN.
@@ -308,7 +348,7 @@ export class ChangeFeed {
       since: place.since,
       withPrevious: page.request.withDetails === true,
       itemCountMax: page.itemCountMax - page.rows.length,
-      bytesMax: PAGE_BYTES_MAX - page.bytes,
+      bytesMax: page.bytesMax - page.bytes,
       turn: page.turn,
       isOverdue: page.isOverdue,
     };
@@ -339,14 +379,16 @@ export class ChangeFeed {
   }
 
   /** A client has been told of all these ranges, and must not be shown anything older of any. */
-  #headOf(read: readonly Step[], charge: number): ResultHead {
+  #headOf(read: readonly (Step | RemoteStep)[], charge: number): ResultHead {
     const { state } = this.#options.directory;
-    const heads = read.map(({ handle, record, partition }) =>
-      headOf(state, handle, record, partition, charge),
+    const heads = read.flatMap((step) =>
+      'partition' in step
+        ? headOf(state, step.handle, step.record, step.partition, charge)
+        : (step.head ?? []),
     );
     const last = heads.at(-1);
     assert(last !== undefined, 'a request touches at least one range');
-    return { ...last, sessionToken: heads.map((head) => head.sessionToken).join(',') };
+    return { ...last, charge, sessionToken: heads.map((head) => head.sessionToken).join(',') };
   }
 }
 

@@ -24,6 +24,7 @@ import type {
   ResultHead,
 } from '../engine.ts';
 import type { ReadManyRequest, ScanRequest } from '../model-operations.ts';
+import type { SnapshotRequest } from '../remote/snapshot-protocol.ts';
 import { ResultError } from '../requests/result-error.ts';
 
 export type ForwardedCall =
@@ -32,6 +33,7 @@ export type ForwardedCall =
   | { readonly kind: 'query'; readonly request: QueryRequest }
   | { readonly kind: 'scan'; readonly request: ScanRequest }
   | { readonly kind: 'readMany'; readonly request: ReadManyRequest }
+  | { readonly kind: 'snapshot'; readonly request: SnapshotRequest }
   | { readonly kind: 'changes'; readonly request: ChangeRequest };
 
 type Outcome =
@@ -180,6 +182,8 @@ async function answer(items: Items, call: ForwardedCall): Promise<ItemResult | F
       return items.scan(call.request);
     case 'readMany':
       return items.readMany(call.request);
+    case 'snapshot':
+      return items.snapshot(call.request);
     case 'changes':
       return items.changes(call.request);
   }

@@ -42,6 +42,7 @@ import type {
   ScanRequest,
   ScanResult,
 } from '../model-operations.ts';
+import type { SnapshotRequest, SnapshotResult } from '../remote/snapshot-protocol.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
 import { hedgedRequest } from './hedged-request.ts';
@@ -114,6 +115,12 @@ export class LevelItems implements Items {
   readMany(request: ReadManyRequest): Promise<ReadManyResult> {
     if (this.#options.gate.kind === 'none') return this.#inner.readMany(request);
     return this.#read(request, { kind: 'readMany', request }, () => this.#inner.readMany(request));
+  }
+
+  /** The level applies to opening a snapshot, which does not change afterwards. */
+  snapshot(request: SnapshotRequest): Promise<SnapshotResult> {
+    if (this.#options.gate.kind === 'none' || 'read' in request) return this.#inner.snapshot(request);
+    return this.#read(request, { kind: 'snapshot', request }, () => this.#inner.snapshot(request));
   }
 
   async #read<A extends ItemResult | FeedResult>(

@@ -1,6 +1,10 @@
-import type { PartitionRecord } from '../../account/index.ts';
+import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
 import type { Partition } from '../../partition/index.ts';
-import { JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
+import { bandSize, JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { FeedScope, OtherShards } from '../engine.ts';
+import { RemoteSource } from '../remote/remote-source.ts';
 
 /** A partition that a step reads from. */
 export interface Part {
@@ -8,25 +12,80 @@ export interface Part {
   readonly partition: Partition;
 }
 
+/** The partitions that a page reads as one. */
+export interface PartsScope {
+  readonly handle: ContainerHandle;
+  readonly request: FeedScope;
+  /** By rising range. */
+  readonly records: readonly PartitionRecord[];
+  /** Those that this shard holds. */
+  readonly parts: readonly Part[];
+  readonly withUnindexed: boolean;
+}
+
+export interface OpenParts {
+  /** Closing it closes all members. */
+  readonly source: QuerySource;
+  /** Each partition's own source, and where its item numbers start in `source`. */
+  readonly members: readonly { readonly source: QuerySource; readonly firstNumber: number }[];
+  /** The session token of each partition that another shard holds. */
+  readonly remoteTokens: readonly string[];
+}
+
+/** The partitions that this shard opens itself. The first is always among them, so its shard coordinates. */
+export function ownRecords(
+  state: AccountState,
+  handle: ContainerHandle,
+  records: readonly PartitionRecord[],
+): PartitionRecord[] {
+  return records.filter((record, place) => place === 0 || isInShard(state, handle.record, record));
+}
+
 /**
- * One source over all parts, which come by rising range. Those that came of one by splits are read as that
+ * One source over all partitions. Those that came of one by splits are read as that
  * one: their items have different numbers, and pages from before go on in them.
  */
 export async function openParts(
-  parts: readonly Part[],
+  scope: PartsScope,
   open: (partition: Partition) => Promise<QuerySource>,
-): Promise<QuerySource> {
-  const sources = await allOrNone(parts.map(({ partition }) => open(partition)));
-  const families = new Map<string, QuerySource[]>();
-  parts.forEach(({ record }, place) => {
-    const root = record.parents[0] ?? record.id;
-    const family = families.get(root) ?? [];
-    families.set(root, family);
-    family.push(sources[place] as QuerySource);
-  });
-  const joined = [...families.values()].map(joinedSource);
+  otherShards: OtherShards | undefined,
+): Promise<OpenParts> {
+  const { records, parts } = scope;
+  const sources = await allOrNone(
+    records.map((record) => {
+      const part = parts.find((one) => one.record === record);
+      return part === undefined ? openRemote(scope, record, otherShards) : open(part.partition);
+    }),
+  );
+  const remotes = sources.filter((source) => source instanceof RemoteSource);
+  for (const remote of remotes) remote.sample = sources[0];
+  const roots = records.map(({ id, parents }) => parents[0] ?? id);
+  const families = [...new Set(roots)].map((root) => sources.filter((_, place) => roots[place] === root));
+  const joined = families.map(joinedSource);
   const [first] = joined;
-  return first !== undefined && joined.length === 1 ? first : new SourcesApart(joined);
+  return {
+    source: first !== undefined && joined.length === 1 ? first : new SourcesApart(joined),
+    members: families.flatMap((family, place) =>
+      family.map((source) => ({ source, firstNumber: place * bandSize(families.length) })),
+    ),
+    remoteTokens: remotes.map(({ sessionToken }) => sessionToken),
+  };
+}
+
+function openRemote(
+  { handle, request: { path, sessionToken, consistency }, withUnindexed }: PartsScope,
+  { range }: PartitionRecord,
+  otherShards: OtherShards | undefined,
+): Promise<QuerySource> {
+  assert(otherShards !== undefined, 'the only shard holds all partitions');
+  return RemoteSource.open(otherShards, handle, {
+    path,
+    epkRange: range,
+    withUnindexed,
+    intendedContainerRid: handle.record.rid,
+    ...(sessionToken && { sessionToken }),
+    ...(consistency && { consistency }),
+  });
 }
 
 function joinedSource(sources: readonly QuerySource[]): QuerySource {

@@ -11,7 +11,6 @@ import {
   beginEnvironment,
   CarryOvers,
   type CompiledQuery,
-  compileQuery,
   type ExecuteOptions,
   type Explanation,
   executePage,
@@ -20,8 +19,6 @@ import {
   isServableAcrossPartitions,
   isServableAsOne,
   planTextInTurns,
-  prepareParameters,
-  prepareQuery,
   type QueryEnvironment,
   type QueryPage,
   type QuerySpec,
@@ -39,15 +36,23 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../engine.ts';
+import type {
+  FeedResult,
+  FeedScope,
+  OtherShards,
+  QueryMetrics,
+  QueryRequest,
+  ResultHead,
+} from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
+import { compiledFor } from './compile-query.ts';
 import { checkResumption, narrower, type RequestScope, scopeOf } from './feed-scope.ts';
-import { openParts, type Part } from './feed-sources.ts';
+import { openParts, ownRecords, type Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
   encodeFeedToken,
@@ -57,6 +62,7 @@ import {
   stepOver,
   stepsAfter,
 } from './feed-token.ts';
+import { partitionGrouper } from './partition-groups.ts';
 
 export interface FeedsOptions {
   readonly settings?: Settings | undefined;
@@ -64,6 +70,7 @@ export interface FeedsOptions {
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
+  readonly otherShards?: OtherShards | undefined;
   readonly seal: TokenSeal;
   readonly openSource: (partition: Partition, view: SourceView) => Promise<QuerySource>;
   /** Upper bound of every operation, in milliseconds. */
@@ -171,7 +178,7 @@ export class Feeds {
       // A page ends at the edge of its shard.
       if (answer !== undefined && !isInShard(directory.state, handle.record, step.records[0])) break;
       const parts: Part[] = [];
-      for (const record of step.records) {
+      for (const record of ownRecords(directory.state, handle, step.records)) {
         const partition = await containers.partition(handle, record);
         if (!isReached(record, partition, request)) {
           // The next page waits for this range, or goes where it can be read; this one has something to show.
@@ -325,11 +332,22 @@ export class Feeds {
     wanted: number,
     page: Page,
   ): Promise<QueryPage> {
-    const { directory, openSource } = this.#options;
+    const { runtime, directory, openSource, otherShards } = this.#options;
     const { handle, step, parts, view, compiled, request, environment, confine, pace } = range;
     const { inner } = step;
     const epkRange = narrower(step, confine);
-    const source = await openParts(parts, (partition) => openSource(partition, view));
+    const scope = {
+      handle,
+      request,
+      records: step.records,
+      parts,
+      withUnindexed: view.withUnindexed === true,
+    };
+    const opened = await openParts(scope, (partition) => openSource(partition, view), otherShards);
+    const { source, remoteTokens } = opened;
+    page.tokens.push(...remoteTokens);
+    // An explanation lists the reads of one execution.
+    const isParallel = remoteTokens.length > 0 && (request.metrics ?? 'times') === 'times';
     try {
       await pace.turn();
       const options: ExecuteOptions = {
@@ -348,6 +366,7 @@ export class Feeds {
         isOverdue: pace.isOverdue,
         isLate: pace.isLate,
         carryOvers: this.#carryOvers,
+        ...(isParallel && { groupPartitions: partitionGrouper({ runtime, handle, pace }, opened, epkRange) }),
         ...(compiled.callsFunctions ? { callFunctions: this.#functionCaller(handle, page, pace) } : {}),
         ...(epkRange === undefined ? {} : { epkRange }),
         ...(inner === undefined ? {} : { continuation: inner }),
@@ -370,21 +389,6 @@ export class Feeds {
       await source.close();
     }
   }
-}
-
-/** The query of `spec`, with parameters that were found to be values. */
-async function compiledFor(
-  { query, parameters }: QuerySpec,
-  { computed }: ContainerHandle,
-  turn: () => Promise<void>,
-): Promise<CompiledQuery> {
-  const preparing = computed === undefined ? prepareQuery(query, turn) : computed.prepare(query, turn);
-  if (preparing !== undefined) await preparing;
-  // At once: a long text is not kept for long.
-  const compiled = computed === undefined ? compileQuery(query) : computed.compile(query);
-  const looking = prepareParameters(parameters, turn);
-  if (looking !== undefined) await looking;
-  return compiled;
 }
 
 function emptyPage(): Page {

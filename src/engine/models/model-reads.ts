@@ -10,9 +10,9 @@ import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/c
 import type { Containers } from '../catalog/containers.ts';
 import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
-import type { FeedResult, ResultHead } from '../engine.ts';
+import type { FeedResult, OtherShards, ResultHead } from '../engine.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
-import { openParts, type Part } from '../feeds/feed-sources.ts';
+import { openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
 import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type {
@@ -30,6 +30,13 @@ import { scanInKeyOrder } from './key-order-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
 import { OrderedScan, type OrderPosition } from './ordered-scan.ts';
 import { ScanPage } from './scan-page.ts';
+import {
+  keyOrderWindow,
+  type ScanPosition,
+  type ScanWindow,
+  unorderedWindow,
+  wholeWindow,
+} from './scan-window.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
 export interface ModelReadsOptions {
@@ -41,16 +48,14 @@ export interface ModelReadsOptions {
   readonly region: string;
   /** Undefined when serving a forwarded request. */
   readonly forwarder: Forwarder | undefined;
+  readonly otherShards?: OtherShards | undefined;
   readonly seal: TokenSeal;
   readonly operationTimeoutMs: number;
 }
 
-/** Where a page ended: an item number, a place in an index order, or an item key. */
-type ScanPosition = number | OrderPosition | string;
-
-interface ScanContext {
-  readonly handle: ContainerHandle;
-  readonly parts: readonly Part[];
+interface ScanContext extends PartsScope {
+  /** Collects the session tokens of other shards' partitions. */
+  readonly remoteTokens: string[];
   readonly epkRange: EpkRange | undefined;
   readonly page: ScanPage;
   readonly start: ScanPosition | undefined;
@@ -110,13 +115,17 @@ export class ModelReads {
   }
 
   async scan(request: ScanRequest): Promise<ScanResult> {
-    const { items, seal } = this.#options;
+    const { directory, items, seal } = this.#options;
     const { order = [] } = request;
     const handle = items.owner(request.path, request);
     const page = new ScanPage(request, beginPace(this.#options, this.#turns.begin()));
-    const start = this.#startOf(handle, request);
-    const { records, confine } = scopeOf(handle, request);
-    const parts = await this.#reach(handle, records, { kind: 'scan', request });
+    const { records: all, confine } = scopeOf(handle, request);
+    const window = windowOf(handle, order, wholeWindow(all, this.#startOf(handle, request)));
+    const { records, start } = window;
+    const parts = await this.#reach(handle, ownRecords(directory.state, handle, records), {
+      kind: 'scan',
+      request,
+    });
     if (!Array.isArray(parts)) return parts as ScanResult;
     page.pace.resume();
     // Without a partition key the container is one logical partition, and confining would only cost time.
@@ -125,13 +134,29 @@ export class ModelReads {
       request.epkRange === undefined
         ? keys
         : (intersectRanges(keys ?? EVERYTHING, request.epkRange) ?? NO_KEYS);
-    const context = { handle, parts, epkRange, page, start };
-    const { next, isOrdered, indexPaths } = await (isPathOrder(order)
-      ? this.#byIndex(context, order)
-      : this.#byKey(context, request, order));
+    const remoteTokens: string[] = [];
+    const context = {
+      handle,
+      request,
+      records,
+      parts,
+      withUnindexed: false,
+      remoteTokens,
+      epkRange,
+      page,
+      start,
+    };
+    const {
+      next: reached,
+      isOrdered,
+      indexPaths,
+    } = await (isPathOrder(order) ? this.#byIndex(context, order) : this.#byKey(context, request, order));
     const { rows, count, examinedCount, examinedBytes, meter } = page;
+    const next = window.positionAt(reached);
+    const head = this.#headOf(handle, parts, scanCharge(examinedCount, examinedBytes, meter.postings));
     return {
-      ...this.#headOf(handle, parts, scanCharge(examinedCount, examinedBytes, meter.postings)),
+      ...head,
+      sessionToken: [head.sessionToken, ...remoteTokens].join(','),
       rows,
       count,
       examinedCount,
@@ -171,13 +196,14 @@ export class ModelReads {
 
   async #byIndex(context: ScanContext, order: readonly PathOrder[]): Promise<ScanOutcome> {
     const { handle, parts, epkRange, page, start } = context;
-    const { host } = this.#options;
+    const { host, otherShards } = this.#options;
     const waits = parts.flatMap(({ partition }) => host.scanBackpressure(partition) ?? []);
     if (waits.length > 0) {
       await Promise.all(waits);
       page.pace.resume();
     }
-    const source = await openParts(parts, (partition) => host.openSource(partition));
+    const { source, remoteTokens } = await openParts(context, (one) => host.openSource(one), otherShards);
+    context.remoteTokens.push(...remoteTokens);
     try {
       const indexes = source.indexer;
       const isEarth = handle.geospatialType === 'Geography';
@@ -235,6 +261,15 @@ export class ModelReads {
     const heads = parts.map(({ record, partition }) => headOf(state, handle, record, partition, charge));
     return { ...(heads[0] as ResultHead), sessionToken: heads.map((head) => head.sessionToken).join(',') };
   }
+}
+
+function windowOf(
+  { record }: ContainerHandle,
+  order: readonly PathOrder[] | IdRange,
+  whole: ScanWindow,
+): ScanWindow {
+  if (!isPathOrder(order)) return keyOrderWindow(record, whole, order.isDescending === true);
+  return order.length === 0 ? unorderedWindow(record, whole) : whole;
 }
 
 function isPathOrder(order: readonly PathOrder[] | IdRange): order is readonly PathOrder[] {

@@ -29,6 +29,7 @@ import type {
   ScanRequest,
   ScanResult,
 } from '../model-operations.ts';
+import type { SnapshotRequest, SnapshotResult } from '../remote/snapshot-protocol.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
 import {
   type ChargedResult,
@@ -115,7 +116,13 @@ export class TimedItems implements Items {
     return this.run('query', this.dated(request), (inward) => this.#inner.query(inward), true);
   }
 
+  snapshot(request: SnapshotRequest): Promise<SnapshotResult> {
+    return this.#inner.snapshot(request);
+  }
+
   changes(request: ChangeRequest): Promise<ChangeResult> {
+    // The shard that asks has already admitted and translated the request.
+    if (request.roomBytes !== undefined) return this.#inner.changes(request);
     return this.run('changes', this.dated(request), (inward) => this.#inner.changes(inward), true);
   }
 

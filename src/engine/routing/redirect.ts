@@ -13,12 +13,3 @@ export function redirectTo(shard: number): DatabaseError {
 export function redirectionOf({ message, details }: WireError): number | undefined {
   return message === MESSAGE ? Number(details.additionalInfo) : undefined;
 }
-
-/** A request that is redirected twice needs partitions of several shards at once. */
-export function spansShards(): DatabaseError {
-  return new DatabaseError(
-    'BadRequest',
-    'This request reads several partition key ranges as one, and they lie in different shards. ' +
-      'Name a partition key, or read range by range as the SDKs do.',
-  );
-}

@@ -2,12 +2,13 @@ import { AssertionError } from '../../base/index.ts';
 import type { Partition } from '../../partition/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
 import { Containers } from '../catalog/containers.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
 import { createResources } from '../catalog/resources.ts';
 import { createScriptResources } from '../catalog/script-resources.ts';
 import type { Engine, Items } from '../engine.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
-import { listConflicts, readMany, scan, usage, whereFound } from './scatter-gather.ts';
+import { listConflicts, readMany, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { decodeError } from './wire-error.ts';
 
@@ -46,7 +47,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
       execute: (execution) => router.call('execute', execution),
     },
     conflicts: {
-      list: (path) => listConflicts(router, path),
+      list: (path, withDetails) => listConflicts(router, path, withDetails),
       read: (path, id, key) => whereFound(router, path, (one) => router.call('readConflict', one, id, key)),
       delete: (path, id, key) =>
         whereFound(router, path, (one) => router.call('deleteConflict', one, id, key)),
@@ -60,8 +61,9 @@ function routedItems(router: ShardRouter): Items {
     list: (scope) => router.call('list', scope),
     query: (request) => router.call('query', request),
     changes: (request) => router.call('changes', request),
-    scan: (request) => scan(router, request),
-    readMany: (request) => readMany(router, request),
+    scan: (request) => router.call('scan', request),
+    snapshot: (request) => router.call('snapshot', request),
+    readMany: (request) => throughSplits(() => readMany(router, request)),
     create: (write) => router.call('create', write),
     upsert: (write) => router.call('upsert', write),
     replace: (target, body) => router.call('replace', target, body),

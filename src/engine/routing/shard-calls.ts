@@ -1,7 +1,7 @@
 /** The operations that only the shard of a container can serve. */
 
 import type { JsonObject } from '../../base/index.ts';
-import type { ContainerModel, PartitionKey } from '../../resource/index.ts';
+import type { ContainerModel, EpkRange, PartitionKey } from '../../resource/index.ts';
 import type {
   BatchRequest,
   ChangeRequest,
@@ -15,6 +15,7 @@ import type {
   ScriptExecution,
 } from '../engine.ts';
 import type { ItemTransaction, PartitionScope, ReadManyRequest, ScanRequest } from '../model-operations.ts';
+import type { SnapshotRequest } from '../remote/snapshot-protocol.ts';
 import { demandFit } from './message-size.ts';
 import { type Attempt, replay } from './optimistic-transaction.ts';
 import { encodeError, type WireError } from './wire-error.ts';
@@ -24,6 +25,7 @@ export interface Addressed extends RequestContext {
   readonly path: ContainerPath;
   readonly partitionKey?: PartitionKey | undefined;
   readonly rangeId?: string;
+  readonly epkRange?: EpkRange;
   /** Overrides the shard that the key or the range points to. */
   readonly shard?: number;
 }
@@ -36,14 +38,15 @@ export function shardOperations({ items, scripts, resources, conflicts }: Engine
     query: (request: QueryRequest) => items.query(request),
     changes: (request: ChangeRequest) => items.changes(request),
     scan: (request: ScanRequest) => items.scan(request),
+    snapshot: (request: SnapshotRequest) => items.snapshot(request),
     async readMany(request: ReadManyRequest) {
       const result = await items.readMany(request);
       demandFit(result.rows);
       return result;
     },
     usage: ({ path }: Addressed, rangeId?: string) => resources.usage(path, rangeId),
-    async listConflicts({ path }: Addressed) {
-      const rows = await conflicts.list(path);
+    async listConflicts({ path }: Addressed, withDetails?: boolean) {
+      const rows = await conflicts.list(path, withDetails);
       demandFit(rows.map((row) => JSON.stringify(row)));
       return rows;
     },
@@ -81,6 +84,7 @@ export const READS: ReadonlySet<OperationName> = new Set([
   'query',
   'changes',
   'scan',
+  'snapshot',
   'readMany',
   'usage',
   'listConflicts',

@@ -11,12 +11,12 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
-import { ownerNotFound } from '../catalog/region-partitions.ts';
+import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ResultHead } from '../engine.ts';
 import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
 import { OptimisticTransaction } from './optimistic-transaction.ts';
-import { redirectionOf, spansShards } from './redirect.ts';
+import { redirectionOf } from './redirect.ts';
 import {
   type Addressed,
   type OperationName,
@@ -131,9 +131,10 @@ export class ShardRouter {
   async #send(
     { name, request, rest }: Pick<ShardCall, 'name' | 'request' | 'rest'>,
     startMs: number,
+    redirectedTo?: number,
   ): Promise<Extract<ShardOutcome, { result: unknown }> | undefined> {
     const { runtime, directory, transport, region: here } = this.#options;
-    const { region, shard } = this.#placeOf(request);
+    const { region, shard } = this.#placeOf(request, redirectedTo);
     // A read region must not take writes just because its copy of the shard is offline.
     if (region !== here && !READS.has(name)) demandWriteRole(directory.state, here);
     const elapsedMs = runtime.monotonicMs() - startMs;
@@ -155,12 +156,16 @@ export class ShardRouter {
     if (typeof outcome === 'string') return undefined;
     if ('result' in outcome) return outcome;
     const other = redirectionOf(outcome.error);
-    if (other !== undefined && request.shard !== undefined) throw spansShards();
-    // A callback cannot follow a redirect; its optimistic run can.
+    if (other !== undefined && request.shard !== undefined) {
+      // The caller divided its work by an older placement, and has to divide it again.
+      await sleep(runtime, RETRY_MS);
+      throw rangeGone();
+    }
+    // A callback cannot follow a redirect; its optimistic run can. Two redirects mean a move in progress.
     if (other !== undefined)
-      return name === 'transact'
+      return name === 'transact' || redirectedTo !== undefined
         ? undefined
-        : this.#send({ name, request: { ...request, shard: other }, rest }, startMs);
+        : this.#send({ name, request, rest }, startMs, other);
     const { code } = outcome.error;
     const isFailingOver =
       code === 'RegionGone' || (code === 'WriteForbidden' && takesWrites(directory.state, here));
@@ -175,9 +180,9 @@ export class ShardRouter {
     return record;
   }
 
-  #placeOf(request: Addressed): { readonly region: string; readonly shard: number } {
+  #placeOf(request: Addressed, named = request.shard): { readonly region: string; readonly shard: number } {
     const { directory, region } = this.#options;
-    const shard = request.shard ?? shardFor(this.containerOf(request.path), request);
+    const shard = named ?? shardFor(this.containerOf(request.path), request);
     return { shard, region: regionServing(directory.state, shard, region) };
   }
 
@@ -190,7 +195,7 @@ export class ShardRouter {
 /** The shard of a request's key or range. Without either it is the first, which redirects if it is wrong. */
 export function shardFor(
   container: ContainerRecord,
-  { partitionKey, rangeId }: Omit<Addressed, 'path'>,
+  { partitionKey, rangeId, epkRange }: Omit<Addressed, 'path'>,
 ): number {
   const { shards, partitions, definition } = container;
   const first = shards?.[0] ?? 0;
@@ -198,7 +203,7 @@ export function shardFor(
   const key = partitionKey === undefined ? '' : partitionKeyRange(definition.partitionKey, partitionKey).min;
   const partition = partitions.find((one) =>
     rangeId === undefined
-      ? key < one.range.max
+      ? key < one.range.max && (epkRange?.min ?? '') < one.range.max
       : rangeIdOf(one) === rangeId || formerRangesOf(one).includes(rangeId),
   );
   return partition === undefined ? first : shardOf(container, partition);

@@ -110,22 +110,35 @@ export function indexersByNumber(
   return (number) => (number <= conversion.upTo ? next : indexer);
 }
 
+type CommonCoverage = Pick<Indexer, 'coverage' | 'composites'> & {
+  readonly rules?: string | readonly string[];
+};
+
+/** The rules behind a source's coverage, from which `coverageOfRules` rebuilds it in another process. */
+export function rulesOfCoverage({ rules = [] }: CommonCoverage): string[] {
+  return [rules].flat();
+}
+
 /** What queries may rely on: what all rules that the store or memory may follow have in common. */
-export function commonCoverage(
-  manifests: readonly Manifest[],
-  own: Indexer,
-): Pick<Indexer, 'coverage' | 'composites'> {
+export function commonCoverage(manifests: readonly Manifest[], own: Indexer): CommonCoverage {
   const others = new Set<string>();
   for (const { rules } of manifests) {
     if (rules === undefined) continue;
     others.add(rules.rules);
     if (rules.conversion !== undefined) others.add(rules.conversion.rules);
   }
+  return coverageOfRules(others, own);
+}
+
+/** What `own` has in common with all of the given rules. */
+export function coverageOfRules(all: Iterable<string>, own: Indexer): CommonCoverage {
+  const others = new Set(all);
   others.delete(own.rules);
   if (others.size === 0) return own;
   const rest = [...others].map((rules) => indexerOf(rules, own));
   const indexers = [own, ...rest];
   return {
+    rules: [own.rules, ...others],
     composites: own.composites.map((composite) => {
       const isThere = rest.every(({ composites }) => composites.some(({ id }) => id.equals(composite.id)));
       return isThere ? composite : { ...composite, isComing: true };

@@ -51,7 +51,7 @@ import { openRegionDisk, openRegionStore, type RegionDisk, type RegionMedia } fr
 import { wipeRegion } from './region-files.ts';
 import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
 
-export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'leases'> {
+export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'leases' | 'otherShards'> {
   readonly media?: RegionMedia;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];

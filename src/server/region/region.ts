@@ -128,6 +128,7 @@ class RegionNode implements Region {
       directory,
       host: this.#host,
       forwarder: this.#forwarder,
+      otherShards: options.otherShards,
       gate: this.#levels,
       settings: options.settings,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,

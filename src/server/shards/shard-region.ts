@@ -35,7 +35,9 @@ export class ShardRegion {
     };
     this.directory = directory;
     this.local = new LocalRegion(
-      directory === options.directory ? options : { ...options, directory, route },
+      directory === options.directory
+        ? options
+        : { ...options, directory, route, otherShards: createRoutedEngine(options).items },
     );
   }
 

@@ -7,6 +7,10 @@ export interface Accumulator {
   add(value: Value, identity?: string): void;
   /** As so many calls of `add` with something that counts; only where it makes no difference with what. */
   addRows?(count: number): void;
+  /** The state as plain data; absent if accumulators of this kind cannot be merged. */
+  partial?(): Value[];
+  /** Adds the `partial` state of another accumulator. */
+  merge?(state: readonly Value[]): void;
   /** Undefined when the aggregate has no value. */
   result(): Value;
 }
@@ -30,24 +34,22 @@ class Count implements Accumulator {
     this.#count += count;
   }
 
+  partial(): Value[] {
+    return [this.#count];
+  }
+
+  merge([count]: readonly Value[]): void {
+    this.#count += Number(count);
+  }
+
   result(): Value {
     return this.#count;
   }
 }
 
-class CountIf implements Accumulator {
-  #count = 0;
-
-  add(value: Value): void {
-    if (value === true) this.#count++;
-  }
-
-  addRows(count: number): void {
-    this.#count += count;
-  }
-
-  result(): Value {
-    return this.#count;
+class CountIf extends Count {
+  override add(value: Value): void {
+    if (value === true) this.addRows(1);
   }
 }
 
@@ -60,6 +62,15 @@ class Sum implements Accumulator {
     if (value === undefined) return;
     this.#sum += typeof value === 'number' ? value : Number.NaN;
     this.#count++;
+  }
+
+  partial(): Value[] {
+    return [this.#sum, this.#count];
+  }
+
+  merge([sum, count]: readonly Value[]): void {
+    this.#sum += Number(sum);
+    this.#count += Number(count);
   }
 
   result(): Value {
@@ -77,6 +88,14 @@ class Average implements Accumulator {
 
   add(value: Value): void {
     this.#sum.add(value);
+  }
+
+  partial(): Value[] {
+    return this.#sum.partial();
+  }
+
+  merge(state: readonly Value[]): void {
+    this.#sum.merge(state);
   }
 
   result(): Value {
@@ -106,6 +125,15 @@ class Extreme implements Accumulator {
       if (typeof value === 'string') this.#memory.take(sizeOf(value));
       this.#best = value;
     }
+  }
+
+  partial(): Value[] {
+    return [this.#best, this.#isSpoiled];
+  }
+
+  merge([best, isSpoiled]: readonly Value[]): void {
+    this.add(best);
+    this.#isSpoiled ||= isSpoiled === true;
   }
 
   result(): Value {

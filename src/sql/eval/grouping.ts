@@ -15,10 +15,17 @@ export interface Grouping {
 }
 
 export interface Group {
+  /** A text that only equal keys have. */
+  readonly identity: string;
   readonly keys: readonly Value[];
   readonly accumulators: readonly Accumulator[];
   /** Where its first row stood, in whatever counts rows. */
   readonly origin: number;
+}
+
+/** A group of one partition, as plain data. */
+export interface PartialGroup extends Omit<Group, 'accumulators'> {
+  readonly states: readonly (readonly Value[])[];
 }
 
 export interface SortedGroup {
@@ -48,8 +55,7 @@ export class Groups {
     this.#grouping = grouping;
     this.#memory = memory;
     if (grouping.keys.length > 0) return;
-    this.#whole = this.#newGroup([], 0);
-    this.#all.push(this.#whole);
+    this.#whole = this.#newGroup({ identity: '', keys: [], origin: 0 });
   }
 
   /** Adds the row in the frame to its group. */
@@ -86,20 +92,50 @@ export class Groups {
     let bytes = ENTRY_BYTES + 2 * identity.length;
     for (const value of values) if (value !== undefined) bytes += sizeWithin(value, site, frame);
     this.#memory.take(bytes);
-    const group = this.#newGroup(values, origin);
-    this.#byIdentity.set(identity, group);
-    this.#all.push(group);
-    return group;
+    return this.#newGroup({ identity, keys: values, origin });
+  }
+
+  /** Whether `partials` and `merge` support all aggregates. */
+  get isMergeable(): boolean {
+    return this.#grouping.aggregates.every(({ aggregate }) => 'merge' in aggregate.create(this.#memory));
+  }
+
+  /** Undefined if they take more than `bytesMax`. */
+  partials(bytesMax: number): PartialGroup[] | undefined {
+    const partials: PartialGroup[] = [];
+    let bytes = 0;
+    for (const { identity, keys, origin, accumulators } of this.#all) {
+      const states = accumulators.map((accumulator) => accumulator.partial?.() ?? []);
+      bytes += entryBytes(identity, keys.concat(...states));
+      if (bytes > bytesMax) return undefined;
+      partials.push({ identity, keys, origin, states });
+    }
+    return partials;
+  }
+
+  /** Adds a partition's group. Groups must arrive in the order of their origins. */
+  merge(partial: PartialGroup): void {
+    const { identity, keys, states } = partial;
+    let group = this.#whole ?? this.#byIdentity.get(identity);
+    if (group === undefined) {
+      this.#memory.take(entryBytes(identity, keys));
+      group = this.#newGroup(partial);
+    }
+    for (const [place, state] of states.entries()) group.accumulators[place]?.merge?.(state);
   }
 
   get size(): number {
     return this.#all.length;
   }
 
-  #newGroup(keys: readonly Value[], origin: number): Group {
+  #newGroup({ identity, keys, origin }: Omit<Group, 'accumulators'>): Group {
     const { aggregates } = this.#grouping;
     this.#memory.take(ACCUMULATOR_BYTES * aggregates.length);
-    return { keys, origin, accumulators: aggregates.map((call) => call.aggregate.create(this.#memory)) };
+    const accumulators = aggregates.map((call) => call.aggregate.create(this.#memory));
+    const group = { identity, keys, origin, accumulators };
+    if (keys.length > 0) this.#byIdentity.set(identity, group);
+    this.#all.push(group);
+    return group;
   }
 
   all(): readonly Group[] {
@@ -128,6 +164,12 @@ export class Groups {
       frame.slots[slot] = group.accumulators[index]?.result();
     });
   }
+}
+
+function entryBytes(identity: string, values: readonly Value[]): number {
+  let bytes = ENTRY_BYTES + 2 * identity.length;
+  for (const value of values) if (value !== undefined) bytes += sizeOf(value);
+  return bytes;
 }
 
 /** The rows of a query that exist only when all items were read, in order. */

@@ -30,6 +30,7 @@ import type { Execution } from './execution.ts';
 import { countUpTo, positionBehind, sortGroups } from './group-order.ts';
 import { aggregateFromIndex, type Reply } from './index-aggregates.ts';
 import { countExactly } from './index-count.ts';
+import { mergePartialGroups } from './partial-groups.ts';
 import { ENTRY_BYTES } from './query-memory.ts';
 
 /** The cost of building and evaluating the item of a row of columns, in rows. */
@@ -172,19 +173,29 @@ export async function executeGathering(
   if (execution.gathered !== undefined) return giveRows(execution, execution.gathered, start);
   const { first, last } = chainOf(execution);
   if (access === undefined) await new ItemRows(execution, first).addAll(0);
-  else if (!(await execution.meter.attempt(() => aggregateFromIndexes(execution, access, first)))) {
-    for (const source of execution.source.apart ?? [execution.source]) {
-      execution.source = source;
-      const found = await execution.meter.attempt(() => openColumns(execution, access, -1));
-      if (found !== undefined && 'columns' in found) await addColumns(execution, found, first);
-      else await readAll(execution, access, first, found);
-    }
-  }
+  else if (!(await mergePartialGroups(execution, first.groups))) await collect(execution, access, first);
   await first.finish();
   execution.meter.noteGathered(last.rows.groups?.size ?? last.rows.texts.length);
   if (last.groups !== undefined && execution.compiled.order.length > 0)
     await sortGroups(execution, last.groups);
   return giveRows(execution, last.rows, start);
+}
+
+/** The groups of the query block that reads the items. */
+export async function groupItems(execution: Execution, access: Access): Promise<Groups | undefined> {
+  const { first } = chainOf(execution);
+  await collect(execution, access, first);
+  return first.groups;
+}
+
+async function collect(execution: Execution, access: Access, first: Collector): Promise<void> {
+  if (await execution.meter.attempt(() => aggregateFromIndexes(execution, access, first))) return;
+  for (const source of execution.source.apart ?? [execution.source]) {
+    execution.source = source;
+    const found = await execution.meter.attempt(() => openColumns(execution, access, -1));
+    if (found !== undefined && 'columns' in found) await addColumns(execution, found, first);
+    else await readAll(execution, access, first, found);
+  }
 }
 
 /** `known`: the items that satisfy the condition, if an index was asked for them before. */

@@ -1,7 +1,9 @@
 /** What an execution is given, and the page that it makes. */
+
 import type { EpkRange } from '../../resource/index.ts';
 import type { IndexCoverage, QuerySource } from '../../scan/index.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
+import type { PartialGroup } from '../eval/grouping.ts';
 import type { FunctionCaller } from '../eval/user-functions.ts';
 import type { QueryTrace } from '../explain/query-trace.ts';
 import type { QuerySpec } from '../query-spec.ts';
@@ -34,6 +36,14 @@ export interface ExecuteOptions extends PageLimits {
   readonly callFunctions?: FunctionCaller;
   /** Where a page may leave what spares the next one work. */
   readonly carryOvers?: CarryOvers;
+  /**
+   * Runs `executePartial` on each partition of the source, whose item numbers start at `firstNumber`.
+   * Undefined if a partition has too many groups.
+   */
+  readonly groupPartitions?: (
+    spec: QuerySpec,
+    environment: QueryEnvironment,
+  ) => Promise<(PartialGroups & { readonly firstNumber: number })[] | undefined>;
   /** Takes note of what is done; see `tracedPage`. */
   readonly trace?: QueryTrace;
 }
@@ -52,4 +62,10 @@ export interface QueryPage {
   readonly indexHits: number;
   /** Request units. */
   readonly charge: number;
+}
+
+/** The groups of one partition, and the cost of finding them. */
+export interface PartialGroups extends Pick<QueryPage, 'retrievedCount' | 'retrievedBytes' | 'indexHits'> {
+  readonly groups: readonly PartialGroup[];
+  readonly postings: number;
 }

@@ -13,10 +13,10 @@ import { MeasuredExecution } from '../explain/measured-execution.ts';
 import { withComposites } from '../planner/composite-access.ts';
 import { hasOneRowEach } from '../planner/one-row-each.ts';
 import { accessSteps, planOrder } from '../planner/plan.ts';
-import { executeGathering } from './aggregate-execution.ts';
+import { executeGathering, groupItems } from './aggregate-execution.ts';
 import { type ColumnScan, scanDistinctColumns } from './column-scan.ts';
 import { type Continuation, decodeContinuation } from './continuation.ts';
-import type { ExecuteOptions, QueryPage } from './execute-options.ts';
+import type { ExecuteOptions, PartialGroups, QueryPage } from './execute-options.ts';
 import { Execution } from './execution.ts';
 import { scanFirstValues } from './first-values.ts';
 import { executeFused } from './fused-execution.ts';
@@ -64,6 +64,25 @@ export async function executePage(given: CompiledQuery, options: ExecuteOptions)
     return await fillFrom(execution, start, options);
   } finally {
     execution.memory.end();
+  }
+}
+
+/** One partition's share of a grouping query; undefined if its groups take more than `bytesMax`. */
+export async function executePartial(
+  compiled: CompiledQuery,
+  options: ExecuteOptions,
+): Promise<PartialGroups | undefined> {
+  const { parameters, environment, indexer, bytesMax } = options;
+  const frame = frameFor(compiled, parameters, environment, NO_FUNCTIONS);
+  const execution = new Execution(compiled, frame, { after: -1, ...windowOf(compiled, frame) }, options);
+  const { meter, memory } = execution;
+  try {
+    const planned = await finishInTurns(accessSteps(compiled, indexer, frame), meter.turn);
+    const groups = (await groupItems(execution, withComposites(planned, indexer)))?.partials(bytesMax);
+    const { retrievedCount, retrievedBytes, indexHits } = execution.finish(undefined);
+    return groups && { groups, retrievedCount, retrievedBytes, indexHits, postings: meter.postings };
+  } finally {
+    memory.end();
   }
 }
 

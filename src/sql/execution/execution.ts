@@ -80,7 +80,7 @@ export class Execution {
   readonly sorted: SortedRest | undefined;
   /** Pages before have to be gone through again, to know what they gave. */
   readonly hasToReplay: boolean;
-  readonly #options: ExecuteOptions;
+  readonly options: ExecuteOptions;
   readonly #cursor: RowCursor | undefined;
   readonly #distinct: DistinctRows | undefined;
   readonly #carried: CarryOver | undefined;
@@ -109,7 +109,7 @@ export class Execution {
     this.page = new PageRows(start, options);
     this.#resumed = new Map((start.partials ?? []).map(({ number, rows }) => [number, rows]));
     this.#partials = new Map(this.#resumed);
-    this.#options = options;
+    this.options = options;
     let operandBytes = compiled.text.length;
     for (const parameter of options.parameters) operandBytes += parameterSize(parameter);
     this.#itemWeight =
@@ -147,7 +147,7 @@ export class Execution {
   get isOverdue(): boolean {
     if (this.isReplaying) return false;
     if (this.page.hasAllRows && ++this.#chunksAhead > CHUNKS_AHEAD_MAX) return true;
-    return this.#options.isOverdue?.() === true;
+    return this.options.isOverdue?.() === true;
   }
 
   /** Whether pages have to know the rows of the pages before. */
@@ -214,7 +214,7 @@ export class Execution {
   inTurns<T>(steps: Steps<T>): Promise<T> {
     const { functions } = this.frame;
     return finishInTurns(steps, () =>
-      functions.isAsked ? functions.makeCalls() : (this.#options.pause?.() ?? DONE),
+      functions.isAsked ? functions.makeCalls() : (this.options.pause?.() ?? DONE),
     );
   }
 
@@ -223,7 +223,7 @@ export class Execution {
     this.#sincePause += count;
     if (this.#sincePause < ITEMS_PER_PAUSE) return DONE;
     this.#sincePause = 0;
-    return this.#options.pause?.() ?? DONE;
+    return this.options.pause?.() ?? DONE;
   }
 
   /** Notes that expressions looked at so many items that were not read, which is most of the work. */
@@ -442,7 +442,7 @@ export class Execution {
       ...(order === undefined ? {} : { order }),
     });
     if (this.#carriesOver || rest.candidates !== undefined) {
-      const { carryOvers, environment } = this.#options;
+      const { carryOvers, environment } = this.options;
       const left = { memory: this.memory, distinct: this.#distinct, ...rest };
       carryOvers?.keep(this.#carryKey(token), left, environment.nowMs);
     }
@@ -461,16 +461,22 @@ export class Execution {
   }
 
   #takeCarryOver(): CarryOver | undefined {
-    const { carryOvers, continuation, environment } = this.#options;
+    const { carryOvers, continuation, environment } = this.options;
     if (carryOvers === undefined || carryOvers.isEmpty || continuation === undefined) return undefined;
     return carryOvers.take(this.#carryKey(continuation), environment.nowMs);
   }
 
   /** Names the query, what it is given and what it reads: two that agree in all of it do the same. */
   #carryKey(token: string): string {
-    const { parameters, epkRange, source } = this.#options;
+    const { parameters, epkRange, source } = this.options;
     const hash = createHash('sha256').update(this.compiled.text).update(JSON.stringify(parameters));
     return `${source.state} ${epkRange?.min}-${epkRange?.max} ${hash.digest('base64')} ${token}`;
+  }
+
+  /** Counts the items that another execution loaded for this one. */
+  noteRetrieved(count: number, bytes: number): void {
+    this.#retrievedCount += count;
+    this.#retrievedBytes += bytes;
   }
 
   finish(continuation: string | undefined): QueryPage {

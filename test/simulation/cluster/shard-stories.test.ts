@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createRoutedEngine, uniqueViolationOf } from '../../../src/engine/index.ts';
+import { uniqueViolationOf } from '../../../src/engine/index.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 const PATH = { database: 'd', container: 'c' };
@@ -12,26 +12,12 @@ async function writeAll(cluster: SimulatedCluster, node: string, value: number) 
   return [...new Set(await Promise.all(IDS.map((id) => cluster.client(node).upsert({ id, value }))))];
 }
 
-/** An engine in region A that reaches every shard over the wire. */
-function remoteEngine(cluster: SimulatedCluster) {
-  const { node, machine } = cluster.running.get('A1');
-  const send = (region, call) => node.peers.call(`${cluster.leader(region, call.shard)}:1`, 'operate', call);
-  const transport = { isLocal: () => false, send };
-  return createRoutedEngine({
-    runtime: machine,
-    region: 'A',
-    directory: node.directory,
-    transport,
-    operationTimeoutMs: 5_000,
-  });
-}
-
-test('reads combine the shards of a container, or are refused', async () => {
+test('reads combine the shards of a container', async () => {
   const cluster = new SimulatedCluster(2, 'Session', { shards: 2 });
   await cluster.play(async () => {
     await cluster.until(() => cluster.isSettled());
     await writeAll(cluster, 'A1', 1);
-    const { items, resources } = remoteEngine(cluster);
+    const { items, resources } = cluster.engine('A1');
     expect(resources.containerOf(PATH).shards.toSorted()).toEqual([0, 1]);
     const merge = await cluster.manage('A1', 'POST', '/merge', { container: 'c' });
     expect(merge.body.message).toContain('another shard');
@@ -46,10 +32,7 @@ test('reads combine the shards of a container, or are refused', async () => {
     expect((await scanAll(undefined)).sort()).toEqual(IDS);
     expect((await scanAll({})).sort()).toEqual(IDS);
     expect(await scanAll({ isDescending: true })).toEqual((await scanAll({})).reverse());
-    expect(await items.scan({ path: PATH, order: [{ path: ['value'] }] })).toMatchObject({
-      isOrdered: false,
-      rows: [],
-    });
+    expect(await scanAll([{ path: ['id'] }])).toEqual(IDS);
     const many = await items.readMany({
       path: PATH,
       keys: ['none', ...IDS].map((id) => ({ id, partitionKey: [id] })),
@@ -60,10 +43,7 @@ test('reads combine the shards of a container, or are refused', async () => {
       items.query({ path: PATH, spec: { query: text, parameters: [] }, mergesRanges: true });
     for (const id of IDS.slice(0, 6))
       expect(idsOf((await query(`SELECT * FROM c WHERE c.id = '${id}'`)).rows)).toEqual([id]);
-    await expect(query('SELECT * FROM c ORDER BY c.id')).rejects.toThrow('different shards');
-    await expect(items.changes({ path: PATH, mode: 'latest', start: { kind: 'now' } })).rejects.toThrow(
-      'different shards',
-    );
+    expect(idsOf((await query('SELECT * FROM c ORDER BY c.id')).rows)).toEqual(IDS);
   });
 });
 
@@ -71,7 +51,7 @@ test('callbacks that run on another node are atomic, and see unique violations',
   const cluster = new SimulatedCluster(3, 'Session', { shards: 2 });
   await cluster.play(async () => {
     await cluster.until(() => cluster.isSettled());
-    const [one, other] = [remoteEngine(cluster), remoteEngine(cluster)];
+    const [one, other] = [cluster.engine('A1'), cluster.engine('A1')];
     const uniqueKeyPolicy = { uniqueKeys: [{ paths: ['/n'] }] };
     await one.resources.createContainer('d', { id: 'u', partitionKey: { paths: ['/pk'] }, uniqueKeyPolicy });
     const scope = { path: { database: 'd', container: 'u' }, partitionKey: ['p'] };

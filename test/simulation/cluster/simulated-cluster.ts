@@ -1,3 +1,4 @@
+import { createRoutedEngine } from '../../../src/engine/index.ts';
 import { createHmac } from 'node:crypto';
 import { expect } from 'vitest';
 import {
@@ -214,6 +215,18 @@ export class SimulatedCluster {
       for (const [from, to] of links) this.network.heal(from, to);
       for (const name of names) this.directory.cut.delete(name);
     };
+  }
+
+  /** An engine on the node that reaches every shard over the wire; with one shard, the leader's own. */
+  engine(name: string) {
+    const { node, machine: runtime } = this.running.get(name);
+    const { directory, peers } = node;
+    if (directory.state.shards === undefined)
+      return this.running.get(this.leader(name[0])).node.shards.get(0).leased.region.engine;
+    const send = async (region, call) => this.leader(region, call.shard) === undefined ? 'unreached' :
+      peers.call(`${this.leader(region, call.shard)}:1`, 'operate', call, 6_000).catch(() => 'unknown');
+    const transport = { isLocal: () => false, send };
+    return createRoutedEngine({ runtime, region: name[0], directory, transport, operationTimeoutMs: 5_000 });
   }
 
   client(name: string): ItemClient {

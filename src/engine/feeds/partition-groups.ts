@@ -1,0 +1,70 @@
+/** Aggregates over several shards: every partition groups its own items, all at the same time. */
+import type { EpkRange } from '../../resource/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import type { QuerySource } from '../../scan/index.ts';
+import {
+  beginEnvironment,
+  type ExecuteOptions,
+  executePartial,
+  type PartialGroups,
+} from '../../sql/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { RemoteSource } from '../remote/remote-source.ts';
+import type { GroupingTask } from '../remote/snapshot-protocol.ts';
+import type { Pace } from '../requests/pace.ts';
+import { compiledFor } from './compile-query.ts';
+import type { OpenParts } from './feed-sources.ts';
+
+interface GroupingContext {
+  readonly runtime: Runtime;
+  readonly handle: ContainerHandle;
+  readonly pace: Pace;
+}
+
+/** The partial groups of all partitions together. */
+const PARTIAL_BYTES_MAX = 32 << 20;
+
+/** Undefined if the groups exceed the task's limit. */
+export async function groupPartition(
+  { runtime, handle, pace }: GroupingContext,
+  source: QuerySource,
+  { spec, epkRange, times, bytesMax }: GroupingTask,
+): Promise<PartialGroups | undefined> {
+  return executePartial(await compiledFor(spec, handle, pace.turn), {
+    parameters: spec.parameters,
+    environment: { ...beginEnvironment(runtime, handle), ...times },
+    source,
+    indexer: source.indexer,
+    itemCountMax: Number.POSITIVE_INFINITY,
+    bytesMax,
+    pause: pace.turn,
+    isLate: pace.isLate,
+    ...(epkRange && { epkRange }),
+  });
+}
+
+/** Implements `ExecuteOptions.groupPartitions`. */
+export function partitionGrouper(
+  context: GroupingContext,
+  { members }: OpenParts,
+  epkRange: EpkRange | undefined,
+): NonNullable<ExecuteOptions['groupPartitions']> {
+  return async (spec, { nowMs, startedMs }) => {
+    const task = {
+      spec,
+      epkRange,
+      times: { nowMs, startedMs },
+      bytesMax: PARTIAL_BYTES_MAX / members.length,
+    };
+    const running = members.map(async ({ source, firstNumber }) => {
+      const part = await (source instanceof RemoteSource
+        ? source.group(task)
+        : groupPartition(context, source, task));
+      return part && { ...part, firstNumber };
+    });
+    // After a failure the caller closes the sources, so none may be in use.
+    await Promise.allSettled(running);
+    const parts = await Promise.all(running);
+    return parts.every((part) => part !== undefined) ? parts : undefined;
+  };
+}

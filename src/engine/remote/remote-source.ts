@@ -1,0 +1,141 @@
+import { coverageOfRules } from '../../partition/index.ts';
+import type {
+  IndexScope,
+  ItemNumber,
+  NearestRequest,
+  NumberCursor,
+  Posting,
+  PostingCursor,
+  QuerySource,
+  SourceItem,
+  ValueCursor,
+} from '../../scan/index.ts';
+import type { PartialGroups } from '../../sql/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { OtherShards } from '../engine.ts';
+import type {
+  CursorScan,
+  GroupingTask,
+  OpenedSnapshot,
+  OpenRequest,
+  SnapshotRead,
+  SnapshotResult,
+} from './snapshot-protocol.ts';
+
+type IndexScan = Parameters<QuerySource['scanIndex']>[0];
+
+/** A snapshot of a partition in another shard. */
+export class RemoteSource implements QuerySource {
+  readonly indexer: QuerySource['indexer'];
+  readonly state: string;
+  readonly sessionToken: string;
+  /** A local partition of the same container. Estimates are synchronous, so they scale its statistics. */
+  sample: QuerySource | undefined;
+  readonly #itemCount: number;
+  readonly #send: (read: SnapshotRead, closed: number[]) => Promise<SnapshotResult>;
+  readonly #closed: number[] = [];
+  #cursorCount = 0;
+
+  static async open(
+    shards: OtherShards,
+    handle: ContainerHandle,
+    request: OpenRequest,
+  ): Promise<RemoteSource> {
+    return new RemoteSource(shards, handle, request, await shards.snapshot(request));
+  }
+
+  constructor(shards: OtherShards, handle: ContainerHandle, { path }: OpenRequest, opened: SnapshotResult) {
+    const { address, state, indexRules, itemCount } = opened.value as OpenedSnapshot;
+    this.indexer = coverageOfRules(indexRules, handle.indexer);
+    this.state = state;
+    this.sessionToken = opened.sessionToken;
+    this.#itemCount = itemCount;
+    this.#send = (read, closed) => shards.snapshot({ ...address, path, read, closed });
+  }
+
+  scanIndex(scan: IndexScan): PostingCursor {
+    return this.#listCursor<Posting>({ method: 'scanIndex', scope: plainScan(scan) });
+  }
+
+  scanIndexNumbers(scan: IndexScan): NumberCursor {
+    return this.#listCursor<ItemNumber>({ method: 'scanIndexNumbers', scope: plainScan(scan) });
+  }
+
+  scanValues(scan: IndexScope): ValueCursor {
+    return this.#cursor({ method: 'scanValues', scope: plainScan(scan) });
+  }
+
+  scanNumbers({
+    epkRange,
+    after = -1,
+    isBare = false,
+  }: Parameters<QuerySource['scanNumbers']>[0]): NumberCursor {
+    const scope = { after, isBare, ...(epkRange && { epkRange }) };
+    return this.#listCursor<ItemNumber>({ method: 'scanNumbers', scope });
+  }
+
+  count(scope?: IndexScope): Promise<number> {
+    return this.#read({ kind: 'count', scope: scope && plainScan(scope) });
+  }
+
+  estimate(scope: Parameters<QuerySource['estimate']>[0]): ReturnType<QuerySource['estimate']> {
+    const sampleSize = this.sample?.estimate(undefined).atMost ?? 0;
+    const sampled = scope !== undefined && 'pathId' in scope ? this.sample?.estimate(scope) : undefined;
+    const share = sampled === undefined || sampleSize === 0 ? 1 : sampled.atMost / sampleSize;
+    return { atLeast: 0, atMost: Math.ceil(share * this.#itemCount) };
+  }
+
+  nearest(request: NearestRequest): ReturnType<NonNullable<QuerySource['nearest']>> {
+    return this.#read({ kind: 'nearest', request });
+  }
+
+  async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
+    let items: (SourceItem | undefined)[] = [];
+    while (items.length < numbers.length)
+      items = items.concat(
+        await this.#read<typeof items>({ kind: 'load', numbers: numbers.slice(items.length) }),
+      );
+    return items;
+  }
+
+  /** Filters and aggregates in the partition's own shard. */
+  group(task: GroupingTask): Promise<PartialGroups | undefined> {
+    return this.#read({ kind: 'group', task });
+  }
+
+  /** Does not wait: a snapshot expires if this message is lost. */
+  async close(): Promise<void> {
+    this.#read({ kind: 'close' }).catch(() => undefined);
+  }
+
+  async #read<T>(read: SnapshotRead): Promise<T> {
+    return (await this.#send(read, this.#closed.splice(0))).value as T;
+  }
+
+  #cursor<T>(scan: CursorScan) {
+    const cursor = this.#cursorCount++;
+    let sequence = 0;
+    return {
+      next: (count: number) => this.#read<T>({ kind: 'next', cursor, scan, sequence: sequence++, count }),
+      close: async () => void this.#closed.push(cursor),
+    };
+  }
+
+  /** A short list is the last, which saves a round trip. */
+  #listCursor<T>(scan: CursorScan) {
+    const cursor = this.#cursor<T[]>(scan);
+    let isAtEnd = false;
+    const next = async (count: number) => {
+      const list = isAtEnd ? [] : await cursor.next(count);
+      isAtEnd ||= list.length < count;
+      return list;
+    };
+    return { ...cursor, next };
+  }
+}
+
+/** Callers pass whole access paths, which hold functions. */
+function plainScan({ pathId, range: { from, to }, reverse = false, after }: IndexScan): IndexScan {
+  const start = after && { after: { value: after.value, number: after.number } };
+  return { pathId, range: { from, to }, reverse, ...start };
+}

@@ -1,0 +1,74 @@
+/** How one shard reads a snapshot of another shard's partition, for the length of one page. Decision 171. */
+import type { EpkRange } from '../../resource/index.ts';
+import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';
+import type { QuerySpec } from '../../sql/index.ts';
+import type { ContainerPath, FeedResult, RequestContext } from '../engine.ts';
+
+type ScanMethod = 'scanIndex' | 'scanIndexNumbers' | 'scanValues' | 'scanNumbers';
+
+/** A call of a source that opens a cursor. */
+export type CursorScan = {
+  [M in ScanMethod]: { readonly method: M; readonly scope: Parameters<QuerySource[M]>[0] };
+}[ScanMethod];
+
+/** Asks a partition for its share of a query's groups. */
+export interface GroupingTask {
+  readonly spec: QuerySpec;
+  readonly epkRange: EpkRange | undefined;
+  /** The query's clock, which all partitions share. */
+  readonly times: { readonly nowMs: number; readonly startedMs: number };
+  readonly bytesMax: number;
+}
+
+export type SnapshotRead =
+  /** The first call opens the cursor. `sequence` counts its calls, which exposes a repeated one. */
+  | {
+      readonly kind: 'next';
+      readonly cursor: number;
+      readonly scan: CursorScan;
+      readonly sequence: number;
+      readonly count: number;
+    }
+  | { readonly kind: 'count'; readonly scope: IndexScope | undefined }
+  | { readonly kind: 'nearest'; readonly request: NearestRequest }
+  /** Returns as many of the first items as fit a message. */
+  | { readonly kind: 'load'; readonly numbers: readonly ItemNumber[] }
+  | { readonly kind: 'group'; readonly task: GroupingTask }
+  | { readonly kind: 'close' };
+
+/** Where a snapshot is held. The consistency level may have led to another region. */
+export interface SnapshotAddress {
+  readonly id: string;
+  readonly region: string;
+  readonly shard: number;
+}
+
+export interface OpenRequest extends RequestContext {
+  readonly path: ContainerPath;
+  /** The partition's whole range. */
+  readonly epkRange: EpkRange;
+  readonly withUnindexed: boolean;
+}
+
+export interface ReadRequest extends RequestContext, SnapshotAddress {
+  readonly path: ContainerPath;
+  readonly read: SnapshotRead;
+  /** The cursors that were closed since the last request. */
+  readonly closed: readonly number[];
+}
+
+export type SnapshotRequest = OpenRequest | ReadRequest;
+
+/** The value of an `OpenRequest`. */
+export interface OpenedSnapshot {
+  readonly address: SnapshotAddress;
+  readonly state: string;
+  readonly indexRules: readonly string[];
+  /** An estimate. */
+  readonly itemCount: number;
+}
+
+/** It has no rows, but forwarding and the consistency levels treat it as a page. */
+export interface SnapshotResult extends FeedResult {
+  readonly value: unknown;
+}

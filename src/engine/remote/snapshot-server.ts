@@ -1,0 +1,188 @@
+import type { Directory } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type PartitionHost, rulesOfCoverage } from '../../partition/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import type { ItemNumber, QuerySource, SourceItem } from '../../scan/index.ts';
+import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { rangeGone } from '../catalog/region-partitions.ts';
+import type { Forwarder } from '../consistency/forwarding.ts';
+import { headOf, sessionDemand } from '../consistency/request-gate.ts';
+import type { FeedResult } from '../engine.ts';
+import { groupPartition } from '../feeds/partition-groups.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import { beginPace } from '../requests/pace.ts';
+import type {
+  OpenedSnapshot,
+  OpenRequest,
+  ReadRequest,
+  SnapshotRead,
+  SnapshotRequest,
+  SnapshotResult,
+} from './snapshot-protocol.ts';
+
+export interface SnapshotServerOptions {
+  readonly runtime: Runtime;
+  readonly region: string;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly host: Pick<PartitionHost, 'openSource' | 'scanBackpressure'>;
+  readonly forwarder: Forwarder;
+  readonly operationTimeoutMs: number;
+}
+
+interface HeldCursor {
+  readonly cursor: { next(count: number): Promise<unknown>; close(): Promise<void> };
+  sequence: number;
+}
+
+interface HeldSnapshot {
+  readonly handle: ContainerHandle;
+  readonly source: QuerySource;
+  readonly page: FeedResult;
+  readonly cursors: Map<number, HeldCursor>;
+  readonly running: Set<Promise<unknown>>;
+  readonly cancelExpiry: () => void;
+}
+
+/** A `load` ends with the item that reaches this size. */
+const LOAD_BYTES = 8 << 20;
+const LOAD_BATCH_SIZE = 64;
+
+/** Holds snapshots for other shards, until they close them or the operation timeout has passed. */
+export class SnapshotServer {
+  readonly #options: SnapshotServerOptions;
+  readonly #turns: CooperativeScheduler;
+  readonly #held = new Map<string, HeldSnapshot>();
+
+  constructor(options: SnapshotServerOptions) {
+    this.#options = options;
+    this.#turns = new CooperativeScheduler(options.runtime);
+  }
+
+  /** @throws DatabaseError `PartitionKeyRangeGone` if the snapshot is lost: the caller restarts its page. */
+  async serve(request: SnapshotRequest, items: ItemOperations): Promise<SnapshotResult> {
+    const { region, forwarder, operationTimeoutMs } = this.#options;
+    if (!('read' in request)) return this.#open(request, items);
+    if (request.region !== region) {
+      const call = { kind: 'snapshot', request } as const;
+      return (await forwarder.call(request.region, call, operationTimeoutMs)) as SnapshotResult;
+    }
+    const held = this.#held.get(request.id);
+    if (held === undefined) throw snapshotLost();
+    const reading = this.#read(held, request);
+    held.running.add(reading);
+    try {
+      return { ...held.page, value: await reading };
+    } finally {
+      held.running.delete(reading);
+    }
+  }
+
+  stop(): void {
+    for (const id of this.#held.keys()) void this.#release(id);
+  }
+
+  async #open(request: OpenRequest, items: ItemOperations): Promise<SnapshotResult> {
+    const { runtime, region, directory, containers, host, operationTimeoutMs } = this.#options;
+    const { path, epkRange, withUnindexed } = request;
+    const handle = items.owner(path, request);
+    const record = partitionFor(handle, epkRange.min);
+    if (record.range.min !== epkRange.min || record.range.max !== epkRange.max) throw rangeGone();
+    const partition = await containers.partition(handle, record);
+    const demand = sessionDemand(record, request);
+    if (demand !== undefined && !partition.vector.coversAll(demand)) {
+      const outcome = await items.reach({ partition, demand, request, call: { kind: 'snapshot', request } });
+      if (outcome === false) throw items.sessionNotAvailable({ handle, record, partition });
+      if (outcome !== true) return outcome as SnapshotResult;
+    }
+    await host.scanBackpressure(partition);
+    containers.requireOpen(handle, record, partition);
+    const source = await host.openSource(partition, { withUnindexed });
+    const head = headOf(directory.state, handle, record, partition, 0);
+    const page = { ...head, rows: [], continuation: undefined, metrics: undefined };
+    const id = runtime.uuid();
+    const cancelExpiry = runtime.after(operationTimeoutMs, () => void this.#release(id));
+    this.#held.set(id, { handle, source, page, cursors: new Map(), running: new Set(), cancelExpiry });
+    const value: OpenedSnapshot = {
+      address: { id, region, shard: directory.state.shard ?? 0 },
+      // The same LSN stands for other writes in another region.
+      state: `${region} ${source.state}`,
+      indexRules: rulesOfCoverage(source.indexer),
+      itemCount: source.estimate(undefined).atMost,
+    };
+    return { ...page, value };
+  }
+
+  async #read(
+    { handle, source, cursors }: HeldSnapshot,
+    { id, read, closed }: ReadRequest,
+  ): Promise<unknown> {
+    for (const number of closed) {
+      const held = cursors.get(number);
+      cursors.delete(number);
+      await held?.cursor.close();
+    }
+    switch (read.kind) {
+      case 'next':
+        return advance(source, cursors, read);
+      case 'count':
+        return source.count(read.scope);
+      case 'nearest':
+        return source.nearest?.(read.request);
+      case 'load':
+        return loadSome(source, read.numbers);
+      case 'group': {
+        const pace = beginPace(this.#options, this.#turns.begin());
+        return groupPartition({ runtime: this.#options.runtime, handle, pace }, source, read.task);
+      }
+      case 'close':
+        return void this.#release(id);
+    }
+  }
+
+  /** Never rejects: a failed store reports itself. */
+  async #release(id: string): Promise<void> {
+    const held = this.#held.get(id);
+    if (held === undefined) return;
+    this.#held.delete(id);
+    held.cancelExpiry();
+    await Promise.allSettled(held.running);
+    await Promise.allSettled([...held.cursors.values()].map(({ cursor }) => cursor.close()));
+    await held.source.close().catch(() => undefined);
+  }
+}
+
+function snapshotLost(): DatabaseError {
+  return new DatabaseError('PartitionKeyRangeGone', "The partition's shard was interrupted during the read.");
+}
+
+function advance(
+  source: QuerySource,
+  cursors: Map<number, HeldCursor>,
+  { cursor, scan, sequence, count }: Extract<SnapshotRead, { kind: 'next' }>,
+): Promise<unknown> {
+  const held = cursors.get(cursor) ?? {
+    cursor: scan.method === 'scanNumbers' ? source.scanNumbers(scan.scope) : source[scan.method](scan.scope),
+    sequence: 0,
+  };
+  cursors.set(cursor, held);
+  if (held.sequence++ !== sequence) throw snapshotLost();
+  return held.cursor.next(count);
+}
+
+async function loadSome(
+  source: QuerySource,
+  numbers: readonly ItemNumber[],
+): Promise<(SourceItem | undefined)[]> {
+  const items: (SourceItem | undefined)[] = [];
+  let bytes = 0;
+  for (let from = 0; from < numbers.length; from += LOAD_BATCH_SIZE) {
+    for (const item of await source.load(numbers.slice(from, from + LOAD_BATCH_SIZE))) {
+      items.push(item && { number: item.number, text: item.text, epk: item.epk });
+      bytes += item?.text.length ?? 0;
+      if (bytes >= LOAD_BYTES) return items;
+    }
+  }
+  return items;
+}

@@ -1,0 +1,142 @@
+import { expect, test } from 'vitest';
+import { SeededRandom } from '../environment/seeded-random.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+
+const path = { database: 'd', container: 'wide' };
+const SEED = Number(process.env.ORRERY_SEED ?? 1);
+const WORDS = ['red', 'green', 'blue', 'fox', 'owl'];
+const DEFINITION = {
+  id: path.container,
+  partitionKey: { paths: ['/pk'] },
+  changeFeedPolicy: { retentionDuration: 60 },
+  computedProperties: [{ name: 'twice', query: 'SELECT VALUE c.n * 2 FROM c' }],
+  vectorEmbeddingPolicy: {
+    vectorEmbeddings: [{ path: '/v', dataType: 'float32', dimensions: 2, distanceFunction: 'euclidean' }],
+  },
+  fullTextPolicy: { defaultLanguage: 'en-US', fullTextPaths: [{ path: '/text', language: 'en-US' }] },
+  indexingPolicy: {
+    includedPaths: [{ path: '/*' }],
+    excludedPaths: [{ path: '/v/*' }],
+    compositeIndexes: [[{ path: '/kind' }, { path: '/n' }]],
+    vectorIndexes: [{ path: '/v', type: 'flat' }],
+    fullTextIndexes: [{ path: '/text' }],
+  },
+};
+const FILTERS = ['true', 'c.n > 4', 'c.n % 3 = 1', "CONTAINS(c.text, 'o')", "c.pk IN ('1', '2', '3')"];
+/** `?` stands for a filter. */
+const QUERIES = [
+  'SELECT c.id FROM c WHERE ? ORDER BY c.n DESC',
+  'SELECT c.id, t FROM c JOIN t IN c.tags WHERE ? ORDER BY c.long',
+  'SELECT c.id FROM c WHERE ? ORDER BY c.kind, c.n OFFSET 3 LIMIT 30',
+  'SELECT TOP 25 c.id FROM c WHERE ?',
+  'SELECT DISTINCT c.kind, c.n FROM c WHERE ?',
+  'SELECT VALUE COUNT(1) FROM c WHERE ?',
+  'SELECT SUM(c.twice) s, AVG(c.n) a, MIN(c.long) l, MAX(c.kind) k, SUM(c.kind) x FROM c WHERE ?',
+  'SELECT c.kind, t, COUNTIF(c.n > 5) k, MAX(c.n) m FROM c JOIN t IN c.tags WHERE ? GROUP BY c.kind, t',
+  'SELECT c.n, MIN(c.kind) k FROM c WHERE ? GROUP BY c.n ORDER BY c.n DESC',
+  'SELECT c.kind, MAKELIST(c.id) l, MAKESET(c.n) s FROM c WHERE ? GROUP BY c.kind',
+  'SELECT VALUE MAX(g.k) FROM (SELECT COUNT(1) k FROM c WHERE ? GROUP BY c.n) g',
+  'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT c.n FROM c WHERE ?) d',
+  'SELECT TOP 20 c.id FROM c WHERE true ORDER BY VectorDistance(c.v, [3, 4])',
+  "SELECT TOP 20 c.id FROM c WHERE ? ORDER BY RANK FullTextScore(c.text, 'fox')",
+  "SELECT TOP 9 c.id FROM c ORDER BY RANK RRF(FullTextScore(c.text, 'owl'), VectorDistance(c.v, [1, 1]))",
+];
+
+const parse = (row) => JSON.parse(String(row));
+const idsOf = (pages) => pages.map((rows) => rows.map((row) => (row.current ?? row).id));
+
+async function write({ items }, random, count: number) {
+  const whole = (max) => Math.floor(random.between(0, max));
+  const words = () => Array.from({ length: whole(4) }, () => random.pick(WORDS));
+  const tokens = [];
+  for (let id = 0; id < count; id++) {
+    const item = {
+      id: `${id}`,
+      pk: `${id % 23}`,
+      n: whole(20),
+      kind: random.pick(['a', 'b', 1, null, [1], undefined]),
+      long: 'x'.repeat(300) + whole(9),
+      tags: words(),
+      text: words().join(' '),
+      v: [whole(1_000), whole(1_000)],
+    };
+    const body = Buffer.from(JSON.stringify(item));
+    tokens.push((await items.upsert({ path, partitionKey: [item.pk], body })).sessionToken);
+  }
+  return tokens.join();
+}
+
+async function pagesOf(read, request) {
+  const { rows, continuation } = await read({ path, ...request });
+  return [rows.map(parse), ...(continuation ? await pagesOf(read, { ...request, continuation }) : [])];
+}
+
+function query({ items }, text: string, more = {}) {
+  const spec = { query: text, parameters: [] };
+  return pagesOf((request) => items.query(request), { spec, mergesRanges: true, ...more });
+}
+
+async function changes(engine, mode, start) {
+  const { rows, etag, isModified } = await engine.items.changes({ path, mode, start, itemCountMax: 9 });
+  return isModified ? [rows.map(parse), ...(await changes(engine, mode, { kind: 'etag', etag }))] : [];
+}
+
+/** Plays the story on a container with four ranges. */
+function play(level: string, shards: number, story) {
+  const cluster = new SimulatedCluster(SEED, level, { shards });
+  return cluster.play(async () => {
+    const throughput = { 'x-ms-offer-throughput': '24000' };
+    const { body } = await cluster.request('A1', 'POST', '/dbs/d/colls', DEFINITION, throughput);
+    expect(body).toMatchObject({ id: path.container });
+    await cluster.sleep(1_000);
+    await story(cluster, cluster.engine('A1'), new SeededRandom(SEED));
+  });
+}
+
+async function readEverything(shards: number) {
+  const results = {};
+  await play('Session', shards, async (cluster, engine, random) => {
+    const { items, resources } = engine;
+    await write(engine, random, 60);
+    const { etag } = await items.changes({ path, mode: 'all', start: { kind: 'now' } });
+    const split = await cluster.manage('A1', 'POST', '/split', { container: path.container, pkRangeId: '3' });
+    expect(split.status, split.body.message).toBeLessThan(300);
+    await cluster.until(() => resources.listPartitionKeyRanges(path).length === 5);
+    await write(engine, random, 20);
+    const queries = [...QUERIES, ...QUERIES].map(async (template, place) => {
+      const text = template.replace('?', random.pick(FILTERS));
+      const more = { itemCountMax: random.pick([7, 16]), metrics: random.pick([undefined, 'times', 'plan']) };
+      results[`${place} ${text}`] = await query(engine, text, more);
+    });
+    await Promise.all(queries);
+    for (const order of [[], {}, { isDescending: true }, [{ path: ['kind'] }, { path: ['n'] }]]) {
+      const pages = await pagesOf((request) => items.scan(request), { order, itemCountMax: 7 });
+      results[JSON.stringify(order)] = idsOf(pages).flat();
+    }
+    results.latest = idsOf(await changes(engine, 'latest', { kind: 'beginning' }));
+    results.all = idsOf(await changes(engine, 'all', { kind: 'etag', etag }));
+  });
+  return results;
+}
+
+test('three shards return the same pages as one', async () => {
+  const expected = await readEverything(1);
+  expect([expected.latest.flat().length, expected.all.flat().length]).toEqual([60, 20]);
+  expect(await readEverything(3)).toEqual(expected);
+});
+
+test.each(['Session', 'Strong'])('at %s, reads over all shards are fresh and survive a crash', (level) =>
+  play(level, 2, async (cluster, engine, random) => {
+    const sorted = 'SELECT VALUE c.id FROM c ORDER BY c.id';
+    const sessionToken = await write(engine, random, 12);
+    const context = level === 'Session' ? { sessionToken } : {};
+    expect(await query(cluster.engine('B1'), 'SELECT VALUE COUNT(1) FROM c', context)).toEqual([[12]]);
+    const expected = await query(engine, sorted, { itemCountMax: 2 });
+    await cluster.until(() => new Set([cluster.leader('B', 0), cluster.leader('B', 1), undefined]).size === 3);
+    const [first] = engine.resources.containerOf(path).shards;
+    const reading = query(cluster.engine(cluster.leader('B', first)), sorted, { itemCountMax: 2 });
+    await cluster.sleep(50);
+    cluster.crash(cluster.leader('B', 1 - first));
+    expect(await reading).toEqual(expected);
+  }),
+);
