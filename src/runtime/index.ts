@@ -20,6 +20,7 @@ export { JsonClient } from './http/json-client.ts';
 export { listenHttp } from './http/node-http.ts';
 export { type PostWebhook, postWebhook } from './http/webhook.ts';
 export { addressMatcher, isAddressRange, isLoopback, ownAddresses } from './net/addresses.ts';
+export { CallLink } from './net/call-link.ts';
 export { answerCalls, Caller, NoResponseError } from './net/calls.ts';
 export type { AcceptConnection, Connection, ConnectionHandler } from './net/connection.ts';
 export { listenConnections } from './net/connection-listener.ts';

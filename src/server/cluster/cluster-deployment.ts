@@ -13,7 +13,8 @@ import { AutomaticFailover } from '../deployment/automatic-failover.ts';
 import { RegionChanges } from '../deployment/region-changes.ts';
 import { waitAtMost } from '../deployment/start-timeout.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/admission.ts';
-import { combineMetrics, combineStatus } from '../shards/combine.ts';
+import { combineStatus } from '../shards/combine.ts';
+import { MetricsSum } from '../shards/metrics-sum.ts';
 import { ShardBackup } from '../shards/shard-backup.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
 import { problemReporter, reasonOf } from './cluster-error.ts';
@@ -51,6 +52,7 @@ export class ClusterDeployment implements Deployment {
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
   readonly #latest = new Map<string, RegionStatus | undefined>();
+  readonly #metrics = new Map<string, MetricsSum>();
   readonly #backup = new ShardBackup();
   #handovers: Loop | undefined;
   #isStopped = false;
@@ -131,7 +133,9 @@ export class ClusterDeployment implements Deployment {
   }
 
   async metrics(region: string): Promise<RegionMetrics | undefined> {
-    return combineMetrics(await this.#ask(region, 'metrics'));
+    const sum = this.#metrics.get(region) ?? new MetricsSum();
+    this.#metrics.set(region, sum);
+    return sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
   }
 
   async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {

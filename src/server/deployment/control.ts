@@ -3,7 +3,6 @@
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../../api/management/index.ts';
 import type { Settings } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
-import type { ShardCall, ShardOutcome } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { LinkFault, ListedLinkFault } from '../../replication/index.ts';
 import type { Caller, Channel, Network } from '../../runtime/index.ts';
@@ -20,6 +19,8 @@ export interface RegionProcessConfig {
   /** Where the parent serves the directory, and where it waits for the child's control channel. */
   readonly directoryAddress: string;
   readonly controlAddress: string;
+  /** Of a worker: where it exchanges shard calls with the region's first process. */
+  readonly callsAddress?: string;
   /** Of the network between the processes. It must not get into arguments, which all users can read. */
   readonly networkSecret: string;
   readonly host: string;
@@ -56,7 +57,6 @@ export type ControlRequest =
   | { readonly kind: 'status' }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'collect' }
-  | { readonly kind: 'operate'; readonly call: ShardCall }
   | { readonly kind: 'backup'; readonly request: BackupRequest }
   | { readonly kind: 'close' };
 
@@ -77,7 +77,6 @@ export type ControlResult =
   | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
   | { readonly kind: 'bytes'; readonly base64: string }
   | { readonly kind: 'opened'; readonly addresses: RegionAddresses | undefined }
-  | { readonly kind: 'outcome'; readonly outcome: ShardOutcome }
   | { readonly kind: 'done' }
   /** See RegionDamagedError; the process ends after it. */
   | { readonly kind: 'damaged'; readonly finding: string }

@@ -5,6 +5,7 @@
 
 import { connectDirectory } from '../../account/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
+import type { ShardCall, ShardOutcome } from '../../engine/index.ts';
 import { LinkConditions } from '../../replication/index.ts';
 import {
   answerCalls,
@@ -28,6 +29,7 @@ import type { LocalRegion } from '../region/local-region.ts';
 import { regionDamage } from '../region/region-damage.ts';
 import type { RegionAddresses } from '../region/region-interface.ts';
 import { ShardRegion } from '../shards/shard-region.ts';
+import { type ShardLink, shardLink } from '../shards/worker.ts';
 import { Workers } from '../shards/workers.ts';
 import type {
   ControlRequest,
@@ -58,6 +60,8 @@ class RegionProcess {
   readonly #logger: Logger;
   readonly #workers: Workers | undefined;
   #shard: ShardRegion | undefined;
+  /** A worker's link to the region's first process, which reaches all shards. */
+  #firstProcess: ShardLink | undefined;
   #listener: HttpListener | undefined;
   #globalListeners: ApiListeners | undefined;
   #apiListeners: ApiListeners | undefined;
@@ -75,6 +79,7 @@ class RegionProcess {
         logger: this.#logger,
         config: processConfig,
         onFatal: this.#fail,
+        route: this.#route,
       },
       (request) => this.#answer(request),
     );
@@ -90,7 +95,18 @@ class RegionProcess {
     process.exit(1);
   };
 
+  readonly #route = (call: ShardCall): Promise<ShardOutcome> => {
+    const isOwn = call.shard === (this.#processConfig.shard ?? 0);
+    const outcome = isOwn
+      ? this.#shard?.serve(call)
+      : (this.#workers?.serve(call) ?? this.#firstProcess?.call(call));
+    return outcome ?? Promise.resolve('unreached');
+  };
+
   async begin(): Promise<void> {
+    const { callsAddress } = this.#processConfig;
+    if (callsAddress !== undefined)
+      this.#firstProcess = shardLink(this.#runtime, await this.#tcp.connect(callsAddress), this.#route);
     const control = await this.#tcp.connect(this.#processConfig.controlAddress);
     const answer = (request: ControlRequest) => this.#workers?.answer(request) ?? this.#answer(request);
     answerCalls(
@@ -112,8 +128,6 @@ class RegionProcess {
         this.#clocks.adjust(question.clock);
         await this.#open();
         return { kind: 'opened', addresses: this.#region?.region?.addresses };
-      case 'operate':
-        return { kind: 'outcome', outcome: (await this.#shard?.serve(question.call)) ?? 'unreached' };
       case 'listen':
         return { kind: 'place', place: await this.#listen() };
       case 'admit':
@@ -172,7 +186,7 @@ class RegionProcess {
       holdsLease: () => true,
       transport: {
         isLocal: (_region, number) => number === shard,
-        send: (_region, call) => this.#workers?.serve(call) ?? opened.serve(call),
+        send: (_region, call) => this.#route(call),
       },
       runtime: this.#runtime,
       disk: createNodeDisk(),

@@ -21,15 +21,8 @@ function addStatus(a: RegionStatus, b: RegionStatus): RegionStatus {
   };
 }
 
-/** Undefined unless every shard answers: a partial sum would make counters fall. */
-export function combineMetrics(shards: readonly (RegionMetrics | undefined)[]): RegionMetrics | undefined {
-  const total = shards.reduce((a, b) => a && b && addMetrics(a, b));
-  if (total === undefined) return undefined;
-  const processes = new Map(shards.flatMap((one) => (one ? [[one.process.id, one.process]] : [])));
-  return { ...total, process: { ...[...processes.values()].reduce(addFields), id: total.process.id } };
-}
-
-function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
+/** Lists keep the order of `a`, followed by what only `b` has. */
+export function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
   return {
     ...a,
     operations: byKey([...a.operations, ...b.operations], (one) => one.operation, addOperations),
@@ -63,7 +56,7 @@ function addUsage(a: RegionUsage, b: RegionUsage): RegionUsage {
       read: addHistograms(a.pointLatencyMs.read, b.pointLatencyMs.read),
       write: addHistograms(a.pointLatencyMs.write, b.pointLatencyMs.write),
     },
-    probes: [...a.probes, ...b.probes],
+    probes: byKey([...a.probes, ...b.probes], ({ target }) => target, addFields),
   };
 }
 
@@ -111,7 +104,7 @@ function addHistograms(a: HistogramSnapshot, b: HistogramSnapshot): HistogramSna
 }
 
 /** Adds the fields that are numbers, and takes the others from `a`. */
-function addFields<T extends object>(a: T, b: T): T {
+export function addFields<T extends object>(a: T, b: T): T {
   const numbers = Object.entries(a).filter(([, value]) => typeof value === 'number');
   return { ...a, ...Object.fromEntries(numbers.map(([name, value]) => [name, value + b[name as keyof T]])) };
 }

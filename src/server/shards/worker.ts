@@ -1,7 +1,14 @@
 import type { Logger } from '../../base/index.ts';
 import type { ShardCall, ShardOutcome } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { Caller, type Network, type Runtime, startChild } from '../../runtime/index.ts';
+import {
+  Caller,
+  CallLink,
+  type Channel,
+  type Network,
+  type Runtime,
+  startChild,
+} from '../../runtime/index.ts';
 import {
   ask,
   awaitControl,
@@ -21,8 +28,17 @@ export interface WorkerOptions {
   readonly config: RegionProcessConfig;
   /** The requests that bring a new process up to date, `open` first. */
   readonly history: () => readonly ControlRequest[];
+  /** Serves the worker's calls to other shards. */
+  readonly route: (call: ShardCall) => Promise<ShardOutcome>;
   /** The worker cannot be restarted. */
   readonly onFatal: (reason: unknown) => void;
+}
+
+export type ShardLink = CallLink<ShardCall, ShardOutcome>;
+
+/** Either end of the channel that carries shard calls between a worker and the region's first process. */
+export function shardLink(runtime: Runtime, channel: Channel, serve: WorkerOptions['route']): ShardLink {
+  return new CallLink({ runtime, channel, serve, noAnswer: 'unknown' });
 }
 
 /** Only a backstop: every caller has a deadline of its own. */
@@ -37,6 +53,7 @@ export class Worker {
   readonly #options: WorkerOptions;
   readonly #shard: number;
   #control: Caller | undefined;
+  #link: ShardLink | undefined;
   #restartedAtMs = Number.NEGATIVE_INFINITY;
   #isClosing = false;
 
@@ -47,13 +64,15 @@ export class Worker {
 
   /** @throws RegionDamagedError, or whatever else keeps the shard from opening. */
   async start(): Promise<void> {
-    const { runtime, network, config, history } = this.#options;
+    const { runtime, network, config, history, route } = this.#options;
     const { control: connecting, address: controlAddress, listener } = await awaitControl(network);
     const paths = shardPaths(config.paths, this.#shard);
+    const calls = await awaitControl(network);
     const own: RegionProcessConfig = {
       ...config,
       paths,
       controlAddress,
+      callsAddress: calls.address,
       shard: this.#shard,
       listenAddresses: this.addresses,
     };
@@ -62,14 +81,18 @@ export class Worker {
       ['region-process', config.region, `shard-${this.#shard}`],
       JSON.stringify(own),
     );
-    void child.exited.then(() => listener.close());
-    const channel = await Promise.race([connecting, child.exited.then(() => undefined)]);
-    if (channel === undefined)
+    void child.exited.then(() => Promise.all([listener.close(), calls.listener.close()]));
+    const channels = await Promise.race([
+      Promise.all([connecting, calls.control]),
+      child.exited.then(() => undefined),
+    ]);
+    if (channels === undefined)
       throw new DatabaseError(
         'ServiceUnavailable',
         `the worker of shard ${this.#shard} ended before it was ready`,
       );
-    const control = new Caller(runtime, channel, () => {
+    this.#link = shardLink(runtime, channels[1], route);
+    const control = new Caller(runtime, channels[0], () => {
       if (this.#control === control) this.#control = undefined;
     });
     // The history may change while the shard opens.
@@ -91,10 +114,9 @@ export class Worker {
     return this.#control && ask(this.#control, request, TIMEOUT_MS).catch(() => undefined);
   }
 
-  async serve(call: ShardCall): Promise<ShardOutcome> {
-    if (this.#control === undefined) return 'unreached';
-    const answer = await this.ask({ kind: 'operate', call });
-    return answer?.kind === 'outcome' ? answer.outcome : 'unknown';
+  /** Undefined while the worker is down. */
+  serve(call: ShardCall): Promise<ShardOutcome> | undefined {
+    return this.#control !== undefined && this.#link?.isClosed === false ? this.#link.call(call) : undefined;
   }
 
   async #restart(): Promise<void> {

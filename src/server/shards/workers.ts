@@ -1,6 +1,7 @@
 import type { ShardCall, ShardOutcome } from '../../engine/index.ts';
 import type { ControlRequest, ControlResult } from '../deployment/control.ts';
-import { combineMetrics, combineStatus } from './combine.ts';
+import { combineStatus } from './combine.ts';
+import { MetricsSum } from './metrics-sum.ts';
 import { ShardBackup } from './shard-backup.ts';
 import { Worker, type WorkerOptions } from './worker.ts';
 
@@ -12,6 +13,8 @@ type Answer = (request: ControlRequest) => Promise<ControlResult>;
  */
 export class Workers {
   readonly #workers: readonly Worker[];
+  readonly #runtime: WorkerOptions['runtime'];
+  readonly #metrics = new MetricsSum();
   readonly #own: Answer;
   readonly #backup = new ShardBackup();
   /** The last request on each subject that a restarted worker has to hear. */
@@ -21,13 +24,14 @@ export class Workers {
   constructor(options: Omit<WorkerOptions, 'history'>, own: Answer) {
     const history = () => [...this.#history.values()];
     this.#own = own;
+    this.#runtime = options.runtime;
     this.#workers = Array.from(
       { length: options.config.shards - 1 },
       (_, index) => new Worker({ ...options, history }, index + 1),
     );
   }
 
-  /** Undefined for a call to shard 0. */
+  /** Undefined if no worker serves the shard now. */
   serve(call: ShardCall): Promise<ShardOutcome> | undefined {
     return this.#workers[call.shard - 1]?.serve(call);
   }
@@ -49,7 +53,8 @@ export class Workers {
       }
       case 'metrics': {
         const all = await this.#askAll(request);
-        const metrics = combineMetrics(all.map((one) => (one?.kind === 'metrics' ? one.metrics : undefined)));
+        const readings = all.map((one) => (one?.kind === 'metrics' ? one.metrics : undefined));
+        const metrics = this.#metrics.update(readings, this.#runtime.nowMs());
         return metrics === undefined ? { kind: 'failed', message: 'not open' } : { kind: 'metrics', metrics };
       }
       case 'backup':

@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest';
+import { MetricsSum } from './metrics-sum.ts';
+
+/** A shard with one item, which has counted `count` of everything since `startedMs`. */
+function reading(startedMs: number, count: number) {
+  const latencyMs = { bounds: [], counts: [count], sum: count };
+  const requests = [{ operation: 'read', status: 200, count }];
+  return {
+    operations: [{ operation: 'read', outcomes: { ok: count }, latencyMs }],
+    peers: [],
+    log: {},
+    process: { id: 1 },
+    usage: {
+      startedMs,
+      containers: [{ rid: 'c', requests, ranges: [{ id: '0', throttled: count, items: 1 }] }],
+      pointLatencyMs: { read: latencyMs, write: latencyMs },
+      probes: [{ target: 'A', reads: count }],
+    },
+  };
+}
+
+test('counters only grow by new operations while shards answer late, fall silent and reopen', () => {
+  const sum = new MetricsSum();
+  expect(sum.update([reading(1, 5), undefined], 100)).toMatchObject(reading(1, 5));
+  for (const [second, count] of [
+    [reading(2, 1_000), 5],
+    [reading(2, 1_010), 15],
+    [undefined, 15],
+    [reading(200, 3), 18],
+    [reading(300, 1), 19],
+  ]) {
+    const expected = reading(1, count);
+    expected.usage.containers[0].ranges[0].items = 2;
+    expect(sum.update([reading(1, 5), second], 400)).toMatchObject(expected);
+  }
+  expect(sum.update([undefined, undefined], 500)).toBeUndefined();
+});

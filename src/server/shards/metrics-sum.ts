@@ -1,0 +1,93 @@
+import type { RegionMetrics } from '../../api/management/index.ts';
+import type { HistogramSnapshot } from '../../base/index.ts';
+import { addFields, addMetrics } from './combine.ts';
+
+interface ShardHistory {
+  readonly last: RegionMetrics;
+  /** What to add to the shard's counters: the final counts of its earlier leaders. */
+  readonly offset: RegionMetrics | undefined;
+}
+
+/** The metrics of one region. Its counters neither vanish nor fall when a shard is silent or reopens. */
+export class MetricsSum {
+  readonly #shards = new Map<number, ShardHistory>();
+  #first: { readonly atMs: number; readonly startedMs: number } | undefined;
+
+  /** Takes a reading of each shard. A silent shard counts with its last one; undefined if all are silent. */
+  update(readings: readonly (RegionMetrics | undefined)[], nowMs: number): RegionMetrics | undefined {
+    const answers = readings.filter((one) => one !== undefined);
+    if (answers.length === 0) return undefined;
+    for (const [shard, last] of readings.entries())
+      if (last !== undefined) this.#shards.set(shard, { last, offset: this.#offsetOf(shard, last) });
+    this.#first ??= { atMs: nowMs, startedMs: Math.min(...answers.map(({ usage }) => usage.startedMs)) };
+    const total = [...this.#shards.values()].map(withOffset).reduce(addMetrics);
+    const processes = new Map(answers.map(({ process }) => [process.id, process]));
+    return {
+      ...total,
+      usage: { ...total.usage, startedMs: this.#first.startedMs },
+      // A failover report must not pass off a part of the risk as all of it.
+      ...(answers.length < readings.length && { exposure: [] }),
+      process: [...processes.values()].reduce((a, b) => ({ ...addFields(a, b), id: a.id })),
+    };
+  }
+
+  #offsetOf(shard: number, reading: RegionMetrics): RegionMetrics | undefined {
+    const { startedMs } = reading.usage;
+    const known = this.#shards.get(shard);
+    // The earlier counts of a shard that first answers late would look like a spike.
+    if (known === undefined)
+      return startedMs < (this.#first?.atMs ?? 0) ? countersOf(reading, -1) : undefined;
+    return known.last.usage.startedMs === startedMs ? known.offset : countersOf(withOffset(known), 1);
+  }
+}
+
+/** Gauges, and the lists of containers, ranges and peers, are those of the last reading. */
+function withOffset({ last, offset }: ShardHistory): RegionMetrics {
+  if (offset === undefined) return last;
+  const { operations, usage, peers, clockRefusals } = addMetrics(last, offset);
+  return {
+    ...last,
+    operations,
+    clockRefusals,
+    peers: last.peers.map((peer, place) => ({ ...peer, visibility: peers[place]?.visibility })),
+    usage: {
+      ...usage,
+      containers: last.usage.containers.map((own, place) => {
+        const sum = usage.containers[place] ?? own;
+        return { ...sum, ranges: sum.ranges.slice(0, own.ranges.length) };
+      }),
+    },
+  };
+}
+
+/** The reading with its counters multiplied by `sign`, and without the gauges of ranges. */
+function countersOf(metrics: RegionMetrics, sign: 1 | -1): RegionMetrics {
+  const { operations, peers, usage } = metrics;
+  const signed = <T extends object>(fields: T): T =>
+    Object.fromEntries(
+      Object.entries(fields).map(([name, value]) => [name, typeof value === 'number' ? sign * value : value]),
+    ) as T;
+  const histogram = (one: HistogramSnapshot) => ({ ...signed(one), counts: one.counts.map((n) => sign * n) });
+  return {
+    ...signed(metrics),
+    operations: operations.map((one) => ({
+      ...signed(one),
+      outcomes: signed(one.outcomes),
+      latencyMs: histogram(one.latencyMs),
+    })),
+    peers: peers.map((peer) => ({ ...peer, visibility: peer.visibility && histogram(peer.visibility) })),
+    usage: {
+      ...signed(usage),
+      containers: usage.containers.map(({ rid, requests, ranges }) => ({
+        rid,
+        requests: requests.map((one) => ({ ...signed(one), status: one.status })),
+        ranges: ranges.map((range) => ({ ...signed(range), peak: 0, bytes: 0, items: 0 })),
+      })),
+      pointLatencyMs: {
+        read: histogram(usage.pointLatencyMs.read),
+        write: histogram(usage.pointLatencyMs.write),
+      },
+      probes: usage.probes.map(signed),
+    },
+  };
+}
