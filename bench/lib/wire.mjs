@@ -73,10 +73,10 @@ export function callWhole(port, { method, target, type, link, headers, body }) {
 /** The highest throughput that one physical partition may be given, so that no budget bounds a measurement. */
 const THROUGHPUT = '10000';
 
-export async function makeContainer(port, id, policies = {}) {
+export async function makeContainer(port, id, policies = {}, throughput = THROUGHPUT) {
   const [type, headers] = [
     'colls',
-    { 'content-type': 'application/json', 'x-ms-offer-throughput': THROUGHPUT },
+    { 'content-type': 'application/json', 'x-ms-offer-throughput': throughput },
   ];
   const body = { id, partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 }, ...policies };
   await call(port, { method: 'POST', target: '/dbs/bench/colls', type, link: 'dbs/bench', headers, body });
