@@ -26,7 +26,7 @@ export { DirectoryReplica, logAccount, loggedAccount } from './directory/directo
 export { type EmbeddedDirectoryOptions, openEmbeddedDirectory } from './directory/embedded-directory.ts';
 export { type ConnectOptions, connectDirectory, serveDirectory } from './directory/remote-directory.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
-export { PROBE_CONTAINER_RID, PROBE_DATABASE_RID, PROBE_PATH, userContainers } from './probe-container.ts';
+export { isProbeContainer, PROBE_DATABASE_RID, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
   changeOf,
   formerRangesOf,

@@ -156,7 +156,7 @@ export type Command =
       readonly containerRid: string;
       readonly rangeId: string;
     }
-  | { readonly kind: 'createProbeContainer'; readonly timeMs: number }
+  | { readonly kind: 'createProbeContainer'; readonly timeMs: number; readonly shard?: number }
   | {
       readonly kind: 'changeRateLimiting';
       readonly setting: 'rateLimit' | 'burstCapacity';

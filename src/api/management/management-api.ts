@@ -3,7 +3,7 @@
 import {
   applyCommand,
   hubOf,
-  PROBE_CONTAINER_RID,
+  isProbeContainer,
   PROBE_DATABASE_RID,
   servingRegions,
   userContainers,
@@ -339,7 +339,9 @@ async function statuses(deployment: Deployment): Promise<RegionStatus[]> {
     .filter((status) => status !== undefined)
     .map((status) => ({
       ...status,
-      partitions: status.partitions.filter(({ container }) => container !== PROBE_CONTAINER_RID),
+      partitions: status.partitions.filter(
+        ({ container }) => !isProbeContainer(deployment.directory.state.containers[container]),
+      ),
     }));
 }
 

@@ -1,11 +1,11 @@
 /**
- * The consistency prober of one write region. Each round writes a new version to two items, one after the
- * other, and then reads both in every region at the account's level.
+ * The consistency prober of one shard in a write region. Each round writes a new version to two items, one
+ * after the other, and then reads both in every region at the account's level.
  */
 import {
   type AccountState,
   type Directory,
-  PROBE_CONTAINER_RID,
+  isProbeContainer,
   PROBE_PATH,
   servingRegions,
   takesWrites,
@@ -14,7 +14,7 @@ import {
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { Items, RequestContext } from '../engine.ts';
+import type { ContainerPath, Items, RequestContext } from '../engine.ts';
 import type { ProbeCounts } from '../throughput/usage.ts';
 
 export interface ProberOptions {
@@ -50,17 +50,16 @@ export class Prober {
     return [...this.#counts.values()].map((counts) => ({ ...counts }));
   }
 
-  /** Runs a round if one is due. An account without containers is not probed. */
+  /** Runs a round if one is due. A shard without containers is not probed. */
   async tick(): Promise<void> {
     const { runtime, directory, region, intervalMs } = this.#options;
     if (intervalMs === 0 || runtime.monotonicMs() < this.#dueMs) return;
-    // The probe container lies in shard 0.
-    if ((directory.state.shard ?? 0) !== 0) return;
     if (!takesWrites(directory.state, region) || userContainers(directory.state).length === 0) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     try {
-      if (!(PROBE_CONTAINER_RID in directory.state.containers))
-        await directory.execute({ kind: 'createProbeContainer', timeMs: runtime.nowMs() });
+      const { containers, shard = 0 } = directory.state;
+      if (!Object.values(containers).some(isProbeContainer))
+        await directory.execute({ kind: 'createProbeContainer', timeMs: runtime.nowMs(), shard });
       await this.#round(directory.state);
     } catch (error) {
       // A refused operation breaks no consistency guarantee.
@@ -68,6 +67,12 @@ export class Prober {
     } finally {
       this.#dueMs = runtime.monotonicMs() + intervalMs;
     }
+  }
+
+  /** A shard sees only its own probe container. */
+  get #path(): ContainerPath {
+    const own = Object.values(this.#options.directory.state.containers).find(isProbeContainer);
+    return { ...PROBE_PATH, container: own?.definition.id ?? PROBE_PATH.container };
   }
 
   async #round(state: AccountState): Promise<void> {
@@ -117,7 +122,7 @@ export class Prober {
     let token = '';
     for (const id of IDS) {
       const body = Buffer.from(JSON.stringify({ id, origin, version }));
-      token = (await items.upsert({ path: PROBE_PATH, partitionKey: [origin], body })).sessionToken;
+      token = (await items.upsert({ path: this.#path, partitionKey: [origin], body })).sessionToken;
     }
     return token;
   }
@@ -125,7 +130,7 @@ export class Prober {
   async #read(servedBy: string, context: RequestContext): Promise<Versions> {
     const { items, origin } = this.#options;
     const keys = IDS.map((id) => ({ partitionKey: [origin], id }));
-    const { rows, keyIndexes } = await items.readMany({ ...context, path: PROBE_PATH, keys, servedBy });
+    const { rows, keyIndexes } = await items.readMany({ ...context, path: this.#path, keys, servedBy });
     const versionAt = (index: number): number => {
       const row = rows[keyIndexes.indexOf(index)];
       return row === undefined ? 0 : JSON.parse(row.toString()).version;

@@ -27,8 +27,14 @@ export async function usage(
 }
 
 /** The conflicts of all shards, oldest first. */
-export async function listConflicts(router: ShardRouter, path: ContainerPath, withDetails?: boolean): Promise<JsonObject[]> {
-  const parts = await Promise.all(targetsOf(router, path).map((one) => router.call('listConflicts', one, withDetails)));
+export async function listConflicts(
+  router: ShardRouter,
+  path: ContainerPath,
+  withDetails?: boolean,
+): Promise<JsonObject[]> {
+  const parts = await Promise.all(
+    targetsOf(router, path).map((one) => router.call('listConflicts', one, withDetails)),
+  );
   return parts.flat().sort((a, b) => Number(a._ts) - Number(b._ts));
 }
 

@@ -3,9 +3,9 @@ import {
   type AccountState,
   type ContainerRecord,
   type Directory,
+  isProbeContainer,
   isRateLimited,
   type ListedRange,
-  PROBE_CONTAINER_RID,
   rangesOf,
   userContainers,
 } from '../../account/index.ts';
@@ -97,7 +97,7 @@ export class Governor {
   admit(operation: string, request: ChargedRequest, nowMs: number): Ticket | undefined {
     const record = this.#options.directory.findContainer(request.path.database, request.path.container);
     if (record === undefined) return undefined;
-    if (record.rid === PROBE_CONTAINER_RID) throw ownerNotFound();
+    if (isProbeContainer(record)) throw ownerNotFound();
     const container = this.#ledgerOf(record, nowMs);
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
     const budgets = budgetsFor(request, record, container.budgets);

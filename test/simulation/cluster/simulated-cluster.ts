@@ -1,4 +1,3 @@
-import { createRoutedEngine } from '../../../src/engine/index.ts';
 import { createHmac } from 'node:crypto';
 import { expect } from 'vitest';
 import {
@@ -8,6 +7,7 @@ import {
   logAccount,
 } from '../../../src/account/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
+import { createRoutedEngine } from '../../../src/engine/index.ts';
 import { createMemoryLog } from '../../../src/log/index.ts';
 import { loadCluster } from '../../../src/server/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../../src/store/index.ts';
@@ -40,6 +40,7 @@ export class SimulatedCluster {
   readonly nodes: string[];
   readonly running = new Map();
   readonly lines: string[] = [];
+  readonly settings = { strict: false, cors: [], checkpointBytes: 8_000 };
   readonly fatal: unknown[] = [];
   /** Plants a bug in the home of a shard's log. */
   tamper = (home, _stream: string) => home;
@@ -153,7 +154,7 @@ export class SimulatedCluster {
         disk: new SimulatedDisk({ random: this.random.split(`disk ${this.#lives}`) }).mount(runtime),
         logger: loggerOf((line) => this.note(`${name}: ${line}`)),
         keys: { primary: KEY },
-        settings: { strict: false, cors: [], checkpointBytes: 8_000 },
+        settings: this.settings,
         operationTimeoutMs: 5_000,
       },
       clusterId: 'simulated',
@@ -223,8 +224,10 @@ export class SimulatedCluster {
     const { directory, peers } = node;
     if (directory.state.shards === undefined)
       return this.running.get(this.leader(name[0])).node.shards.get(0).leased.region.engine;
-    const send = async (region, call) => this.leader(region, call.shard) === undefined ? 'unreached' :
-      peers.call(`${this.leader(region, call.shard)}:1`, 'operate', call, 6_000).catch(() => 'unknown');
+    const send = async (region, call) =>
+      this.leader(region, call.shard) === undefined
+        ? 'unreached'
+        : peers.call(`${this.leader(region, call.shard)}:1`, 'operate', call, 6_000).catch(() => 'unknown');
     const transport = { isLocal: () => false, send };
     return createRoutedEngine({ runtime, region: name[0], directory, transport, operationTimeoutMs: 5_000 });
   }

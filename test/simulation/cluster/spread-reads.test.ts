@@ -54,7 +54,7 @@ async function write({ items }, random, count: number) {
       id: `${id}`,
       pk: `${id % 23}`,
       n: whole(20),
-      kind: random.pick(['a', 'b', 1, null, [1], undefined]),
+      kind: ['a', 'b', 1, null, [1], undefined][whole(6)],
       long: 'x'.repeat(300) + whole(9),
       tags: words(),
       text: words().join(' '),
@@ -99,13 +99,16 @@ async function readEverything(shards: number) {
     const { items, resources } = engine;
     await write(engine, random, 60);
     const { etag } = await items.changes({ path, mode: 'all', start: { kind: 'now' } });
-    const split = await cluster.manage('A1', 'POST', '/split', { container: path.container, pkRangeId: '3' });
+    const split = await cluster.manage('A1', 'POST', '/split', { container: path.container, range: '3' });
     expect(split.status, split.body.message).toBeLessThan(300);
     await cluster.until(() => resources.listPartitionKeyRanges(path).length === 5);
     await write(engine, random, 20);
     const queries = [...QUERIES, ...QUERIES].map(async (template, place) => {
       const text = template.replace('?', random.pick(FILTERS));
-      const more = { itemCountMax: random.pick([7, 16]), metrics: random.pick([undefined, 'times', 'plan']) };
+      const more = {
+        itemCountMax: random.pick([7, 16]),
+        metrics: place < QUERIES.length ? undefined : 'plan',
+      };
       results[`${place} ${text}`] = await query(engine, text, more);
     });
     await Promise.all(queries);
@@ -132,7 +135,9 @@ test.each(['Session', 'Strong'])('at %s, reads over all shards are fresh and sur
     const context = level === 'Session' ? { sessionToken } : {};
     expect(await query(cluster.engine('B1'), 'SELECT VALUE COUNT(1) FROM c', context)).toEqual([[12]]);
     const expected = await query(engine, sorted, { itemCountMax: 2 });
-    await cluster.until(() => new Set([cluster.leader('B', 0), cluster.leader('B', 1), undefined]).size === 3);
+    await cluster.until(
+      () => new Set([cluster.leader('B', 0), cluster.leader('B', 1), undefined]).size === 3,
+    );
     const [first] = engine.resources.containerOf(path).shards;
     const reading = query(cluster.engine(cluster.leader('B', first)), sorted, { itemCountMax: 2 });
     await cluster.sleep(50);
@@ -140,3 +145,17 @@ test.each(['Session', 'Strong'])('at %s, reads over all shards are fresh and sur
     expect(await reading).toEqual(expected);
   }),
 );
+
+test('every shard is probed', async () => {
+  const cluster = new SimulatedCluster(SEED, 'Session', { shards: 2 });
+  cluster.settings.probeSeconds = 1;
+  await cluster.play(async () => {
+    for (const shard of [0, 1]) {
+      const probes = () =>
+        cluster.running.get(cluster.leader('A', shard))?.node.shards.get(shard).leased.metrics()?.usage
+          .probes;
+      await cluster.until(() => probes()?.length === 3);
+      expect(probes().map(({ violations }) => violations)).toEqual([0, 0, 0]);
+    }
+  });
+});
