@@ -7,7 +7,7 @@ export const GRAPHSON_2 = 'application/vnd.gremlin-v2.0+json';
 export const KEY = 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZnqyMsEcaGQy67XIw/Jw==';
 
 /** Creates a container in the database `graphs`. Without `keyPath` it has no partition key. */
-export async function createGraph(endpoint, id, keyPath) {
+export async function createGraph(endpoint, id, keyPath, throughput) {
   const client = new CosmosClient({
     endpoint,
     key: KEY,
@@ -15,7 +15,7 @@ export async function createGraph(endpoint, id, keyPath) {
   });
   const { database } = await client.databases.createIfNotExists({ id: 'graphs' });
   const partitionKey = keyPath ? { paths: [keyPath] } : { paths: ['/_partitionKey'], systemKey: true };
-  return (await database.containers.create({ id, partitionKey })).container;
+  return (await database.containers.create({ id, partitionKey, throughput })).container;
 }
 
 export function authenticatorFor(graph, key = KEY) {

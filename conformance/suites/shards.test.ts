@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { TableClient } from '@azure/data-tables';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import * as graphs from '../gremlin-judges/graphs.mjs';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
 import { codeOf, mongoClients } from '../harness/mongo.ts';
@@ -65,6 +65,76 @@ describe('--workers 2', SLOW, () => {
     }
     const shards = await (await fetch(`${server.management}/shards`)).json();
     for (const { containers } of shards) expect(containers).toContain('ks/hits');
+  });
+
+  test('the server sorts, groups, exports and imports across shards', async () => {
+    const [first, second] = [await spreadContainer(server.endpoint), await spreadContainer(server.endpoint)];
+    const run = async (command, { database, id }, ...words) => {
+      const result = await runCommand([
+        command,
+        `${database.id}/${id}`,
+        ...words,
+        `--endpoint=${server.endpoint}`,
+      ]);
+      expect(result).toMatchObject({ code: 0 });
+      return result.stdout;
+    };
+    await fill(first);
+    const file = `${await makeDataFolder()}/items.jsonl`;
+    await run('export', first, `--to=${file}`);
+    await run('import', second, file);
+    const top = 'SELECT TOP 3 VALUE c.n FROM c ORDER BY c.n DESC';
+    expect(await run('query', second, top, '--json')).toBe('11\n10\n9');
+    // This container changes which shard is the emptiest, and so which one coordinates the next.
+    await makeContainer(first.database);
+    const third = await spreadContainer(server.endpoint);
+    await fill(third);
+    const groups = 'SELECT c.n, COUNT(1) k FROM c GROUP BY c.n ORDER BY c.n';
+    for (const { items } of [second, third])
+      expect((await items.query(groups, { maxItemCount: 5 }).fetchAll()).resources).toEqual(
+        NUMBERS.map((n) => ({ n, k: 1 })),
+      );
+  });
+
+  test('a table, a Cassandra table and a graph work across shards', async () => {
+    const keys = [...'abcdefghijkl'];
+    const tableOf = (name) =>
+      TableClient.fromConnectionString(server.apis.table, name, { allowInsecureConnection: true });
+    await tableOf('narrow').createTable();
+    const tables = connect(sdk, { endpoint: server.endpoint }).database('TablesDB');
+    const { partitionKey, indexingPolicy } = (await tables.container('narrow').read()).resource;
+    await tables.containers.create({ id: 'wide', partitionKey, indexingPolicy, throughput: 12_000 });
+    const table = tableOf('wide');
+    for (const key of keys) await table.submitTransaction([['create', { partitionKey: key, rowKey: 'r' }]]);
+    const listed = [];
+    for await (const page of table.listEntities().byPage({ maxPageSize: 5 })) listed.push(...page);
+    expect(listed.map((entity) => entity.partitionKey)).toEqual(keys);
+
+    const cql = cassandra(server.apis.cassandra);
+    await cql.execute(CREATE_KEYSPACE.replace('ks', 'wide'));
+    await cql.execute('CREATE TABLE wide.t (k text PRIMARY KEY) WITH cosmosdb_provisioned_throughput=12000');
+    await cql.batch(
+      keys.map((key) => `INSERT INTO wide.t (k) VALUES ('${key}')`),
+      { logged: false },
+    );
+    const rows = [];
+    for await (const { k } of await cql.execute('SELECT k FROM wide.t', [], { fetchSize: 5 })) rows.push(k);
+    expect(rows.sort()).toEqual(keys);
+    const count = async () => Number((await cql.execute('SELECT COUNT(*) FROM wide.t')).first().count);
+    expect(await count()).toBe(12);
+    await cql.execute('TRUNCATE wide.t');
+    expect(await count()).toBe(0);
+
+    await graphs.createGraph(server.endpoint, 'wide', '/pk', 12_000);
+    const client = graphs.connect(server.apis.gremlin, 'wide', { mimeType: graphs.GRAPHSON_2 });
+    onTestFinished(() => client.close());
+    const submit = (script) => graphs.submit(client, script);
+    for (const key of keys) await submit(`g.addV().property('id', '${key}').property('pk', '${key}')`);
+    await submit("g.V().addE('to').to(__.V('a'))");
+    expect(await submit("g.V('b').out().in().id().order()")).toEqual(keys);
+    expect(await submit('g.E().count()')).toEqual([12]);
+    await submit("g.V('a').drop()");
+    expect([await submit('g.V().count()'), await submit('g.E().count()')]).toEqual([[11], [0]]);
   });
 
   test('a spread container survives a dead worker, a wiped region, and a restore', async () => {

@@ -1,4 +1,4 @@
-/** The consistency prober's containers, one in each shard. They replicate like any other, and are hidden from users. */
+/** The prober's containers, one in each shard. They replicate like any other, and are hidden from users. */
 import { containerRid, databaseRid, normalizeContainer, RID_NUMBER_MAX } from '../resource/index.ts';
 import { type Decision, nameTaken, stamp, step } from './commands/decision.ts';
 import type { AccountState, ContainerRecord } from './state.ts';

@@ -122,17 +122,15 @@ class RegionNode implements Region {
       timeoutMs: FORWARD_TIMEOUT_MS,
     });
     this.#parts = createEngine({
+      ...options,
       runtime,
       region,
       origin: this.origin,
       directory,
       host: this.#host,
       forwarder: this.#forwarder,
-      otherShards: options.otherShards,
       gate: this.#levels,
-      settings: options.settings,
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
-      runner: options.runner,
       decidesConflicts: (partition) => this.#decidesConflicts(partition),
       peersOf: (partition) => this.#peersOf(partition),
       onFailed: (reason) => {

@@ -81,14 +81,18 @@ async function changes(engine, mode, start) {
   return isModified ? [rows.map(parse), ...(await changes(engine, mode, { kind: 'etag', etag }))] : [];
 }
 
+async function create(cluster: SimulatedCluster, definition: object) {
+  const throughput = { 'x-ms-offer-throughput': '24000' };
+  const { body } = await cluster.request('A1', 'POST', '/dbs/d/colls', definition, throughput);
+  expect(body).toMatchObject({ id: path.container });
+  await cluster.sleep(1_000);
+}
+
 /** Plays the story on a container with four ranges. */
 function play(level: string, shards: number, story) {
   const cluster = new SimulatedCluster(SEED, level, { shards });
   return cluster.play(async () => {
-    const throughput = { 'x-ms-offer-throughput': '24000' };
-    const { body } = await cluster.request('A1', 'POST', '/dbs/d/colls', DEFINITION, throughput);
-    expect(body).toMatchObject({ id: path.container });
-    await cluster.sleep(1_000);
+    await create(cluster, DEFINITION);
     await story(cluster, cluster.engine('A1'), new SeededRandom(SEED));
   });
 }
@@ -159,3 +163,18 @@ test('every shard is probed', async () => {
     }
   });
 });
+
+test('the conflicts feed has the conflicts of all shards, with their details', () =>
+  play('Session', 2, async (cluster, { resources, conflicts }, random) => {
+    await resources.deleteContainer(path);
+    await create(cluster, { ...DEFINITION, conflictResolutionPolicy: { mode: 'Custom' } });
+    const heal = cluster.isolate(['B1', 'B2']);
+    await Promise.all(['A1', 'B1'].map((node) => write(cluster.engine(node), random, 8)));
+    heal();
+    await cluster.until(async () => (await conflicts.list(path)).length === 8);
+    for (const { id, details } of await conflicts.list(path, true)) {
+      expect(details).toBeDefined();
+      await conflicts.delete(path, id);
+    }
+    expect(await conflicts.list(path)).toEqual([]);
+  }));
