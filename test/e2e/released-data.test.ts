@@ -1,10 +1,11 @@
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { type Exchange, ORDERS, REGIONS, send, unpack } from '../fixtures/recorded-data.ts';
 import { ownServers } from './kit/own-servers.ts';
-import { manage, ServerProcess } from './kit/server-process.ts';
+import { manage, type Ready, ServerProcess } from './kit/server-process.ts';
 import { keyHeader, SqlClient } from './kit/sql-client.ts';
 
-const FIXTURE = new URL('../fixtures/3a69bcc-data.json.br', import.meta.url);
+const fixture = (commit: string) => new URL(`../fixtures/${commit}-data.json.br`, import.meta.url);
 const own = ownServers();
 
 async function startAndReplay(exchanges: Exchange[]) {
@@ -20,12 +21,29 @@ async function startAndReplay(exchanges: Exchange[]) {
 }
 
 test('a data directory of 3a69bcc opens whole, honours its tokens and takes writes', async () => {
-  const exchanges = unpack(FIXTURE, own.data);
+  const exchanges = unpack(fixture('3a69bcc'), own.data);
   expect(exchanges).toHaveLength(54);
   await (await startAndReplay(exchanges)).server.stop();
 
   const { server, ready, clients } = await startAndReplay(exchanges);
   expect(server.stderr, 'only the first start rebuilds').not.toContain('from the log');
+  await expectWritable(ready, clients);
+});
+
+test('a trimmed data directory of b00cc59f opens whole, from a store and from checkpoints alone', async () => {
+  const exchanges = unpack(fixture('b00cc59f'), own.data);
+  expect(exchanges).toHaveLength(54);
+  expect(readFileSync(`${own.data}/format`, 'utf8')).toBe('2\n');
+  const [, second] = readdirSync(`${own.data}/regions`);
+  rmSync(`${own.data}/regions/${second}/store`, { recursive: true });
+
+  const { ready, clients } = await startAndReplay(exchanges);
+  const rows = (await manage(ready, 'GET', '/replication')).json as unknown as { trimmed: number }[];
+  expect(rows.map(({ trimmed }) => trimmed > 0)).toEqual(Array(8).fill(true));
+  await expectWritable(ready, clients);
+});
+
+async function expectWritable(ready: Ready, clients: SqlClient[]) {
   const item = `${ORDERS}/docs/o0`;
   const headers = keyHeader('p0');
   const body = { operations: [{ op: 'incr', path: '/total', value: 1 }] };
@@ -34,4 +52,4 @@ test('a data directory of 3a69bcc opens whole, honours its tokens and takes writ
     expect((await manage(ready, 'POST', '/faults/quiesce', {})).json.equal).toBe(true);
   }
   for (const client of clients) expect((await client.ask('GET', item, { headers })).json.total).toBe(2);
-});
+}
