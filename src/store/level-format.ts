@@ -1,5 +1,5 @@
-/** Decoders for as much of LevelDB's file formats as it takes to find and verify every table block. */
-import { maskedCrc32c } from '../base/index.ts';
+/** As much of LevelDB's file formats as it takes to verify every table block, and to write empty tables. */
+import { ByteWriter, maskedCrc32c } from '../base/index.ts';
 import { StoreDamagedError } from './store.ts';
 
 export const FOOTER_BYTES = 48;
@@ -14,6 +14,10 @@ const FRAGMENT_HEADER_BYTES = 7;
 const FRAGMENT = { whole: 1, last: 4 } as const;
 /** Fields of a manifest record. Each of the others holds one number. */
 const FIELD = { comparator: 1, compactionPointer: 5, deletedTable: 6, newTable: 7 } as const;
+/** The numbers that every manifest must state. */
+const COUNTER = { log: 2, nextFile: 3, lastSequence: 4 } as const;
+/** LevelDB never compacts a table out of this level. */
+const LAST_LEVEL = 6;
 
 /** Where a block lies in its table, trailer included. */
 export interface BlockHandle {
@@ -64,10 +68,47 @@ class Decoder {
   }
 }
 
+/** The file name of a table. */
+export function tableName(number: number): string {
+  return `${String(number).padStart(6, '0')}.ldb`;
+}
+
+/** A table without records: one empty block serves as both of its indexes. */
+export function emptyTable(): Buffer {
+  // One restart point at offset 0, and the count of restart points.
+  const content = [0, 0, 0, 0, 1, 0, 0, 0];
+  const footer = Buffer.alloc(FOOTER_BYTES);
+  footer.set([0, content.length, 0, content.length]);
+  footer.writeBigUInt64LE(TABLE_MAGIC, FOOTER_BYTES - 8);
+  const block = Buffer.of(...content, UNCOMPRESSED);
+  return Buffer.concat([block, checksumOf(block), footer]);
+}
+
+/** A manifest of at most one page, in which tables 1, 2, … each cover one of the ascending keys. */
+export function manifestOf(keys: readonly Buffer[], tableBytes: number): Buffer {
+  const writer = new ByteWriter().u8(FRAGMENT.whole);
+  for (const counter of Object.values(COUNTER)) writer.uint(counter).uint(keys.length + 1);
+  for (const [index, key] of keys.entries()) {
+    const withSequence = Buffer.concat([key, Buffer.alloc(8)]);
+    writer.uint(FIELD.newTable).uint(LAST_LEVEL);
+    writer.uint(index + 1).uint(tableBytes);
+    writer.bytes(withSequence).bytes(withSequence);
+  }
+  const fragment = writer.finish();
+  const length = Buffer.alloc(2);
+  length.writeUInt16LE(fragment.length - 1);
+  return Buffer.concat([checksumOf(fragment), length, fragment]);
+}
+
+function checksumOf(bytes: Buffer): Buffer {
+  const checksum = Buffer.alloc(4);
+  checksum.writeUInt32LE(maskedCrc32c(bytes));
+  return checksum;
+}
+
 /** Sizes by file name of the tables in use. Other tables are obsolete, or unfinished after a crash. */
 export function liveTables(manifest: Buffer): Map<string, number> {
   const tables = new Map<string, number>();
-  const nameOf = (number: number) => `${String(number).padStart(6, '0')}.ldb`;
   for (const record of manifestRecords(manifest)) {
     const fields = new Decoder(record);
     while (fields.hasMore) {
@@ -75,9 +116,9 @@ export function liveTables(manifest: Buffer): Map<string, number> {
       if (field === FIELD.comparator) fields.skipString();
       else fields.varint(); // A level, or the field's only number.
       if (field === FIELD.compactionPointer) fields.skipString();
-      if (field === FIELD.deletedTable) tables.delete(nameOf(fields.varint()));
+      if (field === FIELD.deletedTable) tables.delete(tableName(fields.varint()));
       if (field === FIELD.newTable) {
-        tables.set(nameOf(fields.varint()), fields.varint());
+        tables.set(tableName(fields.varint()), fields.varint());
         fields.skipString(); // Smallest key.
         fields.skipString(); // Largest key.
       }

@@ -27,6 +27,7 @@ import {
 import { StoreLife } from './store-life.ts';
 import { fromStored, toStored } from './stored-value.ts';
 import { removeLinks, watchTables } from './table-links.ts';
+import { CAN_LIMIT_MAPPINGS, limitMappings } from './table-mappings.ts';
 import { type TableFiles, verifyTables } from './table-verification.ts';
 import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
 import { WriteTurns } from './write-turns.ts';
@@ -37,15 +38,12 @@ const MIB = 1024 * 1024;
  * call that gives thousands makes buffers for all of them in one turn of the event loop.
  */
 const CURSOR_BYTES = MIB / 8;
-/** Size of a table file. Smaller ones make shorter compactions and a finer measure of what is mapped. */
+/** Size of a table file. Smaller ones make shorter compactions. */
 const TABLE_BYTES = 3 * MIB;
-/**
- * Of a table: half as many system calls and calls of the compressor as with the engine's 4 KiB (compaction
- * takes 0.85 of the CPU), while a document that is in no cache is read as fast. With 16 KiB it takes twice.
- */
-const BLOCK_BYTES = 8 << 10;
-/** Files that the engine counts as open beside the tables. */
-const OTHER_FILES = 10;
+/** A read decompresses a whole block. Smaller blocks compress worse, and cost compactions more system calls. */
+const BLOCK_BYTES = 4 << 10;
+/** An open table keeps its index and its filter in memory, or all its pages if it is mapped. */
+const OPEN_FILES = CAN_LIMIT_MAPPINGS ? 2000 : 74;
 /** Files that are held open in order to be deleted gradually. */
 const GRADUAL_FILES = 128;
 /** The engine tells of ENOSPC, EDQUOT, EMFILE, ENFILE and ENOMEM in the system's words alone. */
@@ -70,14 +68,8 @@ export interface LevelStoreOptions {
   readonly upgrade?: (store: Store, from: number) => Promise<void>;
   /** Two of them may be in memory. Larger: fewer write stalls, slower opening. Default 16 MiB. */
   readonly writeBufferBytes?: number;
-  /** Uncompressed blocks kept for reads. Default 32 MiB. */
+  /** Uncompressed blocks kept for reads. Default 8 MiB. */
   readonly cacheBytes?: number;
-  /**
-   * Table files that are mapped into memory at a time; beyond it a read has to open one first (some 50 µs).
-   * Such pages count as the process's memory, though the system can take them away. Default (and least)
-   * 192 MiB, so that three regions in one process stay below 1 GiB.
-   */
-  readonly mappedBytes?: number;
 }
 
 /**
@@ -88,16 +80,18 @@ export interface LevelStoreOptions {
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
   const files = { disk: createNodeDisk(), directory: options.directory };
   // Before the engine opens: a compaction would copy damaged bytes into blocks with valid checksums.
-  await verifyTables(files).catch((error: unknown) => {
-    throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
-  });
+  await verifyTables(files)
+    .then(() => limitMappings(files))
+    .catch((error: unknown) => {
+      throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
+    });
   const level: Level = new ClassicLevel(options.directory, {
     ...ENCODINGS,
     writeBufferSize: options.writeBufferBytes ?? 16 * MIB,
-    cacheSize: options.cacheBytes ?? 32 * MIB,
+    cacheSize: options.cacheBytes ?? 8 * MIB,
     maxFileSize: TABLE_BYTES,
     blockSize: BLOCK_BYTES,
-    maxOpenFiles: OTHER_FILES + Math.floor((options.mappedBytes ?? 192 * MIB) / TABLE_BYTES),
+    maxOpenFiles: OPEN_FILES,
   });
   try {
     await level.open();

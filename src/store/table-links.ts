@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { createHardLink, sleepInBackground } from '../runtime/index.ts';
 import { StoreDamagedError } from './store.ts';
+import { limitMappings } from './table-mappings.ts';
 import { LINK_SUFFIX, replacedTables, type TableFiles, verifyReplacedTable } from './table-verification.ts';
 
 /** A table that lives for less than this may get no link. */
@@ -25,6 +26,7 @@ export async function watchTables(
       try {
         await sleepInBackground(POLL_MS, signal);
         await linkTables(files);
+        await limitMappings(files);
         await releaseReplaced(files, signal);
       } catch (error) {
         // Another failure, such as a lack of descriptors, says nothing about the tables.
