@@ -1,4 +1,4 @@
-import { fmix32 } from './murmur3.ts';
+import { fmix32, hashText } from './murmur3.ts';
 
 /** Texts for each block of 64 bits: a full layer then mistakes one in 250 for its own. */
 const TEXTS_PER_BLOCK = 4;
@@ -26,7 +26,7 @@ export class BloomFilter {
   }
 
   add(text: string): void {
-    const hash = hashOf(text);
+    const hash = hashText(text);
     if (this.#has(hash)) return;
     if (++this.#size > this.#capacity) this.#addLayer((GROWTH - 1) * this.#capacity);
     const words = this.#layers[0] as Int32Array;
@@ -37,7 +37,7 @@ export class BloomFilter {
   }
 
   mayHave(text: string): boolean {
-    return this.#has(hashOf(text));
+    return this.#has(hashText(text));
   }
 
   #has(hash: number): boolean {
@@ -61,11 +61,4 @@ export class BloomFilter {
 /** Three bits of a word, chosen by the lowest fifteen. */
 function maskOf(bits: number): number {
   return (1 << bits) | (1 << (bits >>> 5)) | (1 << (bits >>> 10));
-}
-
-/** FNV-1a, stirred. */
-function hashOf(text: string): number {
-  let hash = 0x811c9dc5 | 0;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  return fmix32(hash);
 }

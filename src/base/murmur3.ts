@@ -24,6 +24,13 @@ export function fmix32(hash: number): number {
   return h ^ (h >>> 16);
 }
 
+/** FNV-1a with MurmurHash's finalizer, signed. Different seeds give one text different hashes. */
+export function hashText(text: string, seed = 0): number {
+  let hash = 0x811c9dc5 ^ fmix32(seed);
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  return fmix32(hash);
+}
+
 /** The x86 32-bit variant, as an unsigned number. */
 export function murmur3x86Hash32(bytes: Uint8Array, seed = 0): number {
   let h = seed | 0;

@@ -2,8 +2,8 @@ import { asBuffer, assert, type Json, type JsonObject } from '../../base/index.t
 import { type Indexer, NO_TERMS, type PackedTerms, packTerms } from '../../index/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { type HeldItem, numberOf, type PartitionCache } from './item-cache.ts';
-import { PackedItem } from './packed-item.ts';
+import type { HeldItem, PartitionCache } from './item-cache.ts';
+import { PackedItem, settledPut } from './packed-item.ts';
 
 /**
  * An item that the store does not hold in its newest state. Another one takes its place when the item is
@@ -32,7 +32,7 @@ export class DirtyItem {
   constructor(key: ItemKey, form: HeldItem | PackedItem, stored: HeldItem | undefined, listsBefore: number) {
     this.key = key;
     this.stored = stored;
-    this.number = numberOf(form);
+    this.number = form instanceof PackedItem ? form.incarnation : form.visible?.incarnation;
     this.listsBefore = listsBefore;
     this.#form = form;
   }
@@ -90,7 +90,7 @@ interface KnownTerms {
   readonly packed: PackedTerms;
 }
 
-/** The items of one partition that memory knows better than the store. None of them is in its cache. */
+/** The items of one partition that memory knows better than the store. */
 export class DirtyItems {
   readonly #items = new Map<ItemKey, DirtyItem>();
   readonly #cache: PartitionCache;
@@ -129,6 +129,7 @@ export class DirtyItems {
   feed(): DirtyItem[] {
     const all = [...this.#items.values()];
     for (const dirty of all) dirty.feeding = dirty;
+    this.#cache.beginFlush(all);
     return all;
   }
 
@@ -138,7 +139,6 @@ export class DirtyItems {
    */
   replace(before: HeldItem | undefined, after: HeldItem): boolean {
     const old = this.#items.get(after.key);
-    if (old === undefined) this.#cache.delete(after.key);
     const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored);
     dirty.feeding = old?.feeding;
     if (old === undefined || old.feeding === old) return true;
@@ -153,8 +153,11 @@ export class DirtyItems {
     assert(newest?.feeding === given, 'an item is dirty until it is fed');
     if (newest === given) {
       this.#items.delete(key);
-      // Most new items are not asked for soon, and a load of them would push out all that is.
-      if (given.stored !== undefined) this.#cache.pack(key, given.form);
+      const { form, stored } = given;
+      const settled = form instanceof PackedItem ? form : settledPut(form);
+      // Few new items are read soon, and a bulk load would evict everything else.
+      if (stored === undefined && settled !== undefined) this.#cache.setNumber(key, settled.incarnation);
+      else this.#cache.set(given.view(), 'written');
     } else {
       this.#enter(key, newest.peek(), given.peek()).terms = newest.terms;
       this.#leave(newest);

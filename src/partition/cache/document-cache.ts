@@ -1,107 +1,173 @@
-import type { ItemNumber, SourceItem } from '../../scan/index.ts';
+import { ByteSlabs, fmix32 } from '../../base/index.ts';
+import type { Incarnation } from '../../merge/index.ts';
+import { StoredDocument } from '../codec/stored-document.ts';
+import { HintTable } from './hint-table.ts';
 
-interface Entry {
-  readonly owner: PartitionDocuments;
-  readonly item: SourceItem;
-  /** The partition's batches when the store was read. */
-  readonly since: number;
+/** Also the distance between the addresses of two slabs. */
+const SLAB_BYTES_MAX = 256 << 10;
+const SLABS_MIN = 8;
+/** An entry larger than this share of a slab gets a slab of its own. */
+const LARGE_SHARE = 1 / 8;
+const ADDRESSES_SHARE = 1 / 32;
+/** A full cache admits one in so many misses: a scan then evicts little, and a hot item still gets in soon. */
+const MISSES_PER_ADMISSION = 16;
+const FREE_SLABS_MAX = 8;
+
+/** Offsets in the header that precedes each record: three f64, three u32 and a flag. */
+const FIELD = { number: 0, since: 8, lsn: 16, owner: 24, textStart: 28, end: 32, isUnindexed: 36 } as const;
+const HEADER_BYTES = 37;
+
+interface Slab {
+  readonly id: number;
+  readonly bytes: Buffer;
+  readonly view: DataView;
+  used: number;
+  /** Counts of live entries, by owner. */
+  readonly live: Map<number, number>;
+  /** A reader may still have a view of it, so its memory must not be reused. */
+  isLent: boolean;
 }
 
-/** What an entry costs beside its text, in bytes. */
-const OVERHEAD_BYTES = 250;
-
 /**
- * Items that queries read from the store of late, over all partitions of a node, bounded in bytes together.
- * The cache of items holds what is written and read by key; queries find items by number and know nothing of
- * their state, so they have this one. Least recently used goes first.
+ * Document records by owner (a partition) and item number. They are appended to slabs outside the JavaScript
+ * heap, so the garbage collector sees no object per item. The oldest slab is evicted first.
  */
 export class DocumentCache {
   readonly #bytesMax: number;
-  /** The coldest first. */
-  readonly #order = new Set<Entry>();
+  readonly #slabBytes: number;
+  readonly #addresses: HintTable;
+  readonly #slabs = new Map<number, Slab>();
+  /** Reused, since new buffers bring on major collections (decision 007). */
+  readonly #free: Buffer[] = [];
+  readonly #copies = new ByteSlabs();
+  #filling: Slab | undefined;
+  #oldestId = 1;
+  #nextId = 1;
   #bytes = 0;
+  #misses = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.#addresses = new HintTable(bytesMax * ADDRESSES_SHARE);
+    this.#bytesMax = bytesMax * (1 - ADDRESSES_SHARE);
+    this.#slabBytes = Math.min(SLAB_BYTES_MAX, Math.floor(this.#bytesMax / SLABS_MIN));
   }
 
   get bytes(): number {
     return this.#bytes;
   }
 
-  forPartition(): PartitionDocuments {
-    return new PartitionDocuments(this);
-  }
-
-  /** @internal */
-  insert(entry: Entry): void {
-    this.#bytes += weigh(entry);
-    this.#order.add(entry);
-    for (const coldest of this.#order) {
-      if (this.#bytes <= this.#bytesMax) break;
-      coldest.owner.drop(coldest.item.number);
-    }
-  }
-
-  /** @internal */
-  touch(entry: Entry): void {
-    this.#order.delete(entry);
-    this.#order.add(entry);
-  }
-
-  /** @internal */
-  remove(entry: Entry): void {
-    this.#bytes -= weigh(entry);
-    this.#order.delete(entry);
-  }
-}
-
-/**
- * One partition's share. The store changes by batches, and whoever reads has a snapshot of it: an entry holds
- * for snapshots that are not older than the one it was read from, until a batch takes its item in.
- */
-export class PartitionDocuments {
-  /** How many batches were begun. */
-  batches = 0;
-  readonly #cache: DocumentCache;
-  readonly #entries = new Map<ItemNumber, Entry>();
-
-  constructor(cache: DocumentCache) {
-    this.#cache = cache;
-  }
-
-  /** The item as a snapshot has it that was taken after `batches` were begun; undefined when not known. */
-  get(number: ItemNumber, batches: number): SourceItem | undefined {
-    const entry = this.#entries.get(number);
-    if (entry === undefined || entry.since > batches) return undefined;
-    this.#cache.touch(entry);
-    return entry.item;
-  }
-
   /**
-   * Keeps what was read from such a snapshot, unless a batch was begun since: it may change the item. An item
-   * of a batch that was under way when the snapshot was taken must not come here.
+   * The document, unless its `since` is after `asOf`. A view saves the copy, but keeps its whole slab in
+   * memory for as long as the caller keeps it.
    */
-  keep(item: SourceItem, batches: number): void {
-    if (batches !== this.batches || this.#entries.has(item.number)) return;
-    const entry = { owner: this, item, since: batches };
-    this.#entries.set(item.number, entry);
-    this.#cache.insert(entry);
+  get(owner: number, number: Incarnation, asOf: number, as: 'view' | 'copy'): StoredDocument | undefined {
+    const found = this.#find(owner, number);
+    if (found === undefined) return undefined;
+    const { slab, at } = found;
+    const { view, bytes } = slab;
+    if (view.getFloat64(at + FIELD.since) > asOf) return undefined;
+    const start = at + HEADER_BYTES;
+    const end = view.getUint32(at + FIELD.end);
+    const lsn = view.getFloat64(at + FIELD.lsn);
+    if (as === 'copy' && end - at < bytes.length) {
+      const copy = this.#copies.take(end - start);
+      bytes.copy(copy, 0, start, end);
+      return StoredDocument.of(number, copy, lsn);
+    }
+    slab.isLent = true;
+    const textStart = view.getUint32(at + FIELD.textStart);
+    const isUnindexed = bytes[at + FIELD.isUnindexed] === 1;
+    return new StoredDocument(number, { bytes, start, textStart, end, isUnindexed }, lsn);
   }
 
-  /** Takes note that a batch will change the item. */
-  drop(number: ItemNumber): void {
-    const entry = this.#entries.get(number);
-    if (entry === undefined) return;
-    this.#entries.delete(number);
-    this.#cache.remove(entry);
+  /** Counts a miss, and says whether a document of `length` bytes is to be cached. */
+  admits(length: number): boolean {
+    if (this.#bytes + this.#slabBytes + length <= this.#bytesMax) return true;
+    // Hashed, or a loop over the same items would always admit the same ones.
+    return fmix32(++this.#misses) % MISSES_PER_ADMISSION === 0;
   }
 
-  clear(): void {
-    for (const number of [...this.#entries.keys()]) this.drop(number);
+  /** Copies the document in. */
+  set(owner: number, { number, record, text, lsn, layout }: StoredDocument, since: number): void {
+    this.delete(owner, number);
+    const length = HEADER_BYTES + record.length;
+    if (length > this.#bytesMax / SLABS_MIN) return;
+    const slab = this.#slabFor(length);
+    const { view, used: at } = slab;
+    slab.used += length;
+    view.setFloat64(at + FIELD.number, number);
+    view.setFloat64(at + FIELD.since, since);
+    view.setFloat64(at + FIELD.lsn, lsn);
+    view.setUint32(at + FIELD.owner, owner);
+    view.setUint32(at + FIELD.textStart, slab.used - text.length);
+    view.setUint32(at + FIELD.end, slab.used);
+    view.setUint8(at + FIELD.isUnindexed, layout.isUnindexed ? 1 : 0);
+    slab.bytes.set(record, at + HEADER_BYTES);
+    slab.live.set(owner, (slab.live.get(owner) ?? 0) + 1);
+    this.#addresses.set(hashOf(owner, number), slab.id * SLAB_BYTES_MAX + at);
+  }
+
+  delete(owner: number, number: Incarnation): void {
+    const slab = this.#find(owner, number)?.slab;
+    if (slab === undefined) return;
+    this.#addresses.delete(hashOf(owner, number));
+    const live = (slab.live.get(owner) ?? 0) - 1;
+    if (live > 0) slab.live.set(owner, live);
+    else this.#leave(slab, owner);
+  }
+
+  /** Frees the slabs that only `owner` uses. The owner must not be used again. */
+  retire(owner: number): void {
+    for (const slab of this.#slabs.values()) this.#leave(slab, owner);
+  }
+
+  #find(owner: number, number: Incarnation): { slab: Slab; at: number } | undefined {
+    const address = this.#addresses.get(hashOf(owner, number));
+    if (address === undefined) return undefined;
+    const slab = this.#slabs.get(Math.floor(address / SLAB_BYTES_MAX));
+    if (slab === undefined) return undefined;
+    const at = address - slab.id * SLAB_BYTES_MAX;
+    const { view } = slab;
+    const isSame =
+      view.getFloat64(at + FIELD.number) === number && view.getUint32(at + FIELD.owner) === owner;
+    return isSame ? { slab, at } : undefined;
+  }
+
+  #leave(slab: Slab, owner: number): void {
+    slab.live.delete(owner);
+    if (slab.live.size === 0) this.#evict(slab);
+  }
+
+  #slabFor(length: number): Slab {
+    if (length > this.#slabBytes * LARGE_SHARE) return this.#allocate(length);
+    if (this.#filling === undefined || this.#filling.used + length > this.#slabBytes)
+      this.#filling = this.#allocate(this.#slabBytes);
+    return this.#filling;
+  }
+
+  #allocate(length: number): Slab {
+    while (this.#bytes + length > this.#bytesMax) {
+      const oldest = this.#slabs.get(this.#oldestId++);
+      if (oldest !== undefined) this.#evict(oldest);
+    }
+    const bytes = (length === this.#slabBytes && this.#free.pop()) || Buffer.allocUnsafeSlow(length);
+    const view = new DataView(bytes.buffer);
+    const slab: Slab = { id: this.#nextId++, bytes, view, used: 0, live: new Map(), isLent: false };
+    this.#slabs.set(slab.id, slab);
+    this.#bytes += length;
+    return slab;
+  }
+
+  #evict(slab: Slab): void {
+    const { id, bytes, isLent } = slab;
+    this.#slabs.delete(id);
+    this.#bytes -= bytes.length;
+    if (slab === this.#filling) this.#filling = undefined;
+    if (!isLent && bytes.length === this.#slabBytes && this.#free.length < FREE_SLABS_MAX)
+      this.#free.push(bytes);
   }
 }
 
-function weigh({ item }: Entry): number {
-  return item.text.length + OVERHEAD_BYTES;
+function hashOf(owner: number, number: Incarnation): number {
+  return fmix32(number ^ fmix32(fmix32(owner) ^ (number / 2 ** 32)));
 }

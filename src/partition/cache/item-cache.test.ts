@@ -1,134 +1,147 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { hashText } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import { itemKey } from '../codec/item-key.ts';
-import { type HeldItem, ItemCache, type PartitionCache } from './item-cache.ts';
+import type { StoreSnapshot } from '../../store/index.ts';
+import { encodeDocument } from '../codec/record.ts';
+import { trailingNumber } from '../codec/store-key.ts';
+import { DocumentLoader } from '../read/document-loader.ts';
+import { DirtyItems } from './dirty-item.ts';
+import { type HeldItem, ItemCache } from './item-cache.ts';
+import { settledItem } from './packed-item.ts';
 
-const key = (n: number) => itemKey('AA', `item ${n}`);
-
-function put(n: number, bytes: number, lsn: number): StoredPut {
-  const body = Buffer.alloc(bytes, `${n}:${lsn} `);
-  const dot = { origin: 3, n: lsn };
-  return { dot, time: lsn, incarnation: n * 1024 + 3, priority: undefined, ttl: undefined, body };
-}
+const key = (n: number) => `AA/größe ${n}`;
+const range = (length: number) => Array.from({ length }, (_, n) => n);
 
 function held(n: number, bytes = 100, lsn = 1, marks: Partial<StoredPut> = {}): HeldItem {
-  const visible = { ...put(n, bytes, lsn), ...marks };
-  return { key: key(n), state: { siblings: [visible], tombstones: [] }, visible, lsn };
+  const body = Buffer.alloc(bytes, `${n}:${lsn} `);
+  const put = { dot: { origin: 3, n: lsn }, time: lsn, incarnation: n * 1024 + 3, priority: undefined, body };
+  return settledItem(key(n), { ...put, ...marks }, lsn);
 }
 
-/** Three times: packed, read from its slab, and read as it is kept from then on. */
-function expectKept(cache: PartitionCache, item: HeldItem): void {
-  for (let reading = 0; reading < 3; reading++) {
-    expect(cache.get(item.key)).toEqual(item);
-    expect(cache.getByNumber(item.visible?.incarnation ?? 0)).toEqual(item);
-  }
-}
+const recordOf = (item?: HeldItem) => item?.visible && encodeDocument(item.key, item.visible);
 
-test('what is packed comes back as it was', () => {
+test('items come back as they were, settled or not', () => {
   const cache = new ItemCache(1 << 20).forPartition();
-  const base = { origin: 2, n: 5 };
   const items = [
-    held(1),
-    held(2, 0),
-    held(3, 500, 7, { priority: -1.5, ttl: 60 }),
-    held(4, 500, 7, { keeps: true, isUnindexed: true, ttl: -1 }),
-    held(5, 500, 7, { patch: { base, context: undefined, merged: undefined } }),
-    held(6, 100_000),
+    held(1, 0),
+    held(2, 500, 7, { priority: -1.5, ttl: 60, incarnation: 2 ** 52 + 1 }),
+    held(3, 500, 7, { keeps: true, isUnindexed: true, ttl: -1 }),
+    held(4, 500, 7, { patch: { base: { origin: 2, n: 5 }, context: undefined, merged: undefined } }),
+    held(5, 20_000),
+    { ...held(6), visible: undefined },
+    { ...held(7), state: { siblings: [], tombstones: [] }, visible: undefined },
   ];
-  for (const item of items) cache.pack(item.key, item);
-  for (const item of items) expectKept(cache, item);
+  for (const item of items) cache.set(item, 'written');
+  for (const item of items) expect(cache.get(item.key)).toEqual(item);
+  expect(cache.document(3 * 1024 + 3, 0)).toMatchObject({ epk: 'AA', layout: { isUnindexed: true } });
 });
 
-test('what is more than one settled write is kept as it is', () => {
+test('a created item costs one lookup, and then none', () => {
   const cache = new ItemCache(1 << 20).forPartition();
-  const item = held(1);
-  const deleted = { key: key(2), state: { siblings: [], tombstones: [] }, visible: undefined, lsn: 4 };
-  const sibling = { ...put(3, 10, 8), dot: { origin: 4, n: 1 } };
-  const contested = { ...held(3), state: { siblings: [...held(3).state.siblings, sibling], tombstones: [] } };
-  const suppressed = { ...held(4), visible: undefined };
-  const grave = {
-    ...item,
-    key: key(5),
-    state: { ...item.state, tombstones: [{ incarnation: 9, deletes: [] }] },
-  };
-  for (const each of [deleted, contested, suppressed, grave]) {
-    cache.pack(each.key, each);
-    expect(cache.get(each.key)).toBe(each);
+  cache.setNumber(key(1), 1024 + 3);
+  expect(cache.get(key(1))).toBeUndefined();
+  expect(cache.get(key(1), () => recordOf(held(1)))?.visible).toEqual(held(1).visible);
+  expect(cache.get(key(1))?.visible).toEqual(held(1).visible);
+});
+
+test('keys with the same hash are not confused', () => {
+  const seen = new Map<number, number>();
+  let n = 0;
+  for (; !seen.has(hashText(key(n), 1)); n += 7_919) seen.set(hashText(key(n), 1), n);
+  const twin = held(seen.get(hashText(key(n), 1)) as number);
+  const cache = new ItemCache(1 << 20).forPartition();
+  for (const item of [twin, { ...twin, visible: undefined }]) {
+    cache.set(item, 'written');
+    expect(cache.get(key(n))).toBeUndefined();
   }
+  cache.set(held(n), 'written');
+  expect(cache.get(twin.key)).toBeUndefined();
 });
 
-test('a body that is read again stands in memory of its own, and is given without a copy from then on', () => {
+test('a full cache keeps most items through a scan, and still admits a hot item', () => {
   const cache = new ItemCache(1 << 20).forPartition();
-  cache.pack(held(1).key, held(1));
-  cache.pack(held(2).key, held(2));
-  expect(cache.get(key(1))).not.toBe(cache.get(key(1)));
-  const third = cache.get(key(1));
-  expect(third?.visible?.body.buffer.byteLength).toBe(100);
-  expect(cache.get(key(1))).toBe(third);
+  for (const n of range(1_600)) cache.set(held(n, 1_000), 'read');
+  expect(range(800).filter((n) => cache.get(key(n))).length).toBeGreaterThan(400);
+  for (const _ of range(200)) cache.get(key(1_599), () => recordOf(held(1_599, 1_000)));
+  expect(cache.get(key(1_599))).toBeDefined();
 });
 
-test('who passes by leaves it as it is', () => {
-  const whole = new ItemCache(1 << 20);
-  const cache = whole.forPartition();
-  const item = held(1);
-  cache.pack(item.key, item);
-  const { bytes } = whole;
-  for (let reading = 0; reading < 3; reading++)
-    expect(cache.peekByNumber(held(1).visible?.incarnation ?? 0)).toEqual(item);
-  expect(whole.bytes).toBe(bytes);
-  expect(cache.get(key(1))).not.toBe(cache.get(key(1)));
-  expect(whole.bytes).toBeGreaterThan(bytes);
-  const known = cache.get(key(1));
-  expect(cache.peekByNumber(held(1).visible?.incarnation ?? 0)).toBe(known);
-});
+/** A partition's cache over a store that is a map. */
+function modelPartition(shared: ItemCache) {
+  const cache = shared.forPartition();
+  const dirty = new DirtyItems(cache);
+  const stored = new Map<string, HeldItem>();
+  const find = (items: Iterable<HeldItem>, number: number) =>
+    [...items].find((item) => item.visible?.incarnation === number);
+  let flushing: ReturnType<DirtyItems['feed']> = [];
+  return {
+    cache,
+    dirty,
+    newest: new Map<string, HeldItem>(),
+    lookup(itemKey: string) {
+      const known =
+        dirty.get(itemKey) ?? cache.get(itemKey, (number) => recordOf(find(stored.values(), number)));
+      const item = known ?? stored.get(itemKey);
+      if (item !== undefined && known === undefined) cache.set(item, 'read');
+      return item;
+    },
+    /** Begins a flush, or ends the one under way. */
+    flush() {
+      for (const item of flushing) {
+        stored.set(item.key, item.peek());
+        dirty.flushed(item);
+      }
+      flushing = flushing.length === 0 ? dirty.feed() : [];
+    },
+    snapshot() {
+      const items = [...stored.values()].filter((item) => !dirty.has(item.key));
+      const get = (storeKey: Buffer) => recordOf(find(items, trailingNumber(storeKey)));
+      const store = { get, getMany: async (keys: Buffer[]) => keys.map(get) } as unknown as StoreSnapshot;
+      return { items, loader: new DocumentLoader({ number: 1, cache }, store) };
+    },
+  };
+}
 
-test('memory is bounded and given back, whatever is packed, read and deleted', () => {
-  const bytesMax = 1 << 16;
-  const step = fc.record({
-    kind: fc.constantFrom('pack', 'pack', 'set', 'get', 'delete'),
-    n: fc.integer({ min: 0, max: 40 }),
-    bytes: fc.integer({ min: 0, max: 1_000 }),
-  });
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
-      const whole = new ItemCache(bytesMax);
-      const parts = [whole.forPartition(), whole.forPartition()];
-      const known = new Map<number, HeldItem>();
-      const given: [HeldItem, HeldItem | undefined][] = [];
-      steps.forEach(({ kind, n, bytes }, at) => {
-        const cache = parts[n % 2] as PartitionCache;
-        const item = held(n, bytes, at);
-        if (kind === 'get') {
-          const found = cache.get(key(n));
-          if (found !== undefined) given.push([found, known.get(n)]);
-        } else if (kind === 'delete') {
-          cache.delete(key(n));
-          known.delete(n);
-          expect(cache.get(key(n))).toBeUndefined();
+test('point reads and old snapshots see what they would without a cache, within the budget', async () => {
+  const kinds = ['write', 'write', 'recreate', 'contest', 'hide', 'read', 'flush', 'flush', 'open', 'load'];
+  const step = fc.tuple(fc.constantFrom(...kinds), fc.nat(19), fc.constantFrom(10, 20, 40, 300, 3_000));
+  const steps = fc.array(step, { minLength: 200, maxLength: 200 });
+  const summary = (item?: HeldItem) => `${item?.visible?.body} ${item?.state.tombstones.length}`;
+  await fc.assert(
+    fc.asyncProperty(fc.constantFrom(4_000, 10_000, 100_000), steps, async (bytesMax, all) => {
+      const shared = new ItemCache(bytesMax);
+      const partitions = [modelPartition(shared), modelPartition(shared)];
+      const snapshots = [partitions[0].snapshot()];
+      // Compared at the end, when the memory of evicted entries has been reused.
+      const results: [() => string, string][] = [];
+      for (const [lsn, [kind, choice, bytes]] of all.entries()) {
+        const [partition, n] = [partitions[choice % 2], choice >> 1];
+        if (kind === 'flush') partition.flush();
+        else if (kind === 'open') snapshots.push(partition.snapshot());
+        else if (kind === 'load') {
+          const { items, loader } = snapshots[choice % snapshots.length];
+          const loaded = await loader.load(items.map((item) => item.visible?.incarnation));
+          results.push([
+            () => `${loaded.map((one) => one?.text)}`,
+            `${items.map((item) => item.visible?.body)}`,
+          ]);
         } else {
-          if (kind === 'pack') cache.pack(item.key, item);
-          else cache.set(item);
-          known.set(n, item);
-          expect(cache.get(key(n))).toEqual(item);
+          const before = partition.lookup(key(n));
+          results.push([() => summary(before), summary(partition.newest.get(key(n)))]);
+          if (kind === 'read') continue;
+          let item = held(n, bytes, lsn, kind === 'recreate' ? { incarnation: 100_000 + lsn } : {});
+          if (kind === 'hide') item = { ...item, visible: undefined };
+          if (kind === 'contest')
+            item = { ...item, state: { ...item.state, tombstones: [{ incarnation: 9, deletes: [] }] } };
+          partition.dirty.replace(before, item);
+          partition.newest.set(item.key, item);
         }
-        expect(whole.bytes).toBeLessThanOrEqual(bytesMax);
-      });
-      // Whatever has been written in its place since.
-      for (const [found, item] of given) expect(found).toEqual(item);
-      for (const cache of parts) cache.clear();
-      // At the most the slab that is being filled.
-      expect(whole.bytes).toBeLessThanOrEqual(bytesMax / 16);
+        expect(shared.bytes).toBeLessThanOrEqual(bytesMax);
+      }
+      expect(results.map(([actual]) => actual())).toEqual(results.map(([, expected]) => expected));
+      for (const { cache } of partitions) cache.clear();
+      expect(shared.documents.bytes).toBe(0);
     }),
   );
-});
-
-test('what was written and not read goes in the order of writing, before what was read again since', () => {
-  const whole = new ItemCache(1 << 20);
-  const cache = whole.forPartition();
-  for (let n = 0; n < 400; n++) cache.pack(held(n).key, held(n, 1_000));
-  for (let reading = 0; reading < 3; reading++) for (let n = 0; n < 10; n++) cache.get(key(n));
-  for (let n = 400; n < 900; n++) cache.pack(held(n).key, held(n, 1_000));
-  const isKept = (n: number) => cache.get(key(n)) !== undefined;
-  expect([0, 9, 10, 60, 399, 899].map(isKept)).toEqual([true, true, false, false, true, true]);
 });

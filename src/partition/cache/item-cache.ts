@@ -1,8 +1,12 @@
+import { hashText, WeightedCache } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { type Incarnation, type ItemState, isMerged, type StoredPut, visiblePut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { DocumentCache, type PartitionDocuments } from './document-cache.ts';
-import { PackedItem, PackedItems } from './packed-item.ts';
+import { encodeDocument } from '../codec/record.ts';
+import { StoredDocument } from '../codec/stored-document.ts';
+import { DocumentCache } from './document-cache.ts';
+import { HintTable } from './hint-table.ts';
+import { PackedItems, settledItem, settledPut } from './packed-item.ts';
 
 /** An item as memory holds it. */
 export interface HeldItem {
@@ -24,214 +28,140 @@ export function candidateOf(item: HeldItem | undefined): StoredPut | undefined {
   return item === undefined ? undefined : (item.visible ?? visiblePut(item.state));
 }
 
-interface Node {
-  readonly key: ItemKey;
-  item: HeldItem | PackedItem;
-  readonly owner: PartitionCache;
-  bytes: number;
-  older: Node | undefined;
-  newer: Node | undefined;
-}
-
-/** What one held item costs beside its bodies: state, maps and list nodes, in bytes. */
+/** What an unsettled item costs beside its bodies, in bytes. */
 const OVERHEAD_BYTES = 400;
-/** The same of one that is packed, beside its slab. */
-const PACKED_OVERHEAD_BYTES = 250;
-/** What queries read is kept up to this part of what items may take, beside them. */
-const DOCUMENTS_SHARE = 4;
+const NUMBERS_SHARE = 1 / 32;
+const UNSETTLED_SHARE = 1 / 16;
+/** Unsettled items are objects, and the limit of the heap does not grow with the cache. */
+const UNSETTLED_BYTES_MAX = 128 << 20;
 
-/**
- * Recently used items of all partitions of a node, bounded in bytes together: a busy partition may use
- * what idle ones do not. Least recently used goes first.
- */
+/** Caches what the store has of the items of all partitions, within one budget (decision 173). */
 export class ItemCache {
-  /** For dirty items. Not the cache's own: most are replaced soon, and would leave its slabs nearly empty. */
+  /** Memory for dirty items, which has a budget of its own. */
   readonly waiting: PackedItems;
-  readonly #bytesMax: number;
-  readonly #documents: DocumentCache;
-  readonly #packed: PackedItems;
-  #bytes = 0;
-  #oldest: Node | undefined;
-  #newest: Node | undefined;
+  readonly documents: DocumentCache;
+  /** Numbers of settled items by the hashes of their keys. They save a point read one of its two lookups. */
+  readonly numbers: HintTable;
+  /** Items whose document is not their whole state, by the hashes of their keys. */
+  readonly unsettled: WeightedCache<number, HeldItem>;
+  #owners = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-    this.#documents = new DocumentCache(bytesMax / DOCUMENTS_SHARE);
-    this.#packed = new PackedItems(bytesMax);
+    const unsettledBytes = Math.min(UNSETTLED_BYTES_MAX, bytesMax * UNSETTLED_SHARE);
     this.waiting = new PackedItems(bytesMax);
+    this.numbers = new HintTable(bytesMax * NUMBERS_SHARE);
+    this.unsettled = new WeightedCache(unsettledBytes);
+    this.documents = new DocumentCache(bytesMax * (1 - NUMBERS_SHARE) - unsettledBytes);
   }
 
   get bytes(): number {
-    return this.#bytes + this.#packed.bytes + this.#documents.bytes;
+    return this.documents.bytes + this.unsettled.weight;
   }
 
   forPartition(): PartitionCache {
-    return new PartitionCache(this, this.#documents.forPartition());
-  }
-
-  /** @internal */
-  packed(item: HeldItem | PackedItem): HeldItem | PackedItem {
-    return item instanceof PackedItem ? this.#packed.copy(item) : (this.#packed.pack(item) ?? unshared(item));
-  }
-
-  /** @internal */
-  insert(key: ItemKey, kept: HeldItem | PackedItem, owner: PartitionCache): Node {
-    const node: Node = {
-      key,
-      item: kept,
-      owner,
-      bytes: weigh(key, kept),
-      older: undefined,
-      newer: undefined,
-    };
-    this.#bytes += node.bytes;
-    this.#append(node);
-    return node;
-  }
-
-  /** @internal */
-  evict(): void {
-    while (this.#bytes + this.#packed.bytes > this.#bytesMax && this.#oldest !== undefined) {
-      this.#oldest.owner.delete(this.#oldest.key);
-    }
-  }
-
-  /** @internal */
-  read(node: Node): HeldItem {
-    const { item } = node;
-    if (!(item instanceof PackedItem)) {
-      this.#touch(node);
-      return item;
-    }
-    const held = item.unpack(node.key);
-    // Most are read once at the most, and then it is not worth a copy; who is read again is read often.
-    if (!item.isRead) {
-      item.isRead = true;
-      return held;
-    }
-    item.release();
-    node.item = unshared(held);
-    this.#bytes -= node.bytes;
-    node.bytes = weigh(node.key, node.item);
-    this.#bytes += node.bytes;
-    this.#touch(node);
-    this.evict();
-    return held;
-  }
-
-  #touch(node: Node): void {
-    if (node === this.#newest) return;
-    this.#unlink(node);
-    this.#append(node);
-  }
-
-  /** @internal For whoever passes by: what is read often stays what it is. */
-  peek({ key, item }: Node): HeldItem {
-    return item instanceof PackedItem ? item.unpack(key) : item;
-  }
-
-  /** @internal */
-  remove(node: Node): void {
-    if (node.item instanceof PackedItem) node.item.release();
-    this.#bytes -= node.bytes;
-    this.#unlink(node);
-  }
-
-  #append(node: Node): void {
-    node.older = this.#newest;
-    node.newer = undefined;
-    if (this.#newest !== undefined) this.#newest.newer = node;
-    this.#newest = node;
-    this.#oldest ??= node;
-  }
-
-  #unlink(node: Node): void {
-    if (node.older === undefined) this.#oldest = node.newer;
-    else node.older.newer = node.newer;
-    if (node.newer === undefined) this.#newest = node.older;
-    else node.newer.older = node.older;
-    // A removed node that has grown old must not keep those after it alive until it is collected itself.
-    node.older = undefined;
-    node.newer = undefined;
+    return new PartitionCache(this, () => ++this.#owners);
   }
 }
 
-/** One partition's share of the cache, found by item key or by item number. */
+/**
+ * One partition's view of the cache. A cached document is valid for snapshots that are not older than the one
+ * it was read from, until a flush takes its item. Dirty items shadow the cache as they shadow the store.
+ */
 export class PartitionCache {
-  /** What queries read from the store. */
-  readonly documents: PartitionDocuments;
-  readonly #cache: ItemCache;
-  readonly #byKey = new Map<ItemKey, Node>();
-  readonly #byNumber = new Map<Incarnation, Node>();
+  readonly #shared: ItemCache;
+  readonly #newOwner: () => number;
+  #owner: number;
+  #flushes = 0;
 
-  constructor(cache: ItemCache, documents: PartitionDocuments) {
-    this.#cache = cache;
-    this.documents = documents;
+  constructor(shared: ItemCache, newOwner: () => number) {
+    this.#shared = shared;
+    this.#newOwner = newOwner;
+    this.#owner = newOwner();
   }
 
   /** Where dirty items are packed. */
   get waiting(): PackedItems {
-    return this.#cache.waiting;
+    return this.#shared.waiting;
   }
 
-  get(key: ItemKey): HeldItem | undefined {
-    const node = this.#byKey.get(key);
-    return node && this.#cache.read(node);
+  /** How many flushes have begun, which dates a snapshot. */
+  get flushes(): number {
+    return this.#flushes;
   }
 
-  getByNumber(number: Incarnation): HeldItem | undefined {
-    const node = this.#byNumber.get(number);
-    return node && this.#cache.read(node);
+  /** An item that is not dirty. `readDocument` is called when only its number is cached. */
+  get(key: ItemKey, readDocument?: (number: Incarnation) => Buffer | undefined): HeldItem | undefined {
+    const { numbers, unsettled, documents } = this.#shared;
+    const hash = hashText(key, this.#owner);
+    const number = numbers.get(hash);
+    if (number === undefined) {
+      const item = unsettled.get(hash);
+      return item?.key === key ? item : undefined;
+    }
+    const cached = documents.get(this.#owner, number, this.#flushes, 'copy');
+    const record = cached === undefined ? readDocument?.(number) : undefined;
+    const document = record === undefined ? cached : StoredDocument.of(number, record);
+    if (document?.key !== key) return undefined;
+    if (cached === undefined) this.offer(document, this.#flushes);
+    return settledItem(key, document.put, document.lsn);
   }
 
-  /** The same for one of very many that are read one after the other, each once. */
-  peekByNumber(number: Incarnation): HeldItem | undefined {
-    const node = this.#byNumber.get(number);
-    return node && this.#cache.peek(node);
+  /** Notes that the store has a settled item under this number. */
+  setNumber(key: ItemKey, number: Incarnation): void {
+    const hash = hashText(key, this.#owner);
+    this.#shared.unsettled.delete(hash);
+    this.#shared.numbers.set(hash, number);
   }
 
-  /** For what was just read. */
-  set(item: HeldItem): void {
-    this.#insert(item.key, unshared(item));
+  /** Notes what the store has of an item that is not dirty. A written item is always admitted. */
+  set(item: HeldItem, cause: 'read' | 'written'): void {
+    const { numbers, unsettled, documents } = this.#shared;
+    const { key, lsn } = item;
+    const put = settledPut(item);
+    if (put === undefined) {
+      const hash = hashText(key, this.#owner);
+      numbers.delete(hash);
+      unsettled.set(hash, unshared(item), weigh(item));
+      return;
+    }
+    this.setNumber(key, put.incarnation);
+    if (cause === 'read' && !documents.admits(put.body.length)) return;
+    documents.set(
+      this.#owner,
+      StoredDocument.of(put.incarnation, encodeDocument(key, put), lsn),
+      this.#flushes,
+    );
   }
 
-  /** For what was just written, and may never be read. */
-  pack(key: ItemKey, item: HeldItem | PackedItem): void {
-    this.#insert(key, this.#cache.packed(item));
+  /** A document of a snapshot that was taken after `flushes` had begun, if it is cached. */
+  document(number: Incarnation, flushes: number): StoredDocument | undefined {
+    return this.#shared.documents.get(this.#owner, number, flushes, 'view');
   }
 
-  #insert(key: ItemKey, kept: HeldItem | PackedItem): void {
-    this.delete(key);
-    const node = this.#cache.insert(key, kept, this);
-    this.#byKey.set(key, node);
-    const number = numberOf(kept);
-    if (number !== undefined) this.#byNumber.set(number, node);
-    this.#cache.evict();
+  /** May cache a document of such a snapshot, unless a later flush could have changed it. */
+  offer(document: StoredDocument, flushes: number): void {
+    const { documents } = this.#shared;
+    if (flushes === this.#flushes && documents.admits(document.text.length))
+      documents.set(this.#owner, document, flushes);
   }
 
-  delete(key: ItemKey): void {
-    const node = this.#byKey.get(key);
-    if (node === undefined) return;
-    this.#byKey.delete(key);
-    const number = numberOf(node.item);
-    if (number !== undefined) this.#byNumber.delete(number);
-    this.#cache.remove(node);
+  /** A flush begins that changes these stored items. */
+  beginFlush(changes: readonly { readonly stored: HeldItem | undefined }[]): void {
+    this.#flushes++;
+    for (const { stored } of changes) {
+      if (stored?.visible !== undefined)
+        this.#shared.documents.delete(this.#owner, stored.visible.incarnation);
+    }
   }
 
   clear(): void {
-    for (const key of [...this.#byKey.keys()]) this.delete(key);
-    this.documents.clear();
+    this.#shared.documents.retire(this.#owner);
+    this.#owner = this.#newOwner();
   }
 }
 
-/** Of what is visible of the item. */
-export function numberOf(item: HeldItem | PackedItem): Incarnation | undefined {
-  return item instanceof PackedItem ? item.incarnation : item.visible?.incarnation;
-}
-
-function weigh(key: ItemKey, item: HeldItem | PackedItem): number {
-  if (item instanceof PackedItem) return PACKED_OVERHEAD_BYTES + key.length;
-  let bytes = OVERHEAD_BYTES + key.length;
+function weigh(item: HeldItem): number {
+  let bytes = OVERHEAD_BYTES + item.key.length;
   for (const sibling of item.state.siblings) bytes += sibling.body.length;
   for (const loser of item.state.conflicts ?? []) bytes += loser.body.length;
   for (const loser of item.state.buried ?? []) bytes += loser.body.length;

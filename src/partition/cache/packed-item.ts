@@ -1,6 +1,6 @@
 import { ByteReader, ByteSlabs, ByteWriter } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
-import { encodePutHead, type Incarnation, isSettled } from '../../merge/index.ts';
+import { encodePutHead, type Incarnation, isSettled, type StoredPut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { readPut } from '../codec/put-record.ts';
 import type { HeldItem } from './item-cache.ts';
@@ -22,6 +22,16 @@ interface Slab {
 /** While V8 marks, each piece of memory of its own that is made may cost 5 to 10 ms: a scan makes few. */
 const unpacked = new ByteSlabs();
 
+/** The visible write, if it is the whole state of the item. */
+export function settledPut({ state, visible }: HeldItem): StoredPut | undefined {
+  return visible === state.siblings[0] && isSettled(state) ? visible : undefined;
+}
+
+/** The item whose whole state is one visible write. */
+export function settledItem(key: ItemKey, visible: StoredPut, lsn: Lsn): HeldItem {
+  return { key, state: { siblings: [visible], tombstones: [] }, visible, lsn };
+}
+
 /** A settled item in bytes. */
 export class PackedItem {
   readonly incarnation: Incarnation;
@@ -29,8 +39,6 @@ export class PackedItem {
   readonly #slab: Slab;
   readonly #start: number;
   readonly #end: number;
-  /** Whether somebody has unpacked it already. */
-  isRead = false;
 
   /** Takes the slab's next `length` bytes. */
   constructor(incarnation: Incarnation, lsn: Lsn, slab: Slab, length: number) {
@@ -67,8 +75,7 @@ export class PackedItem {
   }
 
   #read(key: ItemKey, record: Buffer): HeldItem {
-    const put = readPut(new ByteReader(record), this.incarnation);
-    return { key, state: { siblings: [put], tombstones: [] }, visible: put, lsn: this.lsn };
+    return settledItem(key, readPut(new ByteReader(record), this.incarnation), this.lsn);
   }
 }
 
@@ -86,7 +93,7 @@ export class PackedItems {
 
   /** `bytesMax`: how much memory there is for them. */
   constructor(bytesMax: number) {
-    this.#slabBytes = Math.min(SLAB_BYTES_MAX, bytesMax >> 4);
+    this.#slabBytes = Math.min(SLAB_BYTES_MAX, Math.floor(bytesMax / 16));
   }
 
   /** Of all slabs in use, whatever still stands in them. */
@@ -95,10 +102,10 @@ export class PackedItems {
   }
 
   /** Undefined for an item that is more than one settled write, or large. */
-  pack({ state, visible, lsn }: HeldItem): PackedItem | undefined {
+  pack(item: HeldItem): PackedItem | undefined {
+    const visible = settledPut(item);
     const bytesMax = this.#slabBytes / PACKED_SHARE;
     if (visible === undefined || visible.body.length > bytesMax) return undefined;
-    if (visible !== state.siblings[0] || !isSettled(state)) return undefined;
     encodePutHead(this.#writer.clear(), visible);
     const head = this.#writer.take();
     const length = head.length + visible.body.length;
@@ -106,14 +113,7 @@ export class PackedItems {
     const slab = this.#slabFor(length);
     slab.bytes.set(head, slab.used);
     slab.bytes.set(visible.body, slab.used + head.length);
-    return new PackedItem(visible.incarnation, lsn, slab, length);
-  }
-
-  /** Of an item that stands in other slabs of the same size. */
-  copy({ incarnation, lsn, record }: PackedItem): PackedItem {
-    const slab = this.#slabFor(record.length);
-    slab.bytes.set(record, slab.used);
-    return new PackedItem(incarnation, lsn, slab, record.length);
+    return new PackedItem(visible.incarnation, item.lsn, slab, length);
   }
 
   #slabFor(bytes: number): Slab {

@@ -73,21 +73,21 @@ export class PartitionItems {
     if (dirty !== undefined) return dirty;
     if (this.#isStoreEmpty || this.#storedKeys.lacks(key)) return undefined;
     const { cache, store, number } = this.#options;
-    const cached = cache.get(key);
+    const cached = cache.get(key, this.#readDocument);
     if (cached !== undefined) return cached;
     const loaded = loadItem(store, number, key);
     if (loaded === undefined) this.#storedKeys.noteMiss();
-    else cache.set(loaded);
+    else cache.set(loaded, 'read');
     return loaded;
   }
 
+  readonly #readDocument = (number: Incarnation): Buffer | undefined =>
+    this.#options.store.get(documentKey(this.#options.number, number));
+
   keyOf(number: Incarnation): ItemKey | undefined {
-    const { cache, store, number: partition } = this.#options;
-    const cached = cache.getByNumber(number);
-    if (cached !== undefined) return cached.key;
     const [unstored] = this.dirty.keysWhere((dirty) => dirty.number === number);
     if (unstored !== undefined) return unstored;
-    const document = store.get(documentKey(partition, number));
+    const document = this.#readDocument(number);
     return document && decodeDocument(document, number).key;
   }
 

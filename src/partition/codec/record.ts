@@ -124,6 +124,11 @@ export function decodeState(record: Buffer): Incarnation | ItemState {
   return decodeItemState(reader, hasVisible === 0 ? undefined : ELSEWHERE);
 }
 
+/** The number in the state record of a settled item; undefined for any other item. */
+export function settledNumber(record: Buffer): Incarnation | undefined {
+  return record[0] === STATE_SETTLED ? new ByteReader(record, 1).uint() : undefined;
+}
+
 /** Whether others suppress the item that the record is about. */
 export function isSuppressedState(record: Buffer): boolean {
   return record[0] === STATE_SUPPRESSED;

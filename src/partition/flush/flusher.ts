@@ -401,12 +401,6 @@ async function isSettled(partition: Partition, position: Position): Promise<bool
 /** Everything of one partition that the store lacks, as of now. */
 function takeFeed(partition: Partition): FlushBatch {
   const changes = partition.dirty.feed();
-  const { documents } = partition.cache;
-  documents.batches += 1;
-  for (const { stored, number } of changes) {
-    if (stored?.visible !== undefined) documents.drop(stored.visible.incarnation);
-    if (number !== undefined) documents.drop(number);
-  }
   const position = partition.applied.copy();
   assert(position.lsn >= partition.flushed.lsn, 'the store never goes back');
   const claims = partition.unique?.takeChanges();

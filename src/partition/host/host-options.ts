@@ -25,7 +25,7 @@ export interface PartitionHostOptions
   /** Resolves when the disk has room for entries of other regions; undefined when it has. */
   readonly awaitSpace?: () => Promise<void> | undefined;
   readonly clock: HybridClock;
-  /** Bytes of recently used items kept in memory, over all partitions. */
+  /** Bytes of cached items and index blocks, over all partitions. */
   readonly cacheBytesMax: number;
   /** Writes wait while the store lags by more than this many bytes. */
   readonly dirtyBytesMax: number;

@@ -50,8 +50,8 @@ const RETIRED_VIEWS_MS = 10_000;
 
 /** Few enough that queries can go through all dirty items, enough that a batch is worth its sync. */
 const BATCH_ITEMS = 1024;
-/** Blocks of indexes are kept in memory up to this part of what items may take, beside them. */
-const BLOCK_CACHE_SHARE = 4;
+/** Index blocks get this share of the cache, and items the rest. */
+const BLOCK_CACHE_SHARE = 1 / 8;
 /** Some 180,000 vectors of 256 dimensions, or 35,000 of 1,536, with their graphs. */
 const VECTOR_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -77,9 +77,9 @@ export class PartitionHost implements PartitionTable {
 
   constructor(options: PartitionHostOptions) {
     this.#options = options;
-    this.#cache = new ItemCache(options.cacheBytesMax);
+    this.#cache = new ItemCache(options.cacheBytesMax * (1 - BLOCK_CACHE_SHARE));
     this.#dependencies = {
-      blocks: new WeightedCache(options.cacheBytesMax / BLOCK_CACHE_SHARE),
+      blocks: new WeightedCache(options.cacheBytesMax * BLOCK_CACHE_SHARE),
       turn: new CooperativeScheduler(options.runtime).begin(),
     };
     this.#collector = new GarbageCollector({

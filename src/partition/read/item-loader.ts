@@ -4,6 +4,7 @@ import { type Incarnation, isMerged, type StoredPut } from '../../merge/index.ts
 import { isWellFormed } from '../../resource/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
+import { settledItem } from '../cache/packed-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument, decodeState, isSuppressedState } from '../codec/record.ts';
 import { documentKey, stateKey } from '../codec/store-key.ts';
@@ -16,10 +17,7 @@ export function loadItem(store: Reader, partition: PartitionNumber, key: ItemKey
   // In UTF-8 half a surrogate pair spells the key of another item, which memory would then have twice.
   if (record === undefined || !isWellFormed(key)) return undefined;
   const state = decodeState(record);
-  if (typeof state === 'number') {
-    const visible = loadDocument(store, partition, state);
-    return { key, state: { siblings: [visible], tombstones: [] }, visible, lsn: 0 };
-  }
+  if (typeof state === 'number') return settledItem(key, loadDocument(store, partition, state), 0);
   if (isSuppressedState(record)) return { key, state, visible: undefined, lsn: 0 };
   const [best, ...losers] = state.siblings;
   if (best === undefined) return { key, state, visible: undefined, lsn: 0 };

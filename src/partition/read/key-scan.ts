@@ -2,11 +2,12 @@
 import { asBuffer } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import { compareForOrder } from '../../scan/index.ts';
-import type { Store, StoreSnapshot } from '../../store/index.ts';
+import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { decodeDocument, decodeState } from '../codec/record.ts';
-import { documentKey, keyText, stateKey } from '../codec/store-key.ts';
+import { settledNumber } from '../codec/record.ts';
+import { keyText, stateKey } from '../codec/store-key.ts';
 import type { Partition } from '../partition.ts';
+import { DocumentLoader } from './document-loader.ts';
 import { loadItem } from './item-loader.ts';
 
 /** Item keys from `from` (inclusive) to `to` (exclusive), in code point order. */
@@ -46,6 +47,7 @@ export async function* scanKeys(
   };
   const { number } = partition;
   const snapshot = store.snapshot();
+  const loader = new DocumentLoader(partition, snapshot);
   const cursor = snapshot.scan({ from: stateKey(number, from), to: stateKey(number, to), reverse });
   try {
     await partition.settled(partition.applied.lsn);
@@ -54,8 +56,10 @@ export async function* scanKeys(
       const last = records[batchSize - 1];
       isLast = last === undefined;
       const current = records.filter(({ key }) => !shadowed.has(key));
-      const puts = await loadVisible(snapshot, number, current);
-      const rows = current.map(({ key }, index) => rowOf(key, puts[index]));
+      const documents = await loader.load(current.map(({ state }) => settledNumber(state)));
+      const rows = current.map(({ key }, index) =>
+        rowOf(key, documents[index]?.put ?? loadItem(snapshot, number, key)?.visible),
+      );
       const beyond = last === undefined ? -1 : dirty.findIndex((item) => compare(item, last) > 0);
       for (const item of dirty.splice(0, beyond < 0 ? dirty.length : beyond))
         rows.push(rowOf(item.key, item.hold().visible));
@@ -65,23 +69,4 @@ export async function* scanKeys(
     await cursor.close();
     await snapshot.close();
   }
-}
-
-/** Settled items, which are nearly all, are loaded in one call. */
-async function loadVisible(
-  snapshot: StoreSnapshot,
-  partition: number,
-  records: readonly { readonly key: ItemKey; readonly state: Buffer }[],
-): Promise<(StoredPut | undefined)[]> {
-  const states = records.map(({ state }) => decodeState(state));
-  const keys = states
-    .filter((state) => typeof state === 'number')
-    .map((state) => documentKey(partition, state));
-  const documents = keys.length === 0 ? [] : await snapshot.getMany(keys);
-  let next = 0;
-  return records.map(({ key }, index) => {
-    const state = states[index];
-    if (typeof state !== 'number') return loadItem(snapshot, partition, key)?.visible;
-    return decodeDocument(documents[next++] as Buffer, state).put;
-  });
 }

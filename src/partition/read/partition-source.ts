@@ -23,10 +23,8 @@ import type {
 } from '../../scan/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import { type DirtyItem, termsOf } from '../cache/dirty-item.ts';
-import type { PartitionCache } from '../cache/item-cache.ts';
-import { epkOf } from '../codec/item-key.ts';
-import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, manifestKey, trailingNumber } from '../codec/store-key.ts';
+import { StoredDocument } from '../codec/stored-document.ts';
 import { commonCoverage } from '../indexing/index-conversion.ts';
 import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
 import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from '../indexing/index-runs.ts';
@@ -34,6 +32,7 @@ import { MemoryPostings } from '../indexing/memory-postings.ts';
 import type { VectorViews } from '../indexing/vector-views.ts';
 import type { Partition } from '../partition.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
+import { DocumentLoader } from './document-loader.ts';
 import {
   ConvertedCursor,
   comparePostings,
@@ -53,8 +52,6 @@ import { UnstoredItem } from './unstored-item.ts';
 
 /** Items met by a scan of numbers and kept for the load that is likely to follow. */
 const MET_MAX = 1024;
-/** Who loads more items than this reads each once: what others read often must not give way to them. */
-const SCANNED_MIN = 1_024;
 /** Unstored items looked at before others have their turn: a millisecond or two when all are packed. */
 const ITEMS_PER_TURN = 1024;
 
@@ -109,9 +106,7 @@ export async function openSource(
 class PartitionSource implements QuerySource {
   readonly #number: PartitionNumber;
   readonly #snapshot: StoreSnapshot;
-  readonly #cache: PartitionCache;
-  /** How many batches had been begun when the snapshot was taken. */
-  readonly #batches: number;
+  readonly #documents: DocumentLoader;
   readonly lsn: Lsn;
   /** A rollback changes items without changing the LSN. */
   readonly #fenceGeneration: number;
@@ -135,7 +130,6 @@ class PartitionSource implements QuerySource {
    * a map's old table keeps the new one and all that is in it alive until a major collection (see Slots).
    */
   #met = new Map<ItemNumber, SourceItem>();
-  #loaded = 0;
   readonly #withUnindexed: boolean;
 
   constructor(partition: Partition, store: Store, { blocks, turn }: SourceDependencies, view: SourceView) {
@@ -146,8 +140,7 @@ class PartitionSource implements QuerySource {
     const { committed, pending } = partition.index;
     this.#manifests = pending === undefined ? [committed] : [committed, pending];
     this.#snapshot = store.snapshot();
-    this.#cache = partition.cache;
-    this.#batches = partition.cache.documents.batches;
+    this.#documents = new DocumentLoader(partition, this.#snapshot);
     this.lsn = partition.applied.lsn;
     this.#fenceGeneration = partition.applied.fenceGeneration;
     const hidesExpired = partition.expiry.hides && view.withExpired !== true;
@@ -197,7 +190,7 @@ class PartitionSource implements QuerySource {
     }
   }
 
-  #isLeftOut({ isUnindexed }: StoredPut): boolean {
+  #isLeftOut({ isUnindexed }: { readonly isUnindexed?: boolean | undefined }): boolean {
     return isUnindexed === true && !this.#withUnindexed;
   }
 
@@ -331,55 +324,20 @@ class PartitionSource implements QuerySource {
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {
-    const items: (SourceItem | undefined)[] = new Array(numbers.length);
-    this.#loaded += numbers.length;
-    const missing: number[] = [];
-    const keys: Buffer[] = [];
-    for (let place = 0; place < numbers.length; place++) {
-      const number = numbers[place] as ItemNumber;
-      const known = this.#inMemory(number);
-      if (known !== undefined) items[place] = known;
-      else if (!this.#hidden.has(number)) {
-        missing.push(place);
-        keys.push(documentKey(this.#number, number));
-      }
-    }
-    if (keys.length > 0) {
-      const values = await this.#snapshot.getMany(keys);
-      for (let i = 0; i < missing.length; i++) {
-        const value = values[i];
-        const place = missing[i] as number;
-        const item = value && this.#sourceItem(numbers[place] as ItemNumber, value);
-        if (item === undefined) continue;
-        items[place] = item;
-        if (!this.#withUnindexed) this.#cache.documents.keep(item, this.#batches);
-      }
-    }
+    const known = numbers.map((number) => this.#dirty.get(number) ?? this.#met.get(number));
     if (this.#met.size > 0) this.#met = new Map();
-    return items;
-  }
-
-  #inMemory(number: ItemNumber): SourceItem | undefined {
-    const dirty = this.#dirty.get(number) ?? this.#met.get(number);
-    if (dirty !== undefined) return dirty;
-    if (this.#hidden.has(number)) return undefined;
-    const cached =
-      this.#loaded > SCANNED_MIN ? this.#cache.peekByNumber(number) : this.#cache.getByNumber(number);
-    if (cached?.visible === undefined || this.#mayBeLater(cached.lsn)) {
-      return this.#cache.documents.get(number, this.#batches);
-    }
-    if (this.#isLeftOut(cached.visible)) return undefined;
-    return { number, text: asBuffer(cached.visible.body), epk: epkOf(cached.key) };
-  }
-
-  /** Than this source shows. What was loaded from the store has the LSN 0, whichever batch put it there. */
-  #mayBeLater(lsn: Lsn): boolean {
-    return lsn === 0 ? this.#cache.documents.batches !== this.#batches : lsn > this.lsn;
+    const stored = await this.#documents.load(
+      numbers.map((number, place) => (known[place] || this.#hidden.has(number) ? undefined : number)),
+    );
+    return stored.map((document, place) => (document ? this.#unlessLeftOut(document) : known[place]));
   }
 
   #sourceItem(number: ItemNumber, value: Buffer): SourceItem | undefined {
-    const { key, put } = decodeDocument(value, number);
-    return this.#isLeftOut(put) ? undefined : { number, text: asBuffer(put.body), epk: epkOf(key) };
+    return this.#unlessLeftOut(StoredDocument.of(number, value));
+  }
+
+  #unlessLeftOut(document: StoredDocument): SourceItem | undefined {
+    return this.#isLeftOut(document.layout) ? undefined : document;
   }
 
   close(): Promise<void> {

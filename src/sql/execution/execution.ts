@@ -423,8 +423,10 @@ export class Execution {
     return 'taken';
   }
 
-  isInRange({ epk }: SourceItem): boolean {
-    return this.epkRange === undefined || (epk >= this.epkRange.min && epk < this.epkRange.max);
+  isInRange(item: SourceItem): boolean {
+    if (this.epkRange === undefined) return true;
+    const { epk } = item;
+    return epk >= this.epkRange.min && epk < this.epkRange.max;
   }
 
   /** The token for the next page, when everything up to `position` was consumed. */

@@ -1,0 +1,62 @@
+import { ByteReader } from '../../base/index.ts';
+import type { Lsn } from '../../log/index.ts';
+import { decodePutHead, type Incarnation, type StoredPut } from '../../merge/index.ts';
+import type { EffectivePartitionKey } from '../../resource/index.ts';
+import type { SourceItem } from '../../scan/index.ts';
+import { epkOf, type ItemKey } from './item-key.ts';
+import { readPut } from './put-record.ts';
+
+/** Where a document record lies, and what a query needs to know of its head. */
+export interface DocumentLayout {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly textStart: number;
+  readonly end: number;
+  readonly isUnindexed: boolean;
+}
+
+/** A view of a record that `encodeDocument` wrote. Its key and its metadata are decoded only on demand. */
+export class StoredDocument implements SourceItem {
+  readonly number: Incarnation;
+  readonly text: Buffer;
+  readonly layout: DocumentLayout;
+  /** As in HeldItem. */
+  readonly lsn: Lsn;
+
+  constructor(number: Incarnation, layout: DocumentLayout, lsn: Lsn) {
+    this.number = number;
+    this.text = layout.bytes.subarray(layout.textStart, layout.end);
+    this.layout = layout;
+    this.lsn = lsn;
+  }
+
+  static of(number: Incarnation, record: Buffer, lsn: Lsn = 0): StoredDocument {
+    const head = afterKey(record);
+    const isUnindexed = decodePutHead(head).isUnindexed === true;
+    const layout = { bytes: record, start: 0, textStart: head.position, end: record.length, isUnindexed };
+    return new StoredDocument(number, layout, lsn);
+  }
+
+  get epk(): EffectivePartitionKey {
+    return epkOf(this.key);
+  }
+
+  get record(): Buffer {
+    const { bytes, start, end } = this.layout;
+    return end - start === bytes.length ? bytes : bytes.subarray(start, end);
+  }
+
+  get key(): ItemKey {
+    return new ByteReader(this.layout.bytes, this.layout.start).string();
+  }
+
+  get put(): StoredPut {
+    return readPut(afterKey(this.record), this.number);
+  }
+}
+
+function afterKey(record: Buffer): ByteReader {
+  const reader = new ByteReader(record);
+  const keyBytes = reader.uint();
+  return new ByteReader(record, reader.position + keyBytes);
+}

@@ -1,0 +1,52 @@
+import type { PartitionNumber } from '../../log/index.ts';
+import type { Incarnation } from '../../merge/index.ts';
+import type { StoreSnapshot } from '../../store/index.ts';
+import type { PartitionCache } from '../cache/item-cache.ts';
+import { documentKey } from '../codec/store-key.ts';
+import { StoredDocument } from '../codec/stored-document.ts';
+import type { Partition } from '../partition.ts';
+
+/** So few reads cost less on this thread than a hop to the thread pool does. */
+const SYNC_READS_MAX = 4;
+
+/** Reads a snapshot's documents through the cache. Create it in the same step as the snapshot. */
+export class DocumentLoader {
+  readonly #partition: PartitionNumber;
+  readonly #cache: PartitionCache;
+  readonly #snapshot: StoreSnapshot;
+  readonly #flushes: number;
+
+  constructor({ number, cache }: Pick<Partition, 'number' | 'cache'>, snapshot: StoreSnapshot) {
+    this.#partition = number;
+    this.#cache = cache;
+    this.#snapshot = snapshot;
+    this.#flushes = cache.flushes;
+  }
+
+  /**
+   * A document for each number that is given and stored. Misses are read in one batch, in key order.
+   * Never ask for an item that was dirty when the snapshot was taken: its old version would be cached.
+   */
+  async load(numbers: readonly (Incarnation | undefined)[]): Promise<(StoredDocument | undefined)[]> {
+    const misses: { number: Incarnation; place: number }[] = [];
+    const documents = numbers.map((number, place) => {
+      if (number === undefined) return undefined;
+      const cached = this.#cache.document(number, this.#flushes);
+      if (cached === undefined) misses.push({ number, place });
+      return cached;
+    });
+    misses.sort((a, b) => a.number - b.number);
+    const keys = misses.map(({ number }) => documentKey(this.#partition, number));
+    const snapshot = this.#snapshot;
+    const records =
+      keys.length > SYNC_READS_MAX ? await snapshot.getMany(keys) : keys.map((key) => snapshot.get(key));
+    misses.forEach(({ number, place }, index) => {
+      const record = records[index];
+      if (record === undefined) return;
+      const document = StoredDocument.of(number, record);
+      documents[place] = document;
+      this.#cache.offer(document, this.#flushes);
+    });
+    return documents;
+  }
+}
