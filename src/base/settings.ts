@@ -8,6 +8,8 @@ export interface Settings {
   readonly probeSeconds?: number | undefined;
   /** The least growth of a region's log between two rounds of checkpoints, if not the default. */
   readonly checkpointBytes?: number | undefined;
+  /** The cache budget that the regions and shards of a server or node share, if not the default. */
+  readonly cacheBytes?: number | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */

@@ -101,6 +101,12 @@ export const OPTIONS = {
     default: undefined,
     help: 'File or folder of databases, containers and items; what is missing is created at the start.',
   },
+  cacheSize: {
+    type: 'text',
+    placeholder: 'SIZE',
+    default: undefined,
+    help: 'Memory for cached items and index blocks, over all regions and shards; 512MB unless given.',
+  },
   checkpointBytes: {
     type: 'integer',
     placeholder: 'N',

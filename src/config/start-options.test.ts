@@ -181,3 +181,10 @@ describe('what is permitted', () => {
     expect(problems([], { ORRERY_DATA: 'd', ORRERY_EPHEMERAL: '1' })).toHaveLength(1);
   });
 });
+
+test('--cache-size takes bytes or a unit', () => {
+  for (const size of ['1.5GB', '1536m', '1536 MiB', '1536Mi', '1610612736'])
+    expect(options(['--cache-size', size]).settings.cacheBytes).toBe(1536 << 20);
+  for (const size of ['512', '0GB', '2TB', 'large', '1e9'])
+    expect(problems([], { ORRERY_CACHE_SIZE: size })).toEqual([expect.stringContaining('from 1MB to 1TB')]);
+});

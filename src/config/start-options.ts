@@ -104,6 +104,7 @@ export function readOptions(
     probeSeconds: values.probeSeconds,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,
+    cacheBytes: readCacheSize(values.cacheSize, problems),
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
   const apis = readApiPorts(reading, problems);
@@ -148,6 +149,16 @@ export function readOptions(
 }
 
 /** Origins as browsers send them: lower case, without a default port or a trailing slash. */
+/** Units are powers of 1,024, and a number alone counts bytes. */
+function readCacheSize(text: string | undefined, problems: string[]): number | undefined {
+  if (text === undefined) return undefined;
+  const [, amount, unit = 'B'] = /^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$/.exec(text.toUpperCase()) ?? [];
+  const bytes = Math.floor(Number(amount) * 1024 ** 'BKMGT'.indexOf(unit));
+  if (bytes >= 2 ** 20 && bytes <= 2 ** 40) return bytes;
+  problems.push(`--cache-size must be from 1MB to 1TB, such as 256MB or 4GB, not '${text}'`);
+  return undefined;
+}
+
 function readOrigins(text: string | undefined, problems: string[]): string[] {
   return readList(text).map((origin) => {
     if (/^https?:\/\/[^/*]+\/?$/i.test(origin) && URL.canParse(origin)) return new URL(origin).origin;

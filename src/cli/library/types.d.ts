@@ -18,6 +18,8 @@ export interface StartOptions {
   latency?: 'none' | 'real' | number;
   isolation?: 'none' | 'process';
   workers?: number;
+  /** Bytes, or a size such as `'4GB'`. */
+  cacheSize?: number | string;
   logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent';
   [flag: string]: string | number | boolean | readonly (string | number)[] | undefined;
 }

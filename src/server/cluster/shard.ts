@@ -287,6 +287,7 @@ export class Shard {
       transport: this.#options.transport,
       holdsLease: () => leadership.holdsLease(),
       directory: account,
+      cacheShares: () => account.state.shards?.length ?? 1,
       paths,
       onFatal,
       leases: {

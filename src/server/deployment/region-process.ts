@@ -209,6 +209,7 @@ class RegionProcess {
         port: this.#places.find((place) => place.region === name)?.apiPorts[api],
       }),
       regionsInProcess: () => 1,
+      cacheShares: () => directory.state.regions.length * this.#processConfig.shards,
       settings: this.#processConfig.settings,
       logger: this.#logger,
       onFatal: this.#fail,

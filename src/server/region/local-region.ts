@@ -79,6 +79,8 @@ export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'le
   readonly operationTimeoutMs: number;
   /** How many regions share this process, and so its memory. */
   readonly regionsInProcess: () => number;
+  /** How many regions and shards share the cache budget, if not `regionsInProcess`. */
+  readonly cacheShares?: () => number;
   readonly logger: Logger;
   /**
    * After a failed fsync or a broken invariant nothing this process says of its data can be trusted: it
@@ -99,8 +101,9 @@ interface Open extends RegionDisk {
   readonly waiting: Slots<() => void>;
 }
 
+/** The default of `--cache-size`. */
+const CACHE_BYTES = 512 << 20;
 /** Over all regions of a process. */
-const CACHE_BYTES = 96 << 20;
 const DIRTY_BYTES = 96 << 20;
 
 /** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
@@ -204,6 +207,7 @@ export class LocalRegion {
 
   /** Closes `store` when it fails. */
   async #beginOver({ log, storage }: RegionDisk, store: Store): Promise<Open> {
+    const { settings, cacheShares } = this.#options;
     const regionCount = this.#options.regionsInProcess();
     let open: Open | undefined;
     let failure: unknown;
@@ -221,7 +225,7 @@ export class LocalRegion {
         storage,
         listenAddresses: this.#addresses ?? this.#options.listenAddresses,
         memory: {
-          cacheBytesMax: CACHE_BYTES / regionCount,
+          cacheBytesMax: (settings?.cacheBytes ?? CACHE_BYTES) / (cacheShares?.() ?? regionCount),
           dirtyBytesMax: DIRTY_BYTES / regionCount,
         },
         // One that was admitted before and opens anew by itself has forgotten nothing.
