@@ -40,7 +40,7 @@ const MIB = 1024 * 1024;
 const CURSOR_BYTES = MIB / 8;
 /** Size of a table file. Smaller ones make shorter compactions. */
 const TABLE_BYTES = 3 * MIB;
-/** A read decompresses a whole block. Smaller blocks compress worse, and cost compactions more system calls. */
+/** A read decompresses a whole block. Smaller ones compress worse and cost compactions more system calls. */
 const BLOCK_BYTES = 4 << 10;
 /** An open table keeps its index and its filter in memory, or all its pages if it is mapped. */
 const OPEN_FILES = CAN_LIMIT_MAPPINGS ? 2000 : 74;

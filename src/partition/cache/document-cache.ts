@@ -9,7 +9,7 @@ const SLABS_MIN = 8;
 /** An entry larger than this share of a slab gets a slab of its own. */
 const LARGE_SHARE = 1 / 8;
 const ADDRESSES_SHARE = 1 / 32;
-/** A full cache admits one in so many misses: a scan then evicts little, and a hot item still gets in soon. */
+/** A full cache admits one in so many misses: a scan then evicts little, and a hot item soon gets in. */
 const MISSES_PER_ADMISSION = 16;
 const FREE_SLABS_MAX = 8;
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { itemKey } from './item-key.ts';
-import { decodeDocument, encodeDocument } from './record.ts';
+import { decodeDocument } from './record.ts';
+import { encodeDocument } from './stored-document.ts';
 
 test('a document has all that its write said', () => {
   const key = itemKey('AA', 'i');

@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteSlabs, ByteWriter } from '../../base/index.ts';
+import { assert, ByteReader, ByteWriter } from '../../base/index.ts';
 import { type HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import {
@@ -12,7 +12,7 @@ import {
 } from '../../merge/index.ts';
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from './item-key.ts';
-import { readPut, writePut } from './put-record.ts';
+import { readPut } from './put-record.ts';
 
 /**
  * How far a partition's views in the store have come: written in the same batch as the views themselves,
@@ -69,14 +69,6 @@ export function decodePosition(bytes: Uint8Array): Position {
     unsettled: reader.uint(),
     fenceGeneration: reader.remaining === 0 ? 0 : reader.uint(),
   };
-}
-
-const documents = new ByteSlabs();
-
-/** A visible item: its key, the write that it is, its text. */
-export function encodeDocument(key: ItemKey, put: StoredPut): Buffer {
-  const writer = new ByteWriter(documents.take(key.length + put.body.length + 48));
-  return writePut(writer.string(key), put).take();
 }
 
 /** `incarnation`: the number in the record's key. The body is a view. */

@@ -1,10 +1,18 @@
-import { ByteReader } from '../../base/index.ts';
+import { ByteReader, ByteSlabs, ByteWriter } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { decodePutHead, type Incarnation, type StoredPut } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import type { SourceItem } from '../../scan/index.ts';
 import { epkOf, type ItemKey } from './item-key.ts';
-import { readPut } from './put-record.ts';
+import { readPut, writePut } from './put-record.ts';
+
+const documents = new ByteSlabs();
+
+/** A visible item: its key, the write that it is, its text. */
+export function encodeDocument(key: ItemKey, put: StoredPut): Buffer {
+  const writer = new ByteWriter(documents.take(key.length + put.body.length + 48));
+  return writePut(writer.string(key), put).take();
+}
 
 /** Where a document record lies, and what a query needs to know of its head. */
 export interface DocumentLayout {

@@ -50,8 +50,11 @@ import { damageReport, type RegionDamagedError, regionDamage } from './region-da
 import { openRegionDisk, openRegionStore, type RegionDisk, type RegionMedia } from './region-disk.ts';
 import { wipeRegion } from './region-files.ts';
 import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
+import { type MemoryShares, regionMemory } from './region-memory.ts';
 
-export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'leases' | 'otherShards'> {
+export interface LocalRegionOptions
+  extends MemoryShares,
+    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards'> {
   readonly media?: RegionMedia;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
@@ -77,10 +80,6 @@ export interface LocalRegionOptions extends Pick<RegionOptions, 'settings' | 'le
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
-  /** How many regions share this process, and so its memory. */
-  readonly regionsInProcess: () => number;
-  /** How many regions and shards share the cache budget, if not `regionsInProcess`. */
-  readonly cacheShares?: () => number;
   readonly logger: Logger;
   /**
    * After a failed fsync or a broken invariant nothing this process says of its data can be trusted: it
@@ -100,11 +99,6 @@ interface Open extends RegionDisk {
   /** Requests that wait for their answer: how to answer each of them when the region is killed. */
   readonly waiting: Slots<() => void>;
 }
-
-/** The default of `--cache-size`. */
-const CACHE_BYTES = 512 << 20;
-/** Over all regions of a process. */
-const DIRTY_BYTES = 96 << 20;
 
 /** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
 const AGAIN_MS = 60_000;
@@ -207,8 +201,6 @@ export class LocalRegion {
 
   /** Closes `store` when it fails. */
   async #beginOver({ log, storage }: RegionDisk, store: Store): Promise<Open> {
-    const { settings, cacheShares } = this.#options;
-    const regionCount = this.#options.regionsInProcess();
     let open: Open | undefined;
     let failure: unknown;
     // What still fails in the objects of a region that was killed concerns nobody.
@@ -224,10 +216,7 @@ export class LocalRegion {
         store,
         storage,
         listenAddresses: this.#addresses ?? this.#options.listenAddresses,
-        memory: {
-          cacheBytesMax: (settings?.cacheBytes ?? CACHE_BYTES) / (cacheShares?.() ?? regionCount),
-          dirtyBytesMax: DIRTY_BYTES / regionCount,
-        },
+        memory: regionMemory(this.#options),
         // One that was admitted before and opens anew by itself has forgotten nothing.
         awaitsAdmission: !this.#isAdmitted,
         warn: (line) => this.#options.logger.warn(line, { region: this.name }),

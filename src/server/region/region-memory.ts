@@ -1,0 +1,22 @@
+import type { RegionMemory, RegionOptions } from './region-interface.ts';
+
+/** The default of `--cache-size`. */
+const CACHE_BYTES = 512 << 20;
+/** Over all regions of a process. */
+const DIRTY_BYTES = 96 << 20;
+
+export interface MemoryShares {
+  /** How many regions share this process, and so its memory. */
+  readonly regionsInProcess: () => number;
+  /** How many regions and shards share the cache budget, if not `regionsInProcess`. */
+  readonly cacheShares?: () => number;
+}
+
+/** The budgets of a region or shard that opens now. */
+export function regionMemory(options: MemoryShares & Pick<RegionOptions, 'settings'>): RegionMemory {
+  const { settings, regionsInProcess, cacheShares = regionsInProcess } = options;
+  return {
+    cacheBytesMax: (settings?.cacheBytes ?? CACHE_BYTES) / cacheShares(),
+    dirtyBytesMax: DIRTY_BYTES / regionsInProcess(),
+  };
+}
