@@ -46,6 +46,7 @@ export type {
 export { ResponseBudget } from './items/response-budget.ts';
 export type {
   Change,
+  ColumnRequest,
   IdRange,
   Item,
   ItemTransaction,
@@ -59,6 +60,7 @@ export type {
   ScanRequest,
   ScanResult,
 } from './model-operations.ts';
+export { mapScanPage } from './models/column-page.ts';
 export { isReadOperation, type OperationCounts } from './requests/meter.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';

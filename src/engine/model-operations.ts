@@ -1,5 +1,6 @@
 /** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
 import type { Bound, Filter, FilterPath, PartitionKey, PathEdit } from '../resource/index.ts';
+import type { ColumnTable } from '../scan/index.ts';
 import type {
   ContainerPath,
   FeedResult,
@@ -88,14 +89,29 @@ export interface ScanRequest extends FeedScope {
   readonly order?: readonly PathOrder[] | IdRange | undefined;
   /** Returns no rows. Add up the `count` of all pages. */
   readonly countOnly?: boolean | undefined;
+  /** For a caller that reads all matches, without an order, and needs few properties: see `ScanResult.table`. */
+  readonly columns?: ColumnRequest | undefined;
+}
+
+export interface ColumnRequest {
+  readonly paths: readonly (readonly string[])[];
+  /** The items that the caller needs whole, besides those with an array, object or long string at a path. */
+  readonly wholeIf?: Filter | undefined;
+  /** If the indexes cannot give a table, the scan ends at once instead of returning items. */
+  readonly isRequired?: boolean | undefined;
 }
 
 /** A page may be short or empty; the scan ends when `continuation` is undefined. */
 export interface ScanResult extends FeedResult {
   readonly rows: readonly Buffer[];
+  /**
+   * Set if the indexes gave the requested `columns`; `rows` then has only the items of its opaque rows. It may
+   * include items that do not match the filter. Read such a page with `mapScanPage`.
+   */
+  readonly table?: ColumnTable | undefined;
   /** The number of items in this page. */
   readonly count: number;
-  /** False if the filter has a word or spatial condition: the page is then a superset of the matches. */
+  /** False if the filter has a word, spatial or regex condition: the page may then have other items too. */
   readonly isExact: boolean;
   /** False, on a first page without rows or continuation, if no complete index has the requested order. */
   readonly isOrdered: boolean;

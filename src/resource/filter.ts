@@ -40,8 +40,21 @@ export type SearchFilter = {
   | { readonly kind: 'near'; readonly geometry: JsonObject; readonly meters: number }
 );
 
+/** A condition on the strings at one path, tested once for each distinct string of its range index. */
+export type TextFilter = { readonly path: FilterPath } & (
+  | {
+      readonly kind: 'substring';
+      readonly text: string;
+      readonly place: 'start' | 'end' | 'anywhere';
+      readonly isNegated?: boolean;
+    }
+  /** As `RegexMatch` in SQL. A pattern that is invalid or too costly matches every string. */
+  | { readonly kind: 'regex'; readonly pattern: string; readonly flags: string }
+);
+
 /** An empty `and` matches every item, an empty `or` none. */
 export type Filter =
   | ValueFilter
   | SearchFilter
+  | TextFilter
   | { readonly kind: 'and' | 'or'; readonly terms: readonly Filter[] };

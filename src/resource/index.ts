@@ -51,6 +51,7 @@ export {
   type FilterPath,
   type FilterValue,
   type SearchFilter,
+  type TextFilter,
   type ValueFilter,
 } from './filter.ts';
 export type { FullTextLanguage } from './full-text-language.ts';

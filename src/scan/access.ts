@@ -38,7 +38,7 @@ export interface PointsAccess {
   readonly isExact: boolean;
 }
 
-/** Items whose value at a path, which is not below an array, satisfies a condition of any kind. */
+/** Items with a value at a path that satisfies a condition. `narrowed` takes none below an array. */
 export interface FilterAccess {
   readonly kind: 'filter';
   readonly pathId: Buffer;

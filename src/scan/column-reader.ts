@@ -1,11 +1,19 @@
 /** Reads columns from the indexes of their paths, where that is cheaper than loading the items. */
 import { decodeValues, definedRange, type IndexedValue, OPAQUE, type ValueBlock } from '../index/index.ts';
 import type { Column, ColumnTable } from './columns.ts';
-import { type CandidateScope, estimateAccess, type Gathered, gatherCandidates } from './gathering.ts';
+import {
+  type CandidateScope,
+  estimateAccess,
+  type Gathered,
+  gatherCandidates,
+  isTooLate,
+} from './gathering.ts';
 import { indexedPath } from './indexed-path.ts';
 import type { ItemNumber, QuerySource } from './source.ts';
 import { valueBlocks } from './value-blocks.ts';
+import { isInheritedName } from './values.ts';
 
+type ReadScope = Pick<CandidateScope, 'source' | 'meter' | 'isOptional'>;
 type Paths = readonly (readonly string[])[];
 
 /** The cost of loading and parsing a cached item of 1 KB, in postings. */
@@ -36,8 +44,9 @@ function areColumnsWorthwhile(source: QuerySource, paths: Paths, rows: number): 
   let postings = 0;
   for (const path of paths) {
     const { id, segments } = indexedPath(path);
-    if (!source.indexer.coverage(segments).indexed) return false;
-    postings += source.estimate({ pathId: id, range: definedRange() }).atMost;
+    if (!source.indexer.coverage(segments).indexed || path.some(isInheritedName)) return false;
+    // The upper bound counts whole blocks of each run, even for a path without postings.
+    postings += source.estimate({ pathId: id, range: definedRange() }).atLeast;
   }
   return postings <= rows * POSTINGS_PER_ITEM;
 }
@@ -81,7 +90,7 @@ function doubled(numbers: Float64Array<ArrayBuffer>): Float64Array<ArrayBuffer> 
 
 /** The columns of the items with these ascending numbers; undefined if loading the items is cheaper. */
 export async function readColumns(
-  scope: Pick<CandidateScope, 'source' | 'meter'>,
+  scope: ReadScope,
   paths: Paths,
   numbers: Float64Array,
 ): Promise<ColumnTable | undefined> {
@@ -161,13 +170,10 @@ class ColumnReader {
     this.isOpaque = new Uint8Array(rowCount);
   }
 
-  async read(
-    scope: Pick<CandidateScope, 'source' | 'meter'>,
-    path: readonly string[],
-  ): Promise<Column | undefined> {
+  async read(scope: ReadScope, path: readonly string[]): Promise<Column | undefined> {
     const rowCount = this.isOpaque.length;
     const index = { pathId: indexedPath(path).id, range: definedRange() };
-    const total = scope.source.estimate(index).atMost;
+    const total = scope.source.estimate(index).atLeast;
     const codes = new Uint32Array(rowCount);
     const values: IndexedValue[] = [undefined];
     let [postingsRead, valuesRead] = [0, 0];
@@ -177,8 +183,10 @@ class ColumnReader {
         return undefined;
       postingsRead += block.numbers.length;
       valuesRead += block.valueOffsets.length - 1;
-      const costLeft = (total - postingsRead) * (1 + (POSTINGS_PER_VALUE * valuesRead) / postingsRead);
-      if (costLeft > rowCount * POSTINGS_PER_ITEM) return undefined;
+      const spent = postingsRead + POSTINGS_PER_VALUE * valuesRead;
+      const costLeft = (total - postingsRead) * (spent / postingsRead);
+      const budget = rowCount * POSTINGS_PER_ITEM;
+      if (costLeft > budget || spent > 2 * budget || isTooLate(scope)) return undefined;
     }
     return { path, codes, values };
   }

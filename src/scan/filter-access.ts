@@ -26,18 +26,21 @@ import {
   type FilterPath,
   type SearchFilter,
   type SearchPolicies,
+  type TextFilter,
   type ValueFilter,
 } from '../resource/index.ts';
 import { type Access, intersection, UNKNOWN, union } from './access.ts';
 import { equalTo, equalToAny, scanPath } from './equal-access.ts';
 import { type IndexCoverage, type IndexedPath, indexedPath } from './indexed-path.ts';
 import { nearShape, termScan } from './term-access.ts';
+import { type RegexCompiler, textPredicate } from './text-match.ts';
 
 /** What binding needs to know of a container. */
 export interface FilterTarget {
   readonly indexes: IndexCoverage;
   readonly search: SearchPolicies;
   readonly isEarth: boolean;
+  readonly compileRegex: RegexCompiler;
 }
 
 export interface FilterPlan {
@@ -113,9 +116,10 @@ function pathOf(path: FilterPath, ...suffix: PathSegment[]): IndexedPath {
   return indexedPath([...path.map((step): PathSegment => step ?? ARRAY_ELEMENT), ...suffix]);
 }
 
-function leafAccess(filter: ValueFilter | SearchFilter, target: FilterTarget): Access {
+function leafAccess(filter: ValueFilter | SearchFilter | TextFilter, target: FilterTarget): Access {
   if (filter.kind === 'words') return wordsAccess(filter, target);
   if (filter.kind === 'near') return nearAccess(filter, target);
+  if (filter.kind === 'substring' || filter.kind === 'regex') return textAccess(filter, target);
   const { indexes } = target;
   const path = pathOf(filter.path);
   if (filter.kind === 'equals') return equalTo(path, filter.value, indexes);
@@ -125,6 +129,13 @@ function leafAccess(filter: ValueFilter | SearchFilter, target: FilterTarget): A
   if (!indexed || filter.path.includes(ANY_ELEMENT)) return UNKNOWN;
   if (explicit) return scanPath(path, equalRange(undefined), indexes, { isPoint: true });
   return { kind: 'except', pathId: path.id, range: definedRange(), isExact: true };
+}
+
+function textAccess(filter: TextFilter, { indexes, compileRegex }: FilterTarget): Access {
+  const { id, segments } = pathOf(filter.path);
+  if (!indexes.coverage(segments).indexed) return UNKNOWN;
+  const holds = textPredicate(filter, compileRegex);
+  return { kind: 'filter', pathId: id, range: typeRange('string'), holds, isExact: true };
 }
 
 function wordsAccess(filter: Extract<Filter, { kind: 'words' }>, { indexes, search }: FilterTarget): Access {

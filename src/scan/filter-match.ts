@@ -5,18 +5,20 @@ import {
   type Bound,
   type Filter,
   type FilterPath,
+  type TextFilter,
   type ValueFilter,
 } from '../resource/index.ts';
+import { type RegexCompiler, textPredicate } from './text-match.ts';
 import { compareForOrder } from './values.ts';
 
 type Predicate = (value: Json) => boolean;
 
 /** Word and spatial conditions count as satisfied: see `isDecidable`. */
-export function filterPredicate(filter: Filter): Predicate {
+export function filterPredicate(filter: Filter, compileRegex?: RegexCompiler): Predicate {
   switch (filter.kind) {
     case 'and':
     case 'or': {
-      const terms = filter.terms.map(filterPredicate);
+      const terms = filter.terms.map((term) => filterPredicate(term, compileRegex));
       if (filter.kind === 'and') return (item) => terms.every((term) => term(item));
       return (item) => terms.some((term) => term(item));
     }
@@ -24,7 +26,7 @@ export function filterPredicate(filter: Filter): Predicate {
     case 'near':
       return () => true;
     default: {
-      const holds = valuePredicate(filter);
+      const holds = valuePredicate(filter, compileRegex);
       const isNegated = filter.kind === 'missing';
       return (item) => someValue(item, filter.path, 0, holds) !== isNegated;
     }
@@ -34,10 +36,13 @@ export function filterPredicate(filter: Filter): Predicate {
 /** Whether `filterPredicate` accepts only items that match. */
 export function isDecidable(filter: Filter): boolean {
   if ('terms' in filter) return filter.terms.every(isDecidable);
-  return filter.kind !== 'words' && filter.kind !== 'near';
+  return filter.kind !== 'words' && filter.kind !== 'near' && filter.kind !== 'regex';
 }
 
-function valuePredicate(filter: ValueFilter): Predicate {
+function valuePredicate(
+  filter: ValueFilter | TextFilter,
+  compileRegex: RegexCompiler | undefined,
+): Predicate {
   switch (filter.kind) {
     case 'equals':
       return (value) => value === filter.value;
@@ -49,6 +54,9 @@ function valuePredicate(filter: ValueFilter): Predicate {
       return (value) => isWithin(value, filter.from, 1) && isWithin(value, filter.to, -1);
     case 'prefix':
       return (value) => typeof value === 'string' && value.startsWith(filter.prefix);
+    case 'substring':
+    case 'regex':
+      return textPredicate(filter, compileRegex);
     case 'type':
       return (value) => typeOf(value) === filter.type;
     default:

@@ -269,7 +269,8 @@ async function gatherAccess(
   }
 }
 
-function isTooLate({ isOptional, meter }: CandidateScope): boolean {
+/** Whether an optional lookup has used up its time. */
+export function isTooLate({ isOptional, meter }: Pick<CandidateScope, 'isOptional' | 'meter'>): boolean {
   return isOptional === true && meter.isLate;
 }
 

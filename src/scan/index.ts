@@ -17,7 +17,7 @@ export { type Candidates, chooseCandidates, mayGather } from './candidates.ts';
 export { listRows, readColumns } from './column-reader.ts';
 export { type Column, type ColumnTable, itemOfRow, RowMemo } from './columns.ts';
 export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
-export { conjuncts, planFilter, valueRangeOf } from './filter-access.ts';
+export { conjuncts, type FilterTarget, planFilter, valueRangeOf } from './filter-access.ts';
 export { filterPredicate, isDecidable, isWithin } from './filter-match.ts';
 export {
   type CandidateScope,
@@ -60,6 +60,7 @@ export type {
   ValueRange,
 } from './source.ts';
 export { nearShape, termScan } from './term-access.ts';
+export type { RegexCompiler } from './text-match.ts';
 export { valueBlocks } from './value-blocks.ts';
 export {
   canonicalText,

@@ -23,6 +23,8 @@ export class PartitionWorld {
   readonly items = new Map<string, JsonObject>();
   /** Cursors over an index that queries have opened. */
   indexReads = 0;
+  /** The most items that one page of a query has loaded. */
+  loadsMax = 0;
   /** Items that were written to stay out of the index. */
   readonly leftOut = new Set<string>();
   indexer: Indexer;
@@ -77,8 +79,7 @@ export class PartitionWorld {
     }
   }
 
-  async put(item: JsonObject): Promise<void> {
-    const id = `i${this.random(80)}`;
+  async put(item: JsonObject, id = `i${this.random(80)}`): Promise<void> {
     const body = { ...item, id };
     this.items.set(id, body);
     const isUnindexed = this.random(6) === 0 ? true : undefined;
@@ -111,6 +112,7 @@ export class PartitionWorld {
           ...(continuation === undefined ? {} : { continuation }),
         });
         for (const row of page.rows) found.push(row.toString());
+        this.loadsMax = Math.max(this.loadsMax, page.retrievedCount);
         continuation = page.continuation;
       } finally {
         await source.close();

@@ -26,6 +26,7 @@ import type {
 import { scanCharge } from '../requests/charge.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
+import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
 import { OrderedScan, type OrderPosition } from './ordered-scan.ts';
@@ -158,6 +159,7 @@ export class ModelReads {
       ...head,
       sessionToken: [head.sessionToken, ...remoteTokens].join(','),
       rows,
+      table: page.table,
       count,
       examinedCount,
       isOrdered,
@@ -207,7 +209,8 @@ export class ModelReads {
     try {
       const indexes = source.indexer;
       const isEarth = handle.geospatialType === 'Geography';
-      const { access, paths } = planFilter(page.filter, { indexes, search: handle.search, isEarth });
+      const target = { indexes, search: handle.search, isEarth, compileRegex };
+      const { access, paths } = planFilter(page.filter, target);
       const indexPaths = distinct([...order.map(({ path }) => path), ...paths]);
       const scope = {
         source,
@@ -216,7 +219,8 @@ export class ModelReads {
         meter: page.meter,
         after: typeof start === 'number' ? start : -1,
       };
-      if (order.length === 0) return { next: await scanUnordered(scope, page), isOrdered: true, indexPaths };
+      if (order.length === 0)
+        return { next: await scanUnordered(scope, page, target), isOrdered: true, indexPaths };
       const index = chooseOrderIndex(order, page.filter, indexes);
       if (index === undefined) {
         if (start === undefined) return { next: undefined, isOrdered: false, indexPaths: [] };

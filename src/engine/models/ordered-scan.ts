@@ -60,7 +60,9 @@ export class OrderedScan {
         access.range.from.equals(this.#index.range.from) &&
         access.range.to.equals(this.#index.range.to));
     const gathered =
-      isIndexEnough && epkRange === undefined ? undefined : await gatherCandidates(this.#scope, GATHER_MAX);
+      isIndexEnough && epkRange === undefined
+        ? undefined
+        : await gatherCandidates({ ...this.#scope, valuesMax: GATHER_MAX }, GATHER_MAX);
     const isExact = gathered?.isExact ?? (isIndexEnough && access.isExact);
     const batches =
       gathered !== undefined && gathered.numbers.length <= SORTED_CANDIDATES_MAX

@@ -1,8 +1,9 @@
 import type { Json } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
-import { filterPredicate, PostingMeter } from '../../scan/index.ts';
-import type { ScanRequest } from '../model-operations.ts';
+import { type ColumnTable, filterPredicate, PostingMeter } from '../../scan/index.ts';
+import type { ColumnRequest, ScanRequest } from '../model-operations.ts';
 import type { Pace } from '../requests/pace.ts';
+import { compileRegex } from './filter-regex.ts';
 
 const ITEM_COUNT_DEFAULT = 100;
 /** A page ends with the row that reaches this size. */
@@ -17,6 +18,8 @@ export class ScanPage {
   readonly meter: PostingMeter;
   readonly pace: Pace;
   readonly isCountOnly: boolean;
+  readonly columns: ColumnRequest | undefined;
+  table: ColumnTable | undefined;
   count = 0;
   examinedCount = 0;
   examinedBytes = 0;
@@ -24,8 +27,12 @@ export class ScanPage {
   readonly #countMax: number;
   #matches: ((item: Json) => boolean) | undefined;
 
-  constructor({ filter = NO_FILTER, countOnly = false, itemCountMax = -1 }: ScanRequest, pace: Pace) {
+  constructor(
+    { filter = NO_FILTER, countOnly = false, itemCountMax = -1, columns }: ScanRequest,
+    pace: Pace,
+  ) {
     this.filter = filter;
+    this.columns = columns;
     this.pace = pace;
     this.meter = new PostingMeter(pace);
     this.isCountOnly = countOnly;
@@ -48,7 +55,7 @@ export class ScanPage {
     this.examinedCount++;
     this.examinedBytes += text.length;
     if (!isMatch && this.filter !== NO_FILTER) {
-      this.#matches ??= filterPredicate(this.filter);
+      this.#matches ??= filterPredicate(this.filter, compileRegex);
       if (!this.#matches(JSON.parse(text.toString()) as Json)) return;
     }
     this.count++;

@@ -3,26 +3,45 @@ import {
   type CandidateScope,
   type Candidates,
   chooseCandidates,
+  type FilterTarget,
+  type Gathered,
   type ItemNumber,
+  NOTHING,
+  planFilter,
   type SourceItem,
 } from '../../scan/index.ts';
+import { scanColumns } from './column-page.ts';
 import type { ScanPage } from './scan-page.ts';
 
 const COUNT_BATCH_SIZE = 4096;
 
 /** Fills the page. Returns the number after which the next page starts; undefined at the end. */
-export async function scanUnordered(scope: CandidateScope, page: ScanPage): Promise<ItemNumber | undefined> {
+export async function scanUnordered(
+  scope: CandidateScope,
+  page: ScanPage,
+  target: FilterTarget,
+): Promise<ItemNumber | undefined> {
+  const { columns } = page;
+  let gathered: Gathered | undefined;
+  if (columns !== undefined && scope.after < 0) {
+    const whole = columns.wholeIf === undefined ? NOTHING : planFilter(columns.wholeIf, target).access;
+    gathered = await scanColumns(scope, columns, whole, page);
+    if (page.table !== undefined || columns.isRequired === true) return undefined;
+  }
   const isWhole = page.room === Number.POSITIVE_INFINITY;
   const total = isWhole ? countFromIndex(scope) : undefined;
   if (total !== undefined) {
     page.count = await total;
     return undefined;
   }
-  const candidates = await chooseCandidates({
-    ...scope,
-    isWhole,
-    isBare: page.isCountOnly && scope.access.isExact,
-  });
+  const candidates = await chooseCandidates(
+    {
+      ...scope,
+      isWhole,
+      isBare: page.isCountOnly && scope.access.isExact,
+    },
+    gathered,
+  );
   try {
     if (page.isCountOnly && candidates.isExact && candidates.isConfined)
       return await page.fill(
@@ -43,10 +62,12 @@ export function isInScope({ epk }: SourceItem, { epkRange }: CandidateScope): bo
   return epkRange === undefined || (epk >= epkRange.min && epk < epkRange.max);
 }
 
-/** Undefined unless the matches are all items, or one index range with one posting per item. */
+/** Undefined unless the matches are all items, or those in or outside a range with one posting per item. */
 function countFromIndex({ source, access, epkRange, after }: CandidateScope): Promise<number> | undefined {
   if (!access.isExact || epkRange !== undefined || after >= 0) return undefined;
   if (access.kind === 'everything') return source.count();
+  if (access.kind === 'except')
+    return Promise.all([source.count(), source.count(access)]).then(([all, excepted]) => all - excepted);
   return access.kind === 'scan' && !access.isBelowArray ? source.count(access) : undefined;
 }
 

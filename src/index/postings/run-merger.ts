@@ -67,6 +67,7 @@ export class RunMerger {
     head.entry.open(block, range);
     this.#front.unshift(head);
     this.#advance(head);
+    if (this.isDone) this.#flush();
   }
 
   /** Merges about so many postings; fewer when it lacks a block, or is done. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { termBytes } from '../../index/index.ts';
 import type { PostingScan } from '../indexing/index-reader.ts';
 import { type Cursor, HiddenNumbers, StoredNumbers, StoredPostings, StoredValues } from './source-cursors.ts';
-import { termBytes } from '../../index/index.ts';
 
 /** As many items have each value, and of all those only the last is shown. */
 const VALUES = 9;

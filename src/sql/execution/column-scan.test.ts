@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import {
   ArraySource,
   DEFAULT_POLICY,
@@ -19,6 +19,7 @@ import {
 } from '../../../test/kit/query-generator.ts';
 import type { Json, JsonObject } from '../../base/index.ts';
 import { CarryOvers } from './carry-over.ts';
+import { Execution } from './execution.ts';
 
 const ITEMS = Array.from(
   { length: 600 },
@@ -139,6 +140,16 @@ describe('queries that need nothing but properties are answered by indexes', () 
     );
     expect(source.loads).toBe(loads);
     expect(source.postingsRead).toBe(postings);
+  });
+
+  test('the evaluator sees each distinct value once, not each row', async () => {
+    const holds = vi.spyOn(Execution.prototype, 'holds');
+    await answered('SELECT UPPER(c.kind) AS k, SUM(c.weight) AS w FROM c GROUP BY UPPER(c.kind)');
+    expect(holds).toHaveBeenCalledTimes(4);
+    holds.mockClear();
+    await answered('SELECT DISTINCT c.kind, c.deep.er FROM c');
+    expect(holds).toHaveBeenCalledTimes(20);
+    holds.mockRestore();
   });
 
   test('DISTINCT turns to them where few rows are new', async () => {

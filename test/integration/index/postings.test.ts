@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { TermBytes } from '../../../src/index/postings/posting-block.ts';
+import { PostingBlock, type TermBytes } from '../../../src/index/postings/posting-block.ts';
 import { PostingGatherer } from '../../../src/index/postings/posting-gatherer.ts';
 import { PostingMerge } from '../../../src/index/postings/posting-merge.ts';
 import {
@@ -87,6 +87,7 @@ function read(runs: readonly Stored[], range: PostingRange): Posting[] {
 function compact(
   runs: readonly Stored[],
   limits: { blockBytes: number; partNumbers: number },
+  range?: PostingRange,
 ): Stored | undefined {
   const blocks: Buffer[] = [];
   const builder = new RunBuilder((_place, block) => void blocks.push(block), limits);
@@ -98,7 +99,7 @@ function compact(
   );
   while (!merger.isDone) {
     if (merger.lacks === undefined) merger.work(20);
-    else merger.supply(left[merger.lacks]?.shift() as Buffer);
+    else merger.supply(left[merger.lacks]?.shift() as Buffer, range);
   }
   const fences = builder.finish();
   return blocks.length === 0 ? undefined : store(fences, blocks);
@@ -184,6 +185,12 @@ describe('the sum of runs', () => {
           const inRange = expected.filter(([term]) => term >= from && term < to);
           expect(read(runs, { from, to })).toEqual(inRange);
           expect(read(runs, { from, to, reverse: true })).toEqual([...inRange].reverse());
+          const merged = compact(runs, LIMITS, { from, to });
+          expect(read(merged ? [merged] : [], ALL)).toEqual(inRange);
+          const sums = runs.flatMap(({ blocks }) =>
+            blocks.map((block) => new PostingBlock(block).sumBetween(from, to)),
+          );
+          expect(sums.reduce((a, b) => a + b, 0)).toBe(inRange.length);
           if (inRange.length === 0) continue;
           const place = chance(inRange.length);
           const [term, number] = inRange[place] as Posting;

@@ -8,7 +8,7 @@ import type { Access } from '../rows/row-reader.ts';
 import type { Table } from '../schema/table.ts';
 import { isCollection } from '../types/cql-type.ts';
 import { combinationsOf, hashRangeOf, slicesOf } from './key-ranges.ts';
-import { predicateOf, type Restriction, requiredOperands } from './restriction.ts';
+import { isBound, isLowerBound, predicateOf, type Restriction, requiredOperands } from './restriction.ts';
 import { checkClusteringOrder, type Where } from './where.ts';
 
 const NEEDS_FILTERING =
@@ -42,6 +42,39 @@ function indexFilter(restriction: Restriction, request: Request): Filter | undef
   return { kind: 'equals', path, value: requiredOperands(restriction, request)[0] as FilterValue };
 }
 
+/** The types whose JSON values sort as CQL sorts them. */
+const INDEX_ORDERED = new Set(['tinyint', 'smallint', 'int', 'ascii', 'text']);
+
+/** The value of zero bytes, which every type has and which sorts first. */
+const EMPTY = '';
+
+/** The bounds on the first regular column whose index can serve them. */
+function indexedBounds(table: Table, restrictions: readonly Restriction[]): Restriction[] {
+  const isServed = ({ form, columns: [{ name, kind, type }] }: Restriction) =>
+    form === 'column' &&
+    kind === 'regular' &&
+    INDEX_ORDERED.has(type.kind) &&
+    table.stored.indexes.some(({ column }) => column === name);
+  const bounds = restrictions.filter(isBound).filter(isServed);
+  return bounds.filter(({ columns }) => columns[0] === bounds[0]?.columns[0]);
+}
+
+/** A superset of the rows within the bounds. */
+function rangeFilter(bounds: readonly Restriction[], request: Request): Filter | undefined {
+  if (bounds[0] === undefined) return undefined;
+  const path = [bounds[0].columns[0].property];
+  const terms: Filter[] = [];
+  for (const restriction of bounds) {
+    const bound = { value: requiredOperands(restriction, request)[0] as FilterValue, isInclusive: true };
+    if (bound.value === EMPTY) return undefined;
+    terms.push({ kind: 'range', path, ...(isLowerBound(restriction) ? { from: bound } : { to: bound }) });
+  }
+  const range: Filter = { kind: 'and', terms };
+  return bounds.some(isLowerBound)
+    ? range
+    : { kind: 'or', terms: [range, { kind: 'equals', path, value: EMPTY }] };
+}
+
 export function compileAccess(
   table: Table,
   where: Where,
@@ -62,6 +95,7 @@ export function compileAccess(
   const withStaticRows = all.every(
     ({ columns: [{ kind }] }) => kind === 'partition_key' || kind === 'static',
   );
+  const ranged = indexedBounds(table, unserved);
   return (request) => {
     const hashes = hashRangeOf(tokens, request);
     const tests: ((row: Row) => boolean)[] = tested.map((each) =>
@@ -78,6 +112,7 @@ export function compileAccess(
       hashes,
       slices: slicesOf(table, combinationsOf(prefix, request), bounds, request),
       filter: indexed && indexFilter(indexed, request),
+      narrowing: rangeFilter(ranged, request),
       withStaticRows,
       matches: (row) => tests.every((test) => test(row)),
     };

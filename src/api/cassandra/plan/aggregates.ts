@@ -53,20 +53,27 @@ function floatSum(type: CqlType, isAverage: boolean): Accumulator {
 }
 
 function exactSum(type: CqlType, isAverage: boolean): Accumulator {
-  let [sum, scale, count] = [0n, 0, 0n];
+  let [sum, scale, count] = [0n, 0, 0];
+  // Small integers add up without a bigint each.
+  let small = 0;
   return {
     add(value) {
+      count++;
+      if (typeof value === 'number' && Number.isSafeInteger(value) && Number.isSafeInteger(small + value)) {
+        small += value;
+        return;
+      }
       const term = splitDecimal(value as Numeric);
       const common = Math.max(scale, term.scale);
       sum = shiftDigits(sum, common - scale) + shiftDigits(term.unscaled, common - term.scale);
       scale = common;
-      count++;
     },
     result() {
-      const divisor = isAverage && count > 0n ? count : 1n;
+      const divisor = isAverage && count > 0 ? BigInt(count) : 1n;
+      const total = sum + shiftDigits(BigInt(small), scale);
       return type.kind === 'decimal'
-        ? joinDecimal(divideHalfEven(sum, divisor), scale)
-        : integerOf(type, sum / divisor);
+        ? joinDecimal(divideHalfEven(total, divisor), scale)
+        : integerOf(type, total / divisor);
     },
   };
 }

@@ -2,6 +2,7 @@
 import type { Select, Term } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import type { Request, Rows } from '../request.ts';
+import { readCovered } from '../rows/covered-reader.ts';
 import { rowIdOf, STATIC_ID } from '../rows/keys.ts';
 import { columnValue, type Row } from '../rows/row.ts';
 import { RowReader, type Verdict } from '../rows/row-reader.ts';
@@ -9,6 +10,7 @@ import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
 import { type BoundAccess, compileAccess } from './access.ts';
+import { coveredColumns } from './covered-columns.ts';
 import { Page, type PageRules } from './page.ts';
 import { compileSelection, type Selection } from './selection.ts';
 import { compileOptional, type Evaluate, type Scope } from './terms.ts';
@@ -27,7 +29,13 @@ export function compileSelect(select: Select, scope: Scope) {
   const partitionLimit = select.isDistinct
     ? () => 1
     : compileLimit(select.partitionLimit, '[per_partition_limit]', scope);
+  const covered = coveredColumns(table, select, selection, where);
   const read = async (request: Request, access: BoundAccess, rules: PageRules): Promise<Rows> => {
+    if (covered !== undefined && request.options.pagingState === undefined) {
+      const totals = new Page(request, rules);
+      if (await readCovered(table, request, { ...access, columns: covered }, (row) => totals.add(row)))
+        return totals.finish();
+    }
     const page = new Page(request, rules);
     const visit = (row: Row): Verdict => {
       if (!access.matches(row)) return 'next row';

@@ -19,6 +19,8 @@ export interface Access {
   readonly slices: readonly Slice[];
   /** A condition that a secondary index serves. */
   readonly filter: Filter | undefined;
+  /** Bounds on an indexed column, worth using only if few rows are within them. */
+  readonly narrowing?: Filter | undefined;
   /** Whether a partition with static values and no rows gives one row. */
   readonly withStaticRows: boolean;
 }
@@ -86,15 +88,29 @@ export class RowReader {
   }
 
   async read(): Promise<void> {
-    const { partitions, filter } = this.#access;
+    const { partitions } = this.#access;
     const { after } = this.#options;
     if (this.#table.keyspace.isSystem) this.#offerUnordered(systemItems(this.#table, this.#request), []);
     else if (partitions !== undefined) {
       const start = after === undefined ? 0 : partitions.indexOf(after._pk);
       if (start < 0) refuse('The paging state belongs to another query');
       for (const key of partitions.slice(start)) if (!this.#isStopped) await this.#readPartition(key);
-    } else if (filter === undefined || !(await this.#readByIndex(filter))) await this.#readAll();
+    } else {
+      const filter = this.#access.filter ?? (await this.#selectiveNarrowing());
+      if (filter === undefined || !(await this.#readByIndex(filter))) await this.#readAll();
+    }
     this.#closePartition();
+  }
+
+  /** Each page loads and sorts all matches of an index, so they must not be many more than a page takes. */
+  async #selectiveNarrowing(): Promise<Filter | undefined> {
+    const filter = this.#access.narrowing;
+    if (filter === undefined) return undefined;
+    const countMax = Math.min(INDEX_MATCHES_MAX.count, Math.max(BATCH_MAX, this.#options.expected));
+    const scan = { path: this.#table.path, filter, countOnly: true, ...this.#context };
+    const { count, charge, continuation } = await this.#request.node.context.engine.items.scan(scan);
+    this.#request.charge += charge;
+    return continuation === undefined && count <= countMax ? filter : undefined;
   }
 
   #openPartition(key: string, staticItem: ItemKey | undefined): void {

@@ -137,6 +137,9 @@ function containerOf(keyspace: Keyspace, name: string, stored: StoredTable) {
   checkTable(table);
   const properties = new Set(stored.indexes.map(({ column }) => table.column(column).property));
   const includedPaths = [...properties].map((property) => ({ path: `/${property}/*` }));
+  // Aggregates from indexes must find the rows with expired cells. Only rows with a TTL have this entry.
+  if (properties.size > 0 && table.clustering.length === 0)
+    includedPaths.push({ path: '/_cql/firstExpiry/*' });
   return {
     model: { ...modelOf(stored), mergeRule: 'cells' } as const,
     indexingPolicy: { indexingMode: 'consistent', includedPaths, excludedPaths: [{ path: '/*' }] },

@@ -10,6 +10,14 @@ export interface Condition {
   readonly predicate?: Predicate | undefined;
 }
 
+const TEXT_PLACES = new Map<string, 'start' | 'end' | 'anywhere'>([
+  ['notStartingWith', 'start'],
+  ['endingWith', 'end'],
+  ['notEndingWith', 'end'],
+  ['containing', 'anywhere'],
+  ['notContaining', 'anywhere'],
+]);
+
 function isIndexable(value: Value): value is Scalar {
   return isScalar(value) && (typeof value !== 'number' || Number.isFinite(value));
 }
@@ -42,7 +50,11 @@ function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
   const bound = { value: operand, isInclusive: name === 'gte' || name === 'lte' };
   if (name === 'gt' || name === 'gte') return { kind: 'range', path, from: bound };
   if (name === 'lt' || name === 'lte') return { kind: 'range', path, to: bound };
-  return name === 'startingWith' ? { kind: 'prefix', path, prefix: String(operand) } : undefined;
+  if (name === 'startingWith') return { kind: 'prefix', path, prefix: String(operand) };
+  const place = TEXT_PLACES.get(name);
+  return (
+    place && { kind: 'substring', path, place, text: String(operand), isNegated: name.startsWith('not') }
+  );
 }
 
 export function filtersOf(conditions: readonly Condition[], isEdge: boolean): Filter[] {

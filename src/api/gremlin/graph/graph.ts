@@ -1,6 +1,13 @@
 /** One request's view of a graph: batched reads of vertices and edges. */
 import type { JsonObject } from '../../../base/index.ts';
-import type { ContainerPath, Engine, Items, ScanRequest, ScanResult } from '../../../engine/index.ts';
+import {
+  type ContainerPath,
+  type Engine,
+  type Items,
+  mapScanPage,
+  type ScanRequest,
+  type ScanResult,
+} from '../../../engine/index.ts';
 import { type Filter, type PartitionKey, samePartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
@@ -78,10 +85,33 @@ export class Graph {
       yield (await this.#elements(isEdge, rows)).filter((element) => this.meets(element, own));
   }
 
+  /**
+   * Like `find` for vertices, for a caller that reads all of them and only the fields `names`. Vertices that
+   * are built from the indexes have no other fields and no identity. The index does not show how many entries a
+   * vertex property has, so this serves labels and plain fields; other vertices are loaded.
+   */
+  async *findCovered(own: readonly Condition[], names: readonly string[]): AsyncGenerator<Element[]> {
+    const conditions = [...own, ...this.scope];
+    if (this.keepsIdentity || pinnedValues(conditions, 'id')) return yield* this.find(false, own);
+    const fields = new Set(['_isEdge', ...names, ...conditions.map(({ name }) => name)]);
+    const columns = { paths: [...fields].map((name) => [name]) };
+    const partitions = pinnedPartitions(conditions, this.layout);
+    const partitionKey = partitions?.length === 1 ? partitions[0] : undefined;
+    const convert = (item: JsonObject) => {
+      const vertex = new Vertex({ id: '', ...item }, []);
+      return item._isEdge === undefined && this.meets(vertex, conditions) ? vertex : null;
+    };
+    const terms = [...filtersOf(conditions, false), IS_VERTEX];
+    for await (const page of this.#scan(terms, partitionKey, PAGE_ITEMS, { columns })) {
+      if (page.table !== undefined) yield* mapScanPage(page, convert);
+      else yield (await this.#elements(false, page.rows)).filter((vertex) => this.meets(vertex, own));
+    }
+  }
+
   /** Counts in the index, without loading items. */
   async countVertices(): Promise<number> {
     let total = 0;
-    for await (const { count } of this.#scan([IS_VERTEX], undefined, PAGE_ITEMS, true)) total += count;
+    for await (const { count } of this.#scan([IS_VERTEX], undefined, -1, { countOnly: true })) total += count;
     return total;
   }
 
@@ -174,13 +204,13 @@ export class Graph {
     terms: Filter[],
     partitionKey: PartitionKey | undefined,
     wanted: number,
-    countOnly = false,
+    options: Pick<ScanRequest, 'countOnly' | 'columns'> = {},
   ): AsyncGenerator<ScanResult> {
     let request: ScanRequest = {
       path: this.path,
       filter: { kind: 'and', terms },
       itemCountMax: Math.min(wanted, PAGE_ITEMS),
-      countOnly,
+      ...options,
       ...(partitionKey && { partitionKey }),
     };
     for (;;) {

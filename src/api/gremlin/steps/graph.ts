@@ -5,7 +5,7 @@ import type { Condition } from '../graph/conditions.ts';
 import type { Direction } from '../graph/graph.ts';
 import type { ItemKey } from '../graph/layout.ts';
 import { Predicate } from '../language/predicate.ts';
-import { literal } from '../language/syntax.ts';
+import { literal, token } from '../language/syntax.ts';
 import {
   Edge,
   type Element,
@@ -96,6 +96,23 @@ async function* lookUp(
   );
 }
 
+const REDUCTIONS = new Set(['count', 'sum', 'mean', 'min', 'max', 'groupCount']);
+
+/** The fields that the steps read of each element, if they begin by reducing all elements to one value. */
+function reducedFields([first, second]: readonly Step[]): string[] | undefined {
+  if (first?.name === 'values' || first?.name === 'label') {
+    const names = first.name === 'label' ? ['label'] : stringsOf(first);
+    const isReduced =
+      second && REDUCTIONS.has(second.name) && second.args.length + second.modulators.length === 0;
+    return isReduced && names.length > 0 ? names : undefined;
+  }
+  if (first?.args.length !== 0) return undefined;
+  if (first.name === 'count') return [];
+  const key = first.name === 'groupCount' ? first.modulators[0]?.args[0] : undefined;
+  if (key === token('label')) return ['label'];
+  return typeof key === 'string' ? [key] : undefined;
+}
+
 function source(isEdge: boolean): StepDefinition {
   return define('Value*', ({ args }, { run }, { following, isStart }) => {
     const { graph } = run;
@@ -109,12 +126,12 @@ function source(isEdge: boolean): StepDefinition {
     }
     const limit = next?.name === 'limit' ? next.args[0] : undefined;
     const wanted = typeof limit === 'number' && limit >= 1 ? Math.ceil(limit) : undefined;
+    const reduced = isStart && !isEdge ? reducedFields(following) : undefined;
+    const find = () =>
+      reduced ? graph.findCovered(conditions, reduced) : graph.find(isEdge, conditions, wanted);
     return async function* (input) {
       for await (const batch of input) {
-        const pages =
-          args.length > 0
-            ? lookUp(run, isEdge, addresses, conditions)
-            : graph.find(isEdge, conditions, wanted);
+        const pages = args.length > 0 ? lookUp(run, isEdge, addresses, conditions) : find();
         for await (const page of pages)
           yield* expand(batch, (traverser) => page.map((element) => traverser.moveTo(element)));
       }

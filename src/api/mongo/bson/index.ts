@@ -11,6 +11,7 @@ export {
   checkStorable,
   fromItem,
   fromItemText,
+  fromProperties,
   itemIdOf,
   itemPath,
   jsonOf,

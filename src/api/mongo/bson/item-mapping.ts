@@ -164,6 +164,9 @@ export function fromItem(item: JsonObject, fields?: ReadonlySet<string>): Doc {
   return readFields(item, document, true, fields);
 }
 
+/** The fields for some properties of an item, none of them a system property. */
+export const fromProperties = (properties: JsonObject): Doc => readFields(properties, new Map(), false);
+
 function readFields(object: JsonObject, into: Doc, isRoot: boolean, fields?: ReadonlySet<string>): Doc {
   let annotated: string[] | undefined;
   for (const name in object) {

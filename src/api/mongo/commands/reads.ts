@@ -57,8 +57,8 @@ async function distinct(operation: Operation): Promise<Doc> {
   const { collation } = query.options.context;
   const values = new Map<string, Value>();
   let bytes = 0;
-  for await (const batch of query.batches()) {
-    for (const value of batch.flatMap((document) => distinctValues(document, path))) {
+  for await (const batch of query.covered([path])) {
+    for (const value of [...new Set(batch)].flatMap((document) => distinctValues(document, path))) {
       const key = keyOf(value, collation);
       if (values.has(key)) continue;
       values.set(key, value);

@@ -42,5 +42,5 @@ export {
   optionsOf,
   splitPath,
 } from './operator.ts';
-export { compileRegexTest } from './regex.ts';
+export { compileRegexTest, portableRegex } from './regex.ts';
 export { inheritScore, TEXT_SCORES } from './text-score.ts';

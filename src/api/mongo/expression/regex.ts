@@ -22,12 +22,19 @@ function bounded<T>(search: () => T): T {
   }
 }
 
+type RegexText = Pick<Regex, 'pattern' | 'flags'>;
+
+/** Removes the requests for Unicode, which the matcher always applies. */
+export function portableRegex({ pattern, flags }: RegexText): RegexText {
+  return { pattern: pattern.replace(/^\(\*UTF8?\)/, ''), flags: flags.replaceAll('u', '') };
+}
+
 function prepare({ pattern, flags }: Regex, isTest: boolean, code: number): CompiledPattern {
   if (pattern.includes('\0')) fail('BadValue', 'Regular expression cannot contain an embedded null byte');
   if (/[^imsxu]/.test(flags)) fail(51108, `invalid flag in regex options: ${flags}`);
-  const source = pattern.replace(/^\(\*UTF8?\)/, '');
+  const portable = portableRegex({ pattern, flags });
   return (
-    bounded(() => compilePattern(source, flags.replaceAll('u', ''), isTest)) ??
+    bounded(() => compilePattern(portable.pattern, portable.flags, isTest)) ??
     fail(code, `Regular expression is invalid: ${show(pattern)}`)
   );
 }

@@ -12,6 +12,7 @@ import {
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
 import { type Batches, fieldsNeeded, runPipeline } from '../pipeline/index.ts';
+import { groupedFields } from './covered-fields.ts';
 import { ordered } from './ordering.ts';
 import { pipelineContext } from './pipeline-context.ts';
 import { Query } from './query.ts';
@@ -47,7 +48,9 @@ export function planAggregation(
   const query = new Query(operation, collection, { filter, context, hint: operation.value('hint'), fields });
 
   const limit = limitOf(remaining);
-  const input = sort ? ordered(query, sort, limit) : query.batches(limit);
+  const grouped = groupedFields(remaining[0]);
+  const unsorted = () => (grouped ? query.covered(grouped) : query.batches(limit));
+  const input = sort ? ordered(query, sort, limit) : unsorted();
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   return {
     query,

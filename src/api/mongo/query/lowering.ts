@@ -15,6 +15,7 @@ import {
   type Value,
 } from '../bson/index.ts';
 import type { FieldPaths } from '../catalog/field-paths.ts';
+import { portableRegex } from '../expression/index.ts';
 
 export type Operator = readonly [name: string, operand: Value];
 
@@ -62,12 +63,13 @@ export function lowerField(
 ): Filter | undefined {
   const terms: Term[] = [];
   const nullable: Filter[] = [];
-  const hasOptions = operators.some(([name]) => name === '$options');
+  const regexTerm = regexTermOf(operators);
+  if (regexTerm !== undefined) terms.push(regexTerm);
   const simple = operators.flatMap(([name, operand]): Operator[] =>
     name === '$all' && Array.isArray(operand) ? operand.map((value) => ['$eq', value]) : [[name, operand]],
   );
   for (const [name, operand] of simple) {
-    const term = name === '$regex' && hasOptions ? undefined : termOf(name, operand, isCollated);
+    const term = termOf(name, operand, isCollated);
     if (term === undefined) continue;
     const values = Array.isArray(operand) ? operand : [operand];
     if (values.every((value) => scalarOf(value) !== null)) terms.push(term);
@@ -83,11 +85,28 @@ export function lowerField(
   return anyOf([direct, allOf(terms.map((term) => anyOf(paths.inArrays.map(term))))]);
 }
 
+/** Lowers the first `$regex` with a literal prefix, or else the first one. */
+function regexTermOf(operators: readonly Operator[]): Term | undefined {
+  const operandsOf = (wanted: string) =>
+    operators.filter(([name]) => name === wanted).map(([, operand]) => operand);
+  const patterns = operandsOf('$regex');
+  const [options] = operandsOf('$options');
+  const prefix = options === undefined && patterns.map(literalPrefix).find(Boolean);
+  if (prefix) return (path) => ({ kind: 'prefix', path, prefix });
+  // After `$and` is flattened, it is unknown to which of several patterns the options belong.
+  if (options !== undefined && (patterns.length > 1 || typeof options !== 'string')) return undefined;
+  const regex = typeof patterns[0] === 'string' ? new Regex(patterns[0]) : patterns[0];
+  if (!(regex instanceof Regex)) return undefined;
+  const portable = portableRegex(new Regex(regex.pattern, options || regex.flags));
+  // A pattern also matches an equal stored pattern, which an item holds as an object.
+  return (path) =>
+    anyOf([
+      { kind: 'regex', path, ...portable },
+      { kind: 'type', path, type: 'object' },
+    ]);
+}
+
 function termOf(name: string, operand: Value, isCollated: boolean): Term | undefined {
-  if (name === '$regex') {
-    const prefix = literalPrefix(operand);
-    return prefix ? (path) => ({ kind: 'prefix', path, prefix }) : undefined;
-  }
   if (name === '$exists') return isTruthy(operand) ? (path) => ({ kind: 'defined', path }) : undefined;
   if (name === '$in' && Array.isArray(operand)) {
     const values = operand.map((value) => scalarOf(value, isCollated));

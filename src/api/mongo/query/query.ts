@@ -1,11 +1,20 @@
-import type { ScanRequest, ScanResult } from '../../../engine/index.ts';
-import { type Doc, fromItemText, type MaybeValue, MongoError } from '../bson/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import { mapScanPage, type ScanRequest, type ScanResult } from '../../../engine/index.ts';
+import {
+  type Doc,
+  fromItem,
+  fromItemText,
+  fromProperties,
+  type MaybeValue,
+  MongoError,
+} from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Context } from '../expression/index.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import type { Transaction } from '../session/transaction.ts';
+import { columnsFor } from './covered-fields.ts';
 import { Plan } from './plan.ts';
 import { rowDecoder } from './row-decoder.ts';
 
@@ -14,8 +23,10 @@ const FIRST_PAGE_ITEMS = 128;
 const PAGE_ITEMS_MAX = 1024;
 /** Documents that are decoded and matched before other clients may have a turn. */
 const SLICE_ITEMS = 128;
+/** What a value from a column counts toward the memory of a cursor. */
+const COLUMN_VALUE_BYTES = 32;
 
-type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly'>;
+type ScanOptions = Pick<ScanRequest, 'filter' | 'order' | 'countOnly' | 'columns'>;
 
 export interface QueryOptions {
   readonly filter: Doc;
@@ -55,6 +66,34 @@ export class Query {
       : this.#match(pages);
   }
 
+  /**
+   * All matching documents, for a caller that reads only these dotted `fields` and changes no document. If
+   * indexes cover the fields, the documents are built from them and have no others.
+   */
+  async *covered(fields: Iterable<string>): AsyncIterable<Doc[]> {
+    const { plan, operation, matcher } = this;
+    const isScan = plan !== undefined && plan.key === undefined && operation.transaction === undefined;
+    const columns = isScan ? columnsFor(fields, this.options.filter, plan.usable) : undefined;
+    if (columns === undefined) return yield* this.batches();
+    const convert = (item: JsonObject, isWhole: boolean) => {
+      const document = isWhole ? fromItem(item, this.options.fields) : fromProperties(item);
+      return matcher.test(document) ? document : null;
+    };
+    for await (const page of this.pages(PAGE_ITEMS_MAX, { columns })) {
+      this.#note(page);
+      if (page.table === undefined) {
+        yield* this.#match(this.#slices(page));
+        continue;
+      }
+      for (const row of page.rows) operation.matchedBytes += row.length;
+      for (const batch of mapScanPage(page, convert)) {
+        operation.matchedBytes += batch.length * columns.paths.length * COLUMN_VALUE_BYTES;
+        yield batch;
+        await operation.pause();
+      }
+    }
+  }
+
   /** The result of a plan that has a key, outside a transaction. */
   async readByKey(): Promise<Doc[]> {
     return this.#matching(await this.#rowsByKey());
@@ -66,7 +105,7 @@ export class Query {
     if (this.options.filter.size === 0 && this.operation.transaction === undefined) {
       for await (const page of this.pages(-1, { countOnly: true })) count += page.count;
     } else {
-      for await (const batch of this.batches()) {
+      for await (const batch of limit === Infinity ? this.covered([]) : this.batches()) {
         count += batch.length;
         if (count >= limit) break;
       }
@@ -113,12 +152,21 @@ export class Query {
     for await (const page of this.pages(firstItems, scan)) {
       if (scan.order !== undefined && !page.isOrdered)
         throw new MongoError('QueryPlanKilled', 'The index of this query was dropped');
-      this.stats.examined += page.examinedCount;
-      this.stats.usesIndex ||= page.indexPaths.length > 0;
-      for (let at = 0; at < page.rows.length; at += SLICE_ITEMS) {
-        if (at > 0) await this.operation.pause();
-        yield page.rows.slice(at, at + SLICE_ITEMS);
-      }
+      this.#note(page);
+      if (page.rows.length > SLICE_ITEMS) yield* this.#slices(page);
+      else if (page.rows.length > 0) yield page.rows;
+    }
+  }
+
+  #note({ examinedCount, indexPaths }: ScanResult): void {
+    this.stats.examined += examinedCount;
+    this.stats.usesIndex ||= indexPaths.length > 0;
+  }
+
+  async *#slices({ rows }: ScanResult): AsyncIterable<readonly Buffer[]> {
+    for (let at = 0; at < rows.length; at += SLICE_ITEMS) {
+      if (at > 0) await this.operation.pause();
+      yield rows.slice(at, at + SLICE_ITEMS);
     }
   }
 

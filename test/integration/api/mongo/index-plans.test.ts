@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 import { seeds } from '../../../kit/properties.ts';
+import { watchScans } from '../../../kit/watched-scans.ts';
 
 const NUMBERS = [
   ...[-1, 0, 1, 1.5, 2, { $numberDecimal: '1.00000000000000000001' }],
@@ -20,6 +21,7 @@ const OTHERS = [
     { $oid: 'a'.repeat(24) },
     'a'.repeat(24),
     { $minKey: 1 },
+    { $regularExpression: { pattern: 'b$', options: '' } },
     { $timestamp: { t: 1, i: 1 } },
   ],
   ...['/w==', 'AAA='].map((base64) => ({ $binary: { base64, subType: '00' } })),
@@ -53,7 +55,7 @@ function generator(random) {
       () => ({ [random.pick(['$in', '$all'])]: some(operand) }),
       () => ({ $exists: random.chance(0.7) }),
       () => ({
-        $regex: random.pick(['^a', '^ab?', '^a|B', '^b']),
+        $regex: random.pick(['^a', '^ab?', '^a|B', '^b', 'b$', '(*UTF8)^.$']),
         $options: random.chance(0.3) ? 'i' : undefined,
       }),
       () =>
@@ -106,5 +108,57 @@ test.each(seeds(8))('an index plan returns what a full scan returns, seed %i', a
   }
   await regions.close();
   expect(indexed).toBeGreaterThan(8);
+  expect(regions.failures).toEqual([]);
+});
+
+function groupingCommand(random, query) {
+  const field = () => `$${random.pick(['n', 'n', 'd', 'a.b', 'price', 's', '_id'])}`;
+  const accumulator = () => ({ [random.pick(['$sum', '$avg', '$min', '$max', '$first', '$push'])]: field() });
+  const _id = random.pick([null, field(), { x: field(), y: { $type: field() } }]);
+  const aggregate = (stage) => ({
+    aggregate: 'c',
+    pipeline: [{ $match: query }, stage],
+    cursor: { batchSize: 1000 },
+  });
+  return random.pick([
+    aggregate({ $group: { _id, x: accumulator(), total: { $sum: '$price' } } }),
+    aggregate({ $group: { _id, x: accumulator() } }),
+    aggregate({ $group: { _id: null, x: { $top: { sortBy: { price: 1 }, output: field() } } } }),
+    aggregate({ $sortByCount: field() }),
+    { count: 'c', query },
+    { distinct: 'c', key: field().slice(1), query },
+  ]);
+}
+
+test.each(seeds(8))('groups, counts and distinct values from indexes equal a scan, seed %i', async (seed) => {
+  const { regions, endpoint } = await openApiDeployment('mongo', { seed, regions: ['A'] });
+  const random = regions.random.split('queries');
+  const draw = generator(random);
+  const client = await regions.until(connectMongo(endpoint('A')));
+  const run = (command) => watchScans(endpoint('A'), () => regions.until(client.run(command)));
+  const names = seed % 2 === 0 ? ['$**'] : [...FIELDS, 'price', 'name'];
+  await run({ createIndexes: 'c', indexes: names.map((name) => ({ key: { [name]: 1 }, name })) });
+  const documents = Array.from({ length: 300 }, (_, n) => ({
+    ...draw.document(n),
+    ...(n % 5 > 0 && { a: { b: random.pick(NUMBERS) } }),
+    price: random.pick([0.1, 1e17, -1e17, n / 7]),
+    name: `Name ${n}`,
+  }));
+  await run({ insert: 'c', documents });
+  await regions.run(60_000);
+  let tables = 0;
+  for (let round = 0; round < 50; round++) {
+    await run({ update: 'c', updates: [{ q: { _id: round }, u: draw.document(round) }] });
+    const command = groupingCommand(random, random.chance(0.5) ? {} : draw.filter());
+    const [indexed, scanned] = [await run(command), await run({ ...command, hint: { $natural: 1 } })];
+    const answerOf = ({ result: { cursor, n, values } }) => cursor?.firstBatch ?? n ?? values;
+    expect(answerOf(indexed), JSON.stringify(command)).toEqual(answerOf(scanned));
+    expect(scanned).toMatchObject({ hasTable: false, result: { ok: 1 } });
+    if (indexed.hasTable) tables++;
+  }
+  expect(tables).toBeGreaterThan(10);
+  const query = { name: { $regex: 'E .*77', $options: 'i' } };
+  expect(await run({ count: 'c', query })).toMatchObject({ result: { n: 3 }, loaded: 3 });
+  await regions.close();
   expect(regions.failures).toEqual([]);
 });

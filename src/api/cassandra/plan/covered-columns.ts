@@ -1,0 +1,39 @@
+/** Finds the aggregating SELECTs that secondary indexes can answer without the rows. */
+import type { Select, Term } from '../cql/syntax.ts';
+import type { Column, Table } from '../schema/table.ts';
+import { AGGREGATE_NAMES } from './aggregates.ts';
+import { isFloating } from './functions.ts';
+import type { Selection } from './selection.ts';
+import type { Where } from './where.ts';
+
+/** Indexes give rows in insertion order, not in token order, so the result must not depend on the order. */
+function isOrderFree(term: Term, table: Table): boolean {
+  if (term.kind !== 'call' || !AGGREGATE_NAMES.includes(term.name)) return false;
+  const [argument] = term.items;
+  if (argument?.kind !== 'column') return argument === undefined;
+  if (term.name === 'count') return true;
+  const { type } = table.column(argument.name);
+  // Floating-point sums round differently, and of equal decimals such as 1.0 and 1.00 the first wins.
+  return term.name === 'sum' || term.name === 'avg' ? !isFloating(type) : type.kind !== 'decimal';
+}
+
+/**
+ * The columns that the statement reads; undefined if it needs the rows. It does in a table with clustering
+ * columns, because no index shows which rows a range tombstone covers.
+ */
+export function coveredColumns(
+  table: Table,
+  select: Select,
+  selection: Selection,
+  where: Where,
+): Column[] | undefined {
+  const { indexes } = table.stored;
+  if (indexes.length === 0 || table.clustering.length > 0 || selection.aggregates.length === 0)
+    return undefined;
+  if (where.partition || where.tokens.length > 0) return undefined;
+  if (select.isDistinct || select.partitionLimit || select.groupBy.length > 0) return undefined;
+  if (!select.selectors.every(({ term }) => isOrderFree(term, table))) return undefined;
+  const columns = [...new Set([...selection.columns, ...where.all.flatMap((each) => each.columns)])];
+  const isCovered = ({ name, type }: Column) => type.scalar && indexes.some(({ column }) => column === name);
+  return columns.every(isCovered) ? columns : undefined;
+}

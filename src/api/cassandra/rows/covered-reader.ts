@@ -1,0 +1,56 @@
+import type { JsonObject } from '../../../base/index.ts';
+import { mapScanPage, type ScanRequest } from '../../../engine/index.ts';
+import type { Filter } from '../../../resource/index.ts';
+import { CooperativeScheduler } from '../../../runtime/index.ts';
+import type { Request } from '../request.ts';
+import type { Column, Table } from '../schema/table.ts';
+import { readContextOf } from './consistency.ts';
+import type { ItemKey } from './keys.ts';
+import { liveItem, type Row } from './row.ts';
+import type { Access } from './row-reader.ts';
+
+interface CoveredAccess extends Access {
+  readonly columns: readonly Column[];
+  matches(row: Row): boolean;
+}
+
+/**
+ * Visits the matching rows of a table without clustering columns, in any order, with only the indexed
+ * `columns`. Returns false if the indexes could not give all rows: the caller must then discard those visited.
+ */
+export async function readCovered(
+  { path }: Table,
+  request: Request,
+  access: CoveredAccess,
+  visit: (row: Row) => void,
+): Promise<boolean> {
+  const { nowSeconds, node } = request;
+  const turn = new CooperativeScheduler(node.context.runtime).begin();
+  const wholeIf: Filter = {
+    kind: 'range',
+    path: ['_cql', 'firstExpiry'],
+    to: { value: nowSeconds, isInclusive: true },
+  };
+  const columns = { paths: access.columns.map(({ property }) => [property]), wholeIf, isRequired: true };
+  const convert = (stored: JsonObject, isWhole: boolean): Row | null => {
+    const item = isWhole ? liveItem(stored as ItemKey, nowSeconds) : (stored as ItemKey);
+    return item !== undefined && access.matches({ item }) ? { item } : null;
+  };
+  let scan: ScanRequest = {
+    path,
+    filter: access.filter ?? access.narrowing,
+    columns,
+    ...readContextOf(request),
+  };
+  for (;;) {
+    const page = await node.context.engine.items.scan(scan);
+    request.charge += page.charge;
+    if (page.table === undefined) return false;
+    for (const rows of mapScanPage(page, convert)) {
+      for (const row of rows) visit(row);
+      await turn();
+    }
+    if (page.continuation === undefined) return true;
+    scan = { ...scan, continuation: page.continuation };
+  }
+}

@@ -1,0 +1,20 @@
+import { DatabaseError } from '../../errors/index.ts';
+import type { RegexCompiler } from '../../scan/index.ts';
+import { type CompiledPattern, compilePattern } from '../../sql/index.ts';
+
+/** Compiles on first use. Once the pattern is refused, all strings match: the API then reports the error. */
+export const compileRegex: RegexCompiler = (source, flags) => {
+  let pattern: CompiledPattern | undefined;
+  let isRefused = false;
+  return (text) => {
+    if (isRefused) return true;
+    try {
+      pattern ??= compilePattern(source, flags, true);
+      if (pattern !== undefined) return pattern.test(text);
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+    }
+    isRefused = true;
+    return true;
+  };
+};
