@@ -10,7 +10,7 @@ export interface ValueBlock {
   readonly bytes: Buffer;
   readonly valueOffsets: readonly number[];
   /** The item numbers of each value, ascending, back to back. */
-  readonly numbers: readonly number[];
+  readonly numbers: Float64Array;
   readonly numberOffsets: readonly number[];
 }
 
@@ -22,30 +22,30 @@ export const OPAQUE = Symbol('opaque');
 
 /** The values of a block, in order. Its strings may share one allocation of the size of `bytes`. */
 export function decodeValues({ bytes, valueOffsets }: ValueBlock): (IndexedValue | typeof OPAQUE)[] {
-  const values: (IndexedValue | typeof OPAQUE)[] = [];
+  const values: (IndexedValue | typeof OPAQUE)[] = new Array(valueOffsets.length - 1).fill(null);
   let text: string | undefined;
   for (let at = 1; at < valueOffsets.length; at++) {
     const from = valueOffsets[at - 1] as number;
     const to = valueOffsets[at] as number;
-    if (bytes[from] === TAG_NUMBER) values.push(decodeNumber(bytes, from));
+    if (bytes[from] === TAG_NUMBER) values[at - 1] = decodeNumber(bytes, from);
     else if (isPlainAscii(bytes, from, to)) {
       text ??= bytes.toString('latin1');
-      values.push(text.slice(from + 1, to - 1));
+      values[at - 1] = text.slice(from + 1, to - 1);
     } else {
       const encoded = bytes.subarray(from, to);
-      values.push(isExact(encoded) ? decodeIndexValue(encoded) : OPAQUE);
+      values[at - 1] = isExact(encoded) ? decodeIndexValue(encoded) : OPAQUE;
     }
   }
   return values;
 }
 
 /** The encoded values of a block with their item numbers. It allocates for each, so it suits few values. */
-export function* entriesOfBlock(block: ValueBlock): Generator<{ value: Buffer; numbers: number[] }> {
+export function* entriesOfBlock(block: ValueBlock): Generator<{ value: Buffer; numbers: Float64Array }> {
   const { bytes, valueOffsets, numbers, numberOffsets } = block;
   for (let at = 1; at < valueOffsets.length; at++) {
     yield {
       value: bytes.subarray(valueOffsets[at - 1], valueOffsets[at]),
-      numbers: numbers.slice(numberOffsets[at - 1], numberOffsets[at]),
+      numbers: numbers.subarray(numberOffsets[at - 1], numberOffsets[at]),
     };
   }
 }
@@ -55,7 +55,9 @@ export class ValueBlockBuilder {
   readonly #hidden: Pick<ReadonlySet<number>, 'has'> | undefined;
   readonly #room: ScratchBuffer = { bytes: Buffer.allocUnsafe(256), length: 0 };
   #valueOffsets = [0];
-  #numbers: number[] = [];
+  #numbers = new Float64Array(0);
+  #count = 0;
+  #view = viewOf(this.#room.bytes);
   #numberOffsets = [0];
 
   /** Postings of `hidden` items are dropped. */
@@ -64,41 +66,64 @@ export class ValueBlockBuilder {
   }
 
   get postingCount(): number {
-    return this.#numbers.length;
+    return this.#count;
   }
 
   /** Adds the value of `term` with the first `count` numbers of `list`. */
-  add({ view, from, length }: TermBytes, list: readonly number[], count = list.length): void {
+  add(term: TermBytes, list: readonly number[], count = list.length): void {
+    const before = this.#count;
+    if (before + count > this.#numbers.length) this.#growNumbers(before + count);
     const numbers = this.#numbers;
-    const before = numbers.length;
+    const hidden = this.#hidden;
+    let end = before;
     for (let i = 0; i < count; i++) {
       const number = list[i] as number;
-      if (this.#hidden?.has(number) !== true) numbers.push(number);
+      if (hidden === undefined || !hidden.has(number)) numbers[end++] = number;
     }
-    if (numbers.length === before) return;
+    if (end === before) return;
+    this.#count = end;
+    this.#numberOffsets.push(end);
+    this.#addValue(term);
+  }
+
+  #growNumbers(least: number): void {
+    const grown = new Float64Array(Math.max(2 * least, 128));
+    grown.set(this.#numbers);
+    this.#numbers = grown;
+  }
+
+  #addValue({ view, from, length }: TermBytes): void {
     const room = this.#room;
-    reserve(room, length);
-    const { bytes } = room;
-    let end = room.length;
-    for (let i = PATH_ID_BYTES; i < length; i++) bytes[end++] = view.getUint8(from + i);
-    room.length = end;
-    this.#valueOffsets.push(end);
-    this.#numberOffsets.push(numbers.length);
+    if (room.length + length > room.bytes.length) {
+      reserve(room, length);
+      this.#view = viewOf(room.bytes);
+    }
+    const target = this.#view;
+    const shift = room.length - PATH_ID_BYTES;
+    let at = PATH_ID_BYTES;
+    for (; at + 4 <= length; at += 4) target.setInt32(shift + at, view.getInt32(from + at, true), true);
+    for (; at < length; at++) target.setUint8(shift + at, view.getUint8(from + at));
+    room.length = shift + length;
+    this.#valueOffsets.push(room.length);
   }
 
   /** Empties the builder. Undefined if it has no postings. */
   finish(): ValueBlock | undefined {
-    if (this.#numbers.length === 0) return undefined;
+    if (this.#count === 0) return undefined;
     const block = {
       bytes: Buffer.from(this.#room.bytes.subarray(0, this.#room.length)),
       valueOffsets: this.#valueOffsets,
-      numbers: this.#numbers,
+      numbers: this.#numbers.slice(0, this.#count),
       numberOffsets: this.#numberOffsets,
     };
     this.#room.length = 0;
     this.#valueOffsets = [0];
-    this.#numbers = [];
+    this.#count = 0;
     this.#numberOffsets = [0];
     return block;
   }
+}
+
+function viewOf({ buffer, byteOffset, length }: Buffer): DataView {
+  return new DataView(buffer, byteOffset, length);
 }

@@ -110,9 +110,9 @@ export async function readColumns(
 /** Finds the row of an item number: in constant time if numbers are evenly spread, else by binary search. */
 class RowFinder {
   readonly #numbers: Float64Array;
-  readonly #first: number;
-  readonly #last: number;
-  readonly #scale: number;
+  readonly #first: number = 0;
+  readonly #last: number = 0;
+  readonly #scale: number = 0;
   /** The first row of each bucket. Buckets divide the span of the numbers evenly. */
   readonly #starts: Uint32Array;
   #builtRows = 0;
@@ -129,10 +129,13 @@ class RowFinder {
   /** Indexes up to `count` further rows. Returns whether any are left. */
   build(count: number): boolean {
     const end = Math.min(this.#numbers.length, this.#builtRows + count);
+    const starts = this.#starts;
+    let built = this.#builtBuckets;
     for (let row = this.#builtRows; row < end; row++) {
       const bucket = this.#bucketOf(this.#numbers[row] as number);
-      while (this.#builtBuckets <= bucket) this.#starts[this.#builtBuckets++] = row;
+      while (built <= bucket) starts[built++] = row;
     }
+    this.#builtBuckets = built;
     this.#builtRows = end;
     return end < this.#numbers.length;
   }
@@ -195,16 +198,18 @@ class ColumnReader {
   #scatter(block: ValueBlock, codes: Uint32Array, values: IndexedValue[]): void {
     const { numbers, numberOffsets } = block;
     const decoded = decodeValues(block);
+    const rows = this.#rows;
     const sizeBefore = values.length;
     for (let entry = 0; entry < decoded.length; entry++) {
       const value = decoded[entry];
+      const isOpaque = value === OPAQUE;
       const end = numberOffsets[entry + 1] as number;
       // A long posting list comes in several entries.
       let code = value === values[values.length - 1] ? values.length - 1 : 0;
       for (let at = numberOffsets[entry] as number; at < end; at++) {
-        const row = this.#rows.rowOf(numbers[at] as ItemNumber);
+        const row = rows.rowOf(numbers[at] as ItemNumber);
         if (row < 0) continue;
-        if (value === OPAQUE) this.#markOpaque(row);
+        if (isOpaque) this.#markOpaque(row);
         else {
           code ||= values.push(value) - 1;
           codes[row] = code;

@@ -76,8 +76,10 @@ export class RowMemo<T> {
 
   #slotOf(row: number): number {
     let slot = 0;
-    for (const { codes, values } of this.#columns)
+    for (let at = 0; at < this.#columns.length; at++) {
+      const { codes, values } = this.#columns[at] as Column;
       slot = (Math.imul(slot, values.length) + (codes[row] as number)) & 0x3fff_ffff;
+    }
     return this.#owners === undefined ? slot : slot % this.#results.length;
   }
 }

@@ -1,6 +1,6 @@
 /** From an access to all the numbers that it finds, sorted, as long as they are not too many. */
 import { prefixEnd } from '../base/index.ts';
-import { decodeValues, OPAQUE, type ValueBlock } from '../index/index.ts';
+import { decodeValues, type ValueBlock } from '../index/index.ts';
 import type { EpkRange } from '../resource/index.ts';
 import type { Access, ExceptAccess, FilterAccess, PointsAccess, ScanAccess } from './access.ts';
 import { intersectSorted, sortDistinct } from './number-stream.ts';
@@ -46,6 +46,8 @@ const EXCEPTED_MAX = 2_500_000;
 const GATHER_CHUNK = 1_024;
 /** Terms of a chain of AND that are thought of; the others are left to the items. */
 const RESTRICTIONS_MAX = 64;
+/** Values that a common condition tests in one go. */
+const VALUES_PER_STEP = 64;
 const NUMBER_BYTES = 8;
 
 /** How many values cost as much as one item, when the condition takes its time for either. */
@@ -376,14 +378,26 @@ async function gatherFiltered(
   await meter.began();
   const numbers: ItemNumber[] = [];
   let { isExact } = access;
-  for await (const block of valueBlocks(scope, access)) {
-    const values = decodeValues(block);
-    for (let at = 0; at < values.length; at++) {
+  const step = Math.ceil(VALUES_PER_STEP / meter.weight);
+  const testValues = (
+    block: ValueBlock,
+    values: ReturnType<typeof decodeValues>,
+    from: number,
+    to: number,
+  ) => {
+    for (let at = from; at < to; at++) {
       const value = values[at];
-      const holds = value === OPAQUE ? undefined : access.holds(value);
+      const holds = typeof value === 'symbol' ? undefined : access.holds(value);
       if (holds === undefined) isExact = false;
       if (holds !== false) keep(scope, block, at, at + 1, numbers);
-      const waiting = meter.looked(1);
+    }
+  };
+  for await (const block of valueBlocks(scope, access)) {
+    const values = decodeValues(block);
+    for (let from = 0; from < values.length; from += step) {
+      const to = Math.min(values.length, from + step);
+      testValues(block, values, from, to);
+      const waiting = meter.looked(to - from);
       if (waiting !== undefined) await waiting;
     }
     if (numbers.length > limit || isTooLate(scope)) return undefined;

@@ -66,9 +66,28 @@ export function copyTerm({ view, from, length }: TermBytes, room: TermBytes, sha
 
 /** Negative, zero or positive as `a` sorts before, with or after `b`. */
 export function compareTerms(a: TermBytes, b: TermBytes): number {
-  const shared = sharedLength(a, b);
-  if (shared === a.length || shared === b.length) return a.length - b.length;
-  return a.view.getUint8(a.from + shared) - b.view.getUint8(b.from + shared);
+  const { view: left, from: leftFrom } = a;
+  const { view: right, from: rightFrom } = b;
+  const least = Math.min(a.length, b.length);
+  let at = 0;
+  for (; at + 4 <= least; at += 4) {
+    const x = left.getInt32(leftFrom + at);
+    const y = right.getInt32(rightFrom + at);
+    if (x !== y) return x >>> 0 < y >>> 0 ? -1 : 1;
+  }
+  for (; at < least; at++) {
+    const difference = left.getUint8(leftFrom + at) - right.getUint8(rightFrom + at);
+    if (difference !== 0) return difference;
+  }
+  return a.length - b.length;
+}
+
+/** Neighbours in sort order mostly differ near their end, so that is compared first. */
+export function isSameTerm(a: TermBytes, b: TermBytes): boolean {
+  const tail = a.length - 4;
+  if (a.length !== b.length) return false;
+  if (tail >= 0 && a.view.getInt32(a.from + tail) !== b.view.getInt32(b.from + tail)) return false;
+  return compareTerms(a, b) === 0;
 }
 
 export function termText({ view, from, length }: TermBytes): TermText {
@@ -98,7 +117,7 @@ export class BlockBuilder {
 
   /** Whether this is the term of its last entry. */
   endsWith(term: TermBytes): boolean {
-    return !this.isEmpty && term.length === this.#lastTerm.length && compareTerms(this.#lastTerm, term) === 0;
+    return !this.isEmpty && isSameTerm(this.#lastTerm, term);
   }
 
   /** Terms rise strictly; `list[from..to)` is not empty. */
@@ -183,6 +202,7 @@ export class EntryReader {
   /** The first `count` are the entry's. */
   readonly numbers: SignedNumber[] = [];
   count = 0;
+  hasRemovals = false;
   #place: ByteCursor = { bytes: scratch, at: 0 };
   #end = 0;
 
@@ -195,18 +215,29 @@ export class EntryReader {
     for (let i = 0; i < prefix.length; i++) this.term.view.setUint8(i, prefix.charCodeAt(i));
   }
 
+  /** Whether the entry is the last of its block. Only such a term can continue in the next block. */
+  get isLast(): boolean {
+    return this.#place.at >= this.#end;
+  }
+
   /** False behind the last entry. */
   next(): boolean {
     const place = this.#place;
     if (place.at >= this.#end) return false;
     const { term } = this;
-    const shared = readVarint(place);
-    term.length = shared + readVarint(place);
-    for (let i = shared; i < term.length; i++) term.view.setUint8(i, place.bytes[place.at++] as number);
+    const shared = readVarint(place) | 0;
+    const length = (shared + readVarint(place)) | 0;
+    const { view } = term;
+    const { bytes } = place;
+    let { at } = place;
+    for (let i = shared; i < length; i++) view.setUint8(i, bytes[at++] as number);
+    place.at = at;
+    term.length = length;
     const head = readVarint(place);
-    this.count = Math.floor(head / 2);
+    this.count = head >> 1;
+    this.hasRemovals = (head & 1) === 1;
     if (this.count > 1) readVarint(place);
-    readNumbers(place, this.count, head % 2 === 1, this.numbers);
+    readNumbers(place, this.count, this.hasRemovals, this.numbers);
     return true;
   }
 }
@@ -217,13 +248,17 @@ function entriesEnd(block: Buffer): number {
 }
 
 function groupCountOf(block: Buffer): number {
-  return block.readUInt16LE(block.length - 2);
+  return uint16At(block, block.length - 2);
+}
+
+function uint16At(block: Buffer, at: number): number {
+  return (block[at] as number) | ((block[at + 1] as number) << 8);
 }
 
 /** Where a group begins; for the group after the last, where the entries end. */
 function groupStart(block: Buffer, group: number): number {
   const end = entriesEnd(block);
-  return group < groupCountOf(block) ? block.readUInt16LE(end + 2 * group) : end;
+  return group < groupCountOf(block) ? uint16At(block, end + 2 * group) : end;
 }
 
 /** A term while it is put together. */

@@ -3,6 +3,9 @@ import type { TermText } from './posting-block.ts';
 import type { RunCursor } from './run-cursor.ts';
 import { compareSigned, numberIn, type SignedNumber, sumEqual } from './signed-numbers.ts';
 
+/** Shorter lists are cheaper to copy than to hand out one by one. */
+const UNCOPIED_MIN = 64;
+
 /** Numbers of one term; a term with many comes in several parts, one after the other. */
 export interface TermPart {
   readonly term: TermText;
@@ -63,7 +66,7 @@ export class PostingMerge {
    * Of cursors that show one term: all numbers, or, where a list goes on in a block that is not here yet,
    * those up to the end of what is. Summed.
    */
-  #takeEqual(equal: number): SignedNumber[] {
+  #takeEqual(equal: number): readonly SignedNumber[] {
     const sign = this.#reverse ? -1 : 1;
     // Runs of new items have stretches of numbers of their own: taken in this order, they need no sorting.
     const cursors = byFirstNumber(this.#front, equal, sign);
@@ -72,6 +75,14 @@ export class PostingMerge {
       if (!goesOn) continue;
       bound = Math.min(bound, sign * numberIn(numbers[numbers.length - 1] as number));
     }
+    const [first, second] = cursors as [RunCursor, RunCursor];
+    const lastOfFirst = sign * numberIn(first.numbers[first.numbers.length - 1] as number);
+    // A long list that ends before the others begin is a part of its own, and is not copied.
+    if (
+      first.numbers.length >= UNCOPIED_MIN &&
+      lastOfFirst < sign * numberIn(second.numbers[second.place] as number)
+    )
+      return takeAll(first);
     const all: SignedNumber[] = [];
     let isPlain = true;
     let last = Number.NEGATIVE_INFINITY;

@@ -3,7 +3,14 @@
  * and allocates nothing for a term or a list.
  */
 import { assert } from '../../base/index.ts';
-import { compareTerms, copyTerm, EntryReader, type TermRange, termRoom } from './posting-block.ts';
+import {
+  compareTerms,
+  copyTerm,
+  EntryReader,
+  isSameTerm,
+  type TermRange,
+  termRoom,
+} from './posting-block.ts';
 import type { RunBuilder } from './posting-run.ts';
 import { hasRemovals, numberIn, type SignedNumber } from './signed-numbers.ts';
 
@@ -33,6 +40,7 @@ export class RunMerger {
   readonly #term = termRoom();
   readonly #numbers: SignedNumber[] = [];
   #count = 0;
+  #mayHaveRemovals = false;
 
   /**
    * `blockCounts`: of consecutive runs, oldest first. `isOldest`: the index has none before them, so nothing
@@ -85,16 +93,33 @@ export class RunMerger {
   /** Takes the numbers of the first head that come before the second; one at least. Returns how many. */
   #take(head: Head, second: Head | undefined): number {
     const { entry, place: from } = head;
-    if (compareTerms(entry.term, this.#term) !== 0) {
+    const isShared = second !== undefined && isSameTerm(entry.term, second.entry.term);
+    if (this.#count === 0 || !isSameTerm(entry.term, this.#term)) {
       this.#flush();
+      if (!isShared && from === 0 && !entry.isLast && !entry.hasRemovals) {
+        // No other entry has the term, so there is nothing to gather.
+        this.#builder.add(entry.term, entry.numbers, entry.count);
+        head.place = entry.count;
+        return entry.count;
+      }
       copyTerm(entry.term, this.#term);
     }
-    const isShared =
-      from + 1 < entry.count && second !== undefined && compareTerms(entry.term, second.entry.term) === 0;
-    const bound = isShared ? numberAt(second) : Number.POSITIVE_INFINITY;
-    do this.#add(entry.numbers[head.place++] as number);
-    while (head.place < entry.count && numberAt(head) < bound);
+    this.#mayHaveRemovals ||= entry.hasRemovals;
+    this.#add(entry.numbers[from] as number);
+    head.place = this.#append(entry, from + 1, isShared ? numberAt(second) : Number.POSITIVE_INFINITY);
     return head.place - from;
+  }
+
+  /** Gathers numbers below `bound`, which cancel nothing, while there is room. Returns where it stopped. */
+  #append({ numbers, count }: EntryReader, from: number, bound: number): number {
+    const gathered = this.#numbers;
+    let length = this.#count;
+    const end = Math.min(count, from + PART_NUMBERS - length);
+    let at = from;
+    for (; at < end && numberIn(numbers[at] as number) < bound; at++)
+      gathered[length++] = numbers[at] as number;
+    this.#count = length;
+    return at;
   }
 
   #add(signed: SignedNumber): void {
@@ -109,7 +134,7 @@ export class RunMerger {
 
   #flush(): void {
     if (this.#count === 0) return;
-    const isSound = !this.#isOldest || !hasRemovals(this.#numbers, 0, this.#count);
+    const isSound = !this.#isOldest || !this.#mayHaveRemovals || !hasRemovals(this.#numbers, 0, this.#count);
     assert(isSound, 'nothing is taken away that was never given');
     this.#builder.add(this.#term, this.#numbers, this.#count);
     this.#count = 0;

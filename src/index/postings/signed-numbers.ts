@@ -61,12 +61,15 @@ export interface ByteCursor {
 }
 
 export function readVarint(place: ByteCursor): number {
+  const byte = place.bytes[place.at++] as number;
+  return byte < 0x80 ? byte : readLongVarint(place, byte);
+}
+
+function readLongVarint(place: ByteCursor, first: number): number {
   const { bytes } = place;
-  let byte = bytes[place.at++] as number;
-  if (byte < 0x80) return byte;
-  let value = byte & 0x7f;
+  let value = first & 0x7f;
   for (let scale = 0x80; ; scale *= 0x80) {
-    byte = bytes[place.at++] as number;
+    const byte = bytes[place.at++] as number;
     assert(byte !== undefined, 'a varint ends within its block');
     value += (byte & 0x7f) * scale;
     if (byte < 0x80) return value;
@@ -114,15 +117,13 @@ export function readNumbers(
   withRemovals: boolean,
   list: SignedNumber[] = new Array(count),
 ): SignedNumber[] {
+  if (!withRemovals) return readAdditions(place, count, list);
   let sequence = 0;
   let origin = 0;
   for (let i = 0; i < count; i++) {
     let code = readVarint(place);
-    let isRemoved = false;
-    if (withRemovals) {
-      isRemoved = code % 2 === 1;
-      code = Math.floor(code / 2);
-    }
+    const isRemoved = code % 2 === 1;
+    code = Math.floor(code / 2);
     if (i === 0) {
       sequence = code;
       origin = readVarint(place);
@@ -134,6 +135,32 @@ export function readNumbers(
     const number = sequence * ORIGINS + origin;
     list[i] = isRemoved ? -1 - number : number;
   }
+  return list;
+}
+
+/** The inner loop of every scan: most steps take one or two bytes and keep the origin. */
+function readAdditions(place: ByteCursor, count: number, list: SignedNumber[]): SignedNumber[] {
+  const { bytes } = place;
+  let number = readVarint(place) * ORIGINS + readVarint(place);
+  let { at } = place;
+  list[0] = number;
+  for (let i = 1; i < count; i++) {
+    const low = bytes[at] as number;
+    if ((low & 0x81) === 0) {
+      number += (low >> 1) * ORIGINS;
+      at += 1;
+    } else if ((low & 1) === 0 && (bytes[at + 1] as number) < 0x80) {
+      number += (((low & 0x7f) >> 1) | ((bytes[at + 1] as number) << 6)) * ORIGINS;
+      at += 2;
+    } else {
+      place.at = at;
+      number += Math.floor(readVarint(place) / 2) * ORIGINS;
+      if ((low & 1) === 1) number = Math.floor(number / ORIGINS) * ORIGINS + readVarint(place);
+      at = place.at;
+    }
+    list[i] = number;
+  }
+  place.at = at;
   return list;
 }
 

@@ -48,7 +48,10 @@ test('values behind many hidden items are found, and other requests may run', as
     return part !== undefined;
   };
   const cursor = new StoredValues(open, how, () => []);
-  expect(await cursor.next(1)).toMatchObject({ bytes: Buffer.from(`${VALUES - 1}`), numbers: [LAST] });
+  expect(await cursor.next(1)).toMatchObject({
+    bytes: Buffer.from(`${VALUES - 1}`),
+    numbers: Float64Array.of(LAST),
+  });
   expect(how.turns).toBeGreaterThanOrEqual(4);
   expect(await cursor.next(1)).toBeUndefined();
 });
