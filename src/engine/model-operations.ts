@@ -89,7 +89,7 @@ export interface ScanRequest extends FeedScope {
   readonly order?: readonly PathOrder[] | IdRange | undefined;
   /** Returns no rows. Add up the `count` of all pages. */
   readonly countOnly?: boolean | undefined;
-  /** For a caller that reads all matches, without an order, and needs few properties: see `ScanResult.table`. */
+  /** For a caller that reads a few properties of all matches, without an order: see `ScanResult.table`. */
   readonly columns?: ColumnRequest | undefined;
 }
 
@@ -105,7 +105,7 @@ export interface ColumnRequest {
 export interface ScanResult extends FeedResult {
   readonly rows: readonly Buffer[];
   /**
-   * Set if the indexes gave the requested `columns`; `rows` then has only the items of its opaque rows. It may
+   * Set if the indexes gave the `columns`; `rows` then has only the items of its opaque rows. It may
    * include items that do not match the filter. Read such a page with `mapScanPage`.
    */
   readonly table?: ColumnTable | undefined;

@@ -51,7 +51,7 @@ function areColumnsWorthwhile(source: QuerySource, paths: Paths, rows: number): 
   return postings <= rows * POSTINGS_PER_ITEM;
 }
 
-/** All candidates; undefined if they are too many, or statistics show that columns of `paths` will not pay. */
+/** All candidates; undefined if they are too many, or columns of `paths` are unlikely to pay. */
 export async function listRows(scope: CandidateScope, paths: Paths): Promise<Gathered | undefined> {
   const { source, access, epkRange } = scope;
   const bounds = [estimateAccess(source, access).atMost, source.estimate(epkRange && { epkRange }).atMost];

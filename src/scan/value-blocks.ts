@@ -4,7 +4,7 @@ import type { IndexScope, QuerySource } from './source.ts';
 
 const BLOCK_POSTINGS = 1_024;
 
-/** The blocks of an index range, counted by the meter. A caller that may stop early asks for a small first. */
+/** The blocks of an index range, counted by the meter. `firstPostings` can shrink the first. */
 export async function* valueBlocks(
   { source, meter }: { readonly source: QuerySource; readonly meter: PostingMeter },
   scope: IndexScope,

@@ -36,7 +36,7 @@ const ITEMS_PER_CHUNK = 64;
 export const ROWS_PER_PAUSE = 4_096;
 
 /**
- * The candidates above `after`, with their columns unless loading the items is cheaper. Undefined if the query
+ * The candidates above `after`, with their columns unless items are cheaper. Undefined if the query
  * needs more than indexed properties, or the candidates are not known.
  */
 export async function openColumns(

@@ -16,7 +16,7 @@ interface CoveredAccess extends Access {
 
 /**
  * Visits the matching rows of a table without clustering columns, in any order, with only the indexed
- * `columns`. Returns false if the indexes could not give all rows: the caller must then discard those visited.
+ * `columns`. Returns false if the indexes could not give all rows: the caller then discards the visits.
  */
 export async function readCovered(
   { path }: Table,

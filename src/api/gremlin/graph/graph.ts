@@ -87,8 +87,8 @@ export class Graph {
 
   /**
    * Like `find` for vertices, for a caller that reads all of them and only the fields `names`. Vertices that
-   * are built from the indexes have no other fields and no identity. The index does not show how many entries a
-   * vertex property has, so this serves labels and plain fields; other vertices are loaded.
+   * are built from the indexes have no other fields and no identity. An index does not show how many
+   * entries a vertex property has, so this serves labels and plain fields; other vertices are loaded.
    */
   async *findCovered(own: readonly Condition[], names: readonly string[]): AsyncGenerator<Element[]> {
     const conditions = [...own, ...this.scope];
