@@ -40,5 +40,13 @@ const operations = {
   insert: (items, n) => items.insertOne(documentOf(documents + n)),
 };
 await compareOperations('MongoDB, 1 KB, 32 connections', targets, operations, { seconds });
+// Last, so that the writes above maintain only one index.
+for (const { pid, client } of targets) {
+  await client.deleteMany({ _id: { $gte: documents } });
+  await client.createIndex({ kind: 1, price: 1 });
+  await settled(pid);
+}
+const indexed = { '$group of indexed fields': aggregation.$group };
+await compareOperations(`MongoDB, ${documents} documents`, targets, indexed, { seconds, callers: 1 });
 for (const { name, pid } of targets) console.log(name, memory(pid));
 process.exit(0);
