@@ -332,19 +332,19 @@ export class PostingBlock {
     return groupBefore(this.#bytes, term);
   }
 
-  /** Terms outside the range are not decoded: those below it read as '', those above it as `to`. */
+  /** Terms outside the range are not decoded: those below read as '', and `to` stands for all above. */
   readGroup(group: number, { from, to }: TermRange): EntryGroup {
     const bytes = this.#bytes;
     const end = groupStart(bytes, group + 1);
     const place: ByteCursor = { bytes, at: groupStart(bytes, group) };
     const terms: TermText[] = [];
     const listPlaces: number[] = [];
-    let term = '';
-    while (place.at < end) {
+    let term: TermText | undefined;
+    while (place.at < end && term !== to) {
       const length = readTerm(place);
-      if (term !== to && (term !== '' || !isBelow(scratch, 0, length, from)))
+      if (term !== undefined || !isBelow(scratch, 0, length, from))
         term = isBelow(scratch, 0, length, to) ? scratch.toString('latin1', 0, length) : to;
-      terms.push(term);
+      terms.push(term ?? '');
       listPlaces.push(place.at);
       skipList(place);
     }

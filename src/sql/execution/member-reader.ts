@@ -34,6 +34,9 @@ interface WantedMember {
   readonly members: readonly WantedMember[] | undefined;
 }
 
+/** All executions of a compiled query pass the same list of paths. */
+const wantedByPaths = new WeakMap<readonly DocumentPath[], readonly WantedMember[]>();
+
 /** Reads the members on some paths of JSON objects. */
 export class MemberReader {
   /** Whether the values that were wanted are most of the text read last. */
@@ -45,7 +48,8 @@ export class MemberReader {
 
   /** No name may be one that objects inherit. */
   constructor(paths: readonly DocumentPath[]) {
-    this.#wanted = wantedAt([], paths);
+    this.#wanted = wantedByPaths.get(paths) ?? wantedAt([], paths);
+    wantedByPaths.set(paths, this.#wanted);
   }
 
   /**

@@ -219,7 +219,8 @@ export class Graph {
       await this.#account(page, startMs, partitionKey === undefined);
       yield page;
       if (page.continuation === undefined) return;
-      request = { ...request, itemCountMax: PAGE_ITEMS, continuation: page.continuation };
+      const itemCountMax = options.countOnly ? wanted : PAGE_ITEMS;
+      request = { ...request, itemCountMax, continuation: page.continuation };
     }
   }
 
