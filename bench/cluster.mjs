@@ -23,11 +23,13 @@ const IN_FLIGHT = 32;
 const ITEM = Buffer.from(variedText(1, 20));
 /** The items that upserts and reads go through. */
 const ITEMS = 4_000;
-const QUIET = { ms: 500, cores: 0.15 };
+const QUIET = { ms: 500, cores: 0.25, checksMax: 8 }
+/** A standby sees a write after the next heartbeat, and a leader indexes it within 2 s. */
+const LAG_MS = 2_000;
 
 const data = mkdtempSync(`${tmpdir()}/orrery-bench-`);
 const entry = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
-const flags = ['--json', '--port=0', '--regions=A', '--lease=10000', `--data=${data}`, '--log-level=warn'];
+const flags = ['--json', '--port=0', '--regions=A', '--lease=4000', `--data=${data}`, '--log-level=warn'];
 const up = spawn(process.execPath, [entry, 'cluster', 'up', ...flags], {
   stdio: ['ignore', 'pipe', 'inherit'],
 });
@@ -110,9 +112,12 @@ async function repeat(writeBatch) {
 }
 
 async function untilQuiet(pids) {
-  const before = cpuSeconds(pids);
-  await sleep(QUIET.ms);
-  if (cpuSeconds(pids) - before > (QUIET.cores * QUIET.ms) / 1000) await untilQuiet(pids);
+  await sleep(LAG_MS - QUIET.ms);
+  for (let check = 0; check < QUIET.checksMax; check++) {
+    const before = cpuSeconds(pids);
+    await sleep(QUIET.ms);
+    if (cpuSeconds(pids) - before < (QUIET.cores * QUIET.ms) / 1000) return;
+  }
 }
 
 /** Runs the cases in turns, and prints medians. Round 0 warms up. A write's CPU includes the later indexing. */
@@ -123,11 +128,12 @@ async function compare(servers, cases) {
       const trees = Object.values(servers).map(({ pid }) => processTree(pid));
       const before = trees.map((pids) => pids.map((pid) => cpuSeconds([pid])));
       const { operations, perSecond } = await run();
-      if (/creates|upserts/.test(name)) await sleep(QUIET.ms).then(() => untilQuiet(trees.flat()));
+      if (/creates|upserts/.test(name)) await untilQuiet(trees.flat());
       // A PostgreSQL session that has ended in the meantime counts as nothing.
       const used = (pids, at) =>
         pids.reduce((sum, pid, index) => sum + Math.max(0, cpuSeconds([pid]) - before[at][index]), 0);
       const cpuUs = trees.map((pids, at) => (used(pids, at) * 1e6) / operations);
+      process.stderr.write(`round ${round}, ${name}: ${[perSecond, ...cpuUs].map(Math.round).join(" ")}\n`);
       if (round > 0) samples.push({ name, figures: [perSecond, ...cpuUs] });
     }
   }

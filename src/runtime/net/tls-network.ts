@@ -19,7 +19,7 @@ const KEEP_ALIVE_DELAY_MS = 10_000;
 export function createTlsNetwork({ ca, cert, key }: MutualTls): Network {
   const options = { ca, cert, key, minVersion: 'TLSv1.3', rejectUnauthorized: true } as const;
   const channelOf = (socket: TLSSocket) =>
-    new TcpChannel(socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS));
+    new TlsChannel(socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_DELAY_MS));
   return {
     connect: (address) =>
       new Promise((resolve, reject) => {
@@ -41,4 +41,22 @@ export function createTlsNetwork({ ca, cert, key }: MutualTls): Network {
       return { address: address.replace(/\d+$/, String(port)), close };
     },
   };
+}
+
+/** Sends the frames of one event loop turn together: each write costs a TLS record and a system call. */
+class TlsChannel extends TcpChannel {
+  readonly #socket: TLSSocket;
+
+  constructor(socket: TLSSocket) {
+    super(socket);
+    this.#socket = socket;
+  }
+
+  override send(frame: Uint8Array): void {
+    if (this.#socket.writableCorked === 0) {
+      this.#socket.cork();
+      setImmediate(() => this.#socket.uncork());
+    }
+    super.send(frame);
+  }
 }
