@@ -23,7 +23,7 @@ const IN_FLIGHT = 32;
 const ITEM = Buffer.from(variedText(1, 20));
 /** The items that upserts and reads go through. */
 const ITEMS = 4_000;
-const QUIET = { ms: 500, cores: 0.25, checksMax: 8 }
+const QUIET = { ms: 500, cores: 0.25, checksMax: 8 };
 /** A standby sees a write after the next heartbeat, and a leader indexes it within 2 s. */
 const LAG_MS = 2_000;
 
@@ -133,7 +133,7 @@ async function compare(servers, cases) {
       const used = (pids, at) =>
         pids.reduce((sum, pid, index) => sum + Math.max(0, cpuSeconds([pid]) - before[at][index]), 0);
       const cpuUs = trees.map((pids, at) => (used(pids, at) * 1e6) / operations);
-      process.stderr.write(`round ${round}, ${name}: ${[perSecond, ...cpuUs].map(Math.round).join(" ")}\n`);
+      process.stderr.write(`round ${round}, ${name}: ${[perSecond, ...cpuUs].map(Math.round).join(' ')}\n`);
       if (round > 0) samples.push({ name, figures: [perSecond, ...cpuUs] });
     }
   }
