@@ -1,5 +1,6 @@
 // What `--workers` costs and gains: the CPU of an upsert that is routed to another process, and the scans per
 // second of two workers. Each is measured in turns with its baseline. Usage: node bench/workers.mjs [upserts|scans]
+import { setTimeout as sleep } from 'node:timers/promises';
 import { runLoad } from './lib/load.mjs';
 import { cpuSeconds, processTree, settled } from './lib/process-figures.mjs';
 import { QUERY_HEADERS } from './lib/requests.mjs';
@@ -8,8 +9,10 @@ import { median } from './lib/statistics.mjs';
 import { call, makeContainer, makeDatabase } from './lib/wire.mjs';
 
 const ROUNDS = 3;
-const UPSERTS = 20_000;
-const ITEMS = 20_000;
+const UPSERTS = { scenario: 'upsert', items: 2_000, warmupSeconds: 0, seconds: 2 };
+/** The flush after a turn belongs to that turn. */
+const FLUSH_MS = 700;
+const ITEMS = 10_000;
 const SCAN_MS = 1_500;
 /** No index can answer it, so it reads every item. */
 const SCAN = "SELECT VALUE COUNT(1) FROM c WHERE INDEX_OF(c.filler, 'zz') >= 0";
@@ -33,8 +36,9 @@ async function upserts(server) {
   const [local, routed] = await inTurns(
     links.map((containerLink) => async () => {
       const before = cpuSeconds(pids);
-      await runLoad({ scenario: 'upsert', port, containerLink, items: 2_000, count: UPSERTS });
-      return ((cpuSeconds(pids) - before) * 1e6) / UPSERTS;
+      const { operations } = await runLoad({ ...UPSERTS, port, containerLink });
+      await sleep(FLUSH_MS);
+      return ((cpuSeconds(pids) - before) * 1e6) / operations;
     }),
   );
   report('CPU of an upsert, µs', { local, routed }, 'at most 1.5');

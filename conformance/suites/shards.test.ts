@@ -96,6 +96,15 @@ describe('--workers 2', SLOW, () => {
       );
   });
 
+  test('groups and items that exceed a message between shards still arrive', async () => {
+    const container = await spreadContainer(server.endpoint);
+    for (const n of NUMBERS)
+      await container.items.create({ pk: `${n}`, text: `${n % 11}`.padEnd(1_900_000) });
+    const query = 'SELECT VALUE SUM(g.k * g.k) FROM (SELECT COUNT(1) k FROM c GROUP BY c.text) g';
+    await eventually(async () => (await container.items.query(query).fetchAll()).resources).toEqual([14]);
+    await container.delete();
+  });
+
   test('a table, a Cassandra table and a graph work across shards', async () => {
     const keys = [...'abcdefghijkl'];
     const tableOf = (name) =>

@@ -51,7 +51,10 @@ export class ShardServer {
     const operation = this.#operations[call.name] as (...all: unknown[]) => unknown;
     this.#running++;
     try {
-      const result = await operation({ ...call.request, requestedAtMs }, ...call.rest);
+      // Adding a field after a spread misses V8's inline caches, here and in the engine.
+      const request = { requestedAtMs, ...call.request };
+      request.requestedAtMs = requestedAtMs;
+      const result = await operation(request, ...call.rest);
       return { result, revision: directory.state.revision };
     } catch (error) {
       if (error instanceof DatabaseError)

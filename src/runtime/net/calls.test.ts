@@ -1,6 +1,7 @@
 import { serialize } from 'node:v8';
 import { expect, test } from 'vitest';
 import { createNodeRuntime } from '../node-runtime.ts';
+import { CallLink } from './call-link.ts';
 import { answerCalls, Caller, NoResponseError } from './calls.ts';
 import { createLocalNetwork } from './local-network.ts';
 import type { Channel } from './network.ts';
@@ -61,4 +62,19 @@ test('closing fails the calls that wait, and those that come later, at once', as
   caller.close();
   call();
   await expect.poll(() => failures).toEqual([expect.any(NoResponseError), expect.any(NoResponseError)]);
+});
+
+test('a link calls both ways, and fails only the calls that it cannot deliver', async () => {
+  const channels = await ends();
+  const serve = (question) =>
+    question === 'wait' ? new Promise(() => undefined) : Promise.resolve(question + 1);
+  const [near, far] = channels.map((channel) => new CallLink({ runtime, channel, serve, noAnswer: 'none' }));
+  const waiting = near.call('wait');
+  expect(await Promise.all([near.call(1), near.call(Symbol('no clone')), far.call(2)])).toEqual([
+    2,
+    'none',
+    3,
+  ]);
+  channels[1].close();
+  expect([await waiting, await near.call(1)]).toEqual(['none', 'none']);
 });

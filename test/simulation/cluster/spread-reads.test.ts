@@ -139,9 +139,7 @@ test.each(['Session', 'Strong'])('at %s, reads over all shards are fresh and sur
     const context = level === 'Session' ? { sessionToken } : {};
     expect(await query(cluster.engine('B1'), 'SELECT VALUE COUNT(1) FROM c', context)).toEqual([[12]]);
     const expected = await query(engine, sorted, { itemCountMax: 2 });
-    await cluster.until(
-      () => new Set([cluster.leader('B', 0), cluster.leader('B', 1), undefined]).size === 3,
-    );
+    await cluster.until(() => cluster.isSettled());
     const [first] = engine.resources.containerOf(path).shards;
     const reading = query(cluster.engine(cluster.leader('B', first)), sorted, { itemCountMax: 2 });
     await cluster.sleep(50);
@@ -177,4 +175,26 @@ test('the conflicts feed has the conflicts of all shards, with their details', (
       await conflicts.delete(path, id);
     }
     expect(await conflicts.list(path)).toEqual([]);
+  }));
+
+test('a snapshot can be read from another region, refuses a repeated read, and expires', () =>
+  play('Session', 2, async (cluster, engine, random) => {
+    await write(engine, random, 12);
+    await cluster.until(() => cluster.isSettled());
+    const epkRange = engine.resources.containerOf(path).partitions[3].range;
+    const { count } = await engine.items.scan({ path, epkRange });
+    const { address } = (await engine.items.snapshot({ path, epkRange })).value;
+    await write(engine, random, 23);
+    const ask = (read) => cluster.engine('B1').items.snapshot({ ...address, path, read, closed: [] });
+    const next = {
+      kind: 'next',
+      cursor: 0,
+      scan: { method: 'scanNumbers', scope: {} },
+      sequence: 0,
+      count: 99,
+    };
+    expect((await ask(next)).value).toHaveLength(count);
+    await expect(ask(next)).rejects.toThrow('interrupted');
+    await cluster.sleep(5_000);
+    await expect(ask({ kind: 'count' })).rejects.toThrow('interrupted');
   }));
