@@ -285,8 +285,10 @@ async function gatherScan(
 ): Promise<boolean> {
   const { source, after, meter } = scope;
   await meter.began();
-  if (!isPoint) return gatherRange(scope, { pathId, range }, numbers, limit);
-  const seek = after >= 0 ? { after: { value: range.from, number: after } } : {};
+  // Setting up a merge of blocks pays only for a range that spans whole blocks.
+  if (!isPoint && source.estimate({ pathId, range }).atLeast > 0)
+    return gatherRange(scope, { pathId, range }, numbers, limit);
+  const seek = after >= 0 && isPoint ? { after: { value: range.from, number: after } } : {};
   const cursor = source.scanIndexNumbers({ pathId, range, ...seek });
   try {
     for (let read = 0; ; ) {
