@@ -15,6 +15,11 @@ export class WeightedCache<K, V> {
   readonly #entries = new Map<K, Entry<V>>();
   readonly #weightMax: number;
   #weight = 0;
+  /**
+   * Kept between evictions, because a new iterator steps over every deleted entry at the front of the Map.
+   * Dropped on a deletion, because an idle iterator keeps each table that the Map has replaced since.
+   */
+  #oldestFirst: Iterator<[K, Entry<V>]> | undefined;
 
   constructor(weightMax: number) {
     this.#weightMax = weightMax;
@@ -34,8 +39,9 @@ export class WeightedCache<K, V> {
   set(key: K, value: V, weight: number): void {
     this.delete(key);
     if (weight > this.#weightMax) return;
-    for (const [oldest, entry] of this.#entries) {
-      if (this.#weight + weight <= this.#weightMax) break;
+    while (this.#weight + weight > this.#weightMax && this.#entries.size > 0) {
+      this.#oldestFirst ??= this.#entries.entries();
+      const [oldest, entry] = this.#oldestFirst.next().value as [K, Entry<V>];
       this.#entries.delete(oldest);
       if (!entry.isHit) {
         this.#weight -= entry.weight;
@@ -53,11 +59,13 @@ export class WeightedCache<K, V> {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
+    this.#oldestFirst = undefined;
     this.#weight -= entry.weight;
   }
 
   clear(): void {
     this.#entries.clear();
+    this.#oldestFirst = undefined;
     this.#weight = 0;
   }
 }

@@ -40,7 +40,7 @@ export class MemoryPostings {
     if (this.#items.size === 0) return [];
     const isWanted = (term: TermText) => term >= from && term < to;
     const all = this.#wholePath(path);
-    const sorted = all === undefined ? await this.#gather(path, isWanted) : within(await all, from, to);
+    const sorted = all === undefined ? await this.#gather(commonPrefix(from, to), isWanted) : within(await all, from, to);
     if (reverse) sorted.reverse();
     if (after === undefined) return sorted;
     const sign = reverse ? -1 : 1;
@@ -60,18 +60,25 @@ export class MemoryPostings {
     return all;
   }
 
-  async #gather(path: TermText, isWanted: (term: TermText) => boolean): Promise<TermPosting[]> {
+  async #gather(prefix: TermText, isWanted: (term: TermText) => boolean): Promise<TermPosting[]> {
     const found: TermPosting[] = [];
     const steps = new StepCounter(ITEMS_PER_TURN);
     for (const item of this.#items.values()) {
       steps.add(item.hasTerms ? 1 : UNKNOWN_TERMS_COST);
       const terms: TermText[] = [];
-      findTerms(item.terms, path, terms);
+      findTerms(item.terms, prefix, terms);
       for (const term of terms) if (isWanted(term)) found.push({ term, number: item.number });
       if (steps.isDue()) await this.#turn();
     }
     return sortInTurns(found, comparePostings, this.#turn);
   }
+}
+
+/** Every term between two bounds begins with this, so an equality filter copies no other term. */
+function commonPrefix(from: TermText, to: TermText): TermText {
+  let length = 0;
+  while (length < from.length && from[length] === to[length]) length++;
+  return from.slice(0, length);
 }
 
 function within(postings: readonly TermPosting[], from: TermText, to: TermText): TermPosting[] {
