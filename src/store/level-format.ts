@@ -43,8 +43,8 @@ class Decoder {
     return this.#at - length;
   }
 
-  bytes(length: number): Buffer {
-    return this.#bytes.subarray(this.skip(length), this.#at);
+  byte(): number {
+    return this.#bytes[this.skip(1)] as number;
   }
 
   fixed(length: number): number {
@@ -53,7 +53,7 @@ class Decoder {
 
   varint(): number {
     for (let value = 0, scale = 1; ; scale *= 128) {
-      const byte = this.fixed(1);
+      const byte = this.byte();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
     }
@@ -180,16 +180,18 @@ function decompressSnappy(compressed: Buffer): Buffer {
   const input = new Decoder(compressed);
   const output = Buffer.alloc(input.varint());
   for (let at = 0; input.hasMore; ) {
-    const tag = input.fixed(1);
+    const tag = input.byte();
     const kind = tag & 3;
     const argument = tag >> 2;
     if (kind === 0) {
       const literalBytes = 1 + (argument < 60 ? argument : input.fixed(argument - 59));
-      at += input.bytes(literalBytes).copy(output, at);
+      // Literals of an index block are a few bytes long, for which a view and a copy cost more.
+      const start = input.skip(literalBytes);
+      for (let from = start; from < start + literalBytes; from++) output[at++] = compressed[from] as number;
       continue;
     }
     const end = at + (kind === 1 ? 4 + (argument & 7) : 1 + argument);
-    const distance = kind === 1 ? ((tag >> 5) << 8) | input.fixed(1) : input.fixed(kind === 2 ? 2 : 4);
+    const distance = kind === 1 ? ((tag >> 5) << 8) | input.byte() : input.fixed(kind === 2 ? 2 : 4);
     // Byte by byte, since a copy may overlap its own output.
     for (; at < end; at++) output[at] = output[at - distance] as number;
   }
