@@ -65,7 +65,7 @@ test('what the cache had of an item does not outlast its being made anew', () =>
   const dirty = new DirtyItems(cache);
   const item = version(0, 1);
   // The filter of stored keys knows nothing of one that is gone, so nobody finds this.
-  cache.set({ ...item, state: { siblings: [], tombstones: [] }, visible: undefined }, 'read');
+  cache.set({ ...item, state: { siblings: [], tombstones: [] }, visible: undefined });
   dirty.replace(undefined, item);
   for (const given of dirty.feed()) dirty.flushed(given);
   expect(cache.get(item.key)).toBeUndefined();

@@ -157,7 +157,7 @@ export class DirtyItems {
       const settled = form instanceof PackedItem ? form : settledPut(form);
       // Few new items are read soon, and a bulk load would evict everything else.
       if (stored === undefined && settled !== undefined) this.#cache.setNumber(key, settled.incarnation);
-      else this.#cache.set(given.view(), 'written');
+      else this.#cache.set(given.view());
     } else {
       this.#enter(key, newest.peek(), given.peek()).terms = newest.terms;
       this.#leave(newest);

@@ -32,7 +32,7 @@ test('items come back as they were, settled or not', () => {
     { ...held(6), visible: undefined },
     { ...held(7), state: { siblings: [], tombstones: [] }, visible: undefined },
   ];
-  for (const item of items) cache.set(item, 'written');
+  for (const item of items) cache.set(item);
   for (const item of items) expect(cache.get(item.key)).toEqual(item);
   expect(cache.document(3 * 1024 + 3, 0)).toMatchObject({ epk: 'AA', layout: { isUnindexed: true } });
 });
@@ -52,16 +52,19 @@ test('keys with the same hash are not confused', () => {
   const twin = held(seen.get(hashText(key(n), 1)) as number);
   const cache = new ItemCache(1 << 20).forPartition();
   for (const item of [twin, { ...twin, visible: undefined }]) {
-    cache.set(item, 'written');
+    cache.set(item);
     expect(cache.get(key(n))).toBeUndefined();
   }
-  cache.set(held(n), 'written');
+  cache.set(held(n));
   expect(cache.get(twin.key)).toBeUndefined();
 });
 
 test('a full cache keeps most items through a scan, and still admits a hot item', () => {
   const cache = new ItemCache(1 << 20).forPartition();
-  for (const n of range(1_600)) cache.set(held(n, 1_000), 'read');
+  for (const n of range(1_600)) {
+    cache.setNumber(key(n), n * 1024 + 3);
+    cache.get(key(n), () => recordOf(held(n, 1_000)));
+  }
   expect(range(800).filter((n) => cache.get(key(n))).length).toBeGreaterThan(400);
   for (const _ of range(200)) cache.get(key(1_599), () => recordOf(held(1_599, 1_000)));
   expect(cache.get(key(1_599))).toBeDefined();
@@ -83,7 +86,7 @@ function modelPartition(shared: ItemCache) {
       const known =
         dirty.get(itemKey) ?? cache.get(itemKey, (number) => recordOf(find(stored.values(), number)));
       const item = known ?? stored.get(itemKey);
-      if (item !== undefined && known === undefined) cache.set(item, 'read');
+      if (item !== undefined && known === undefined) cache.set(item);
       return item;
     },
     /** Begins a flush, or ends the one under way. */

@@ -112,8 +112,8 @@ export class PartitionCache {
     this.#shared.numbers.set(hash, number);
   }
 
-  /** Notes what the store has of an item that is not dirty. A written item is always admitted. */
-  set(item: HeldItem, cause: 'read' | 'written'): void {
+  /** Notes what the store has of an item that is not dirty. A full cache makes room for it. */
+  set(item: HeldItem): void {
     const { numbers, unsettled, documents } = this.#shared;
     const { key, lsn } = item;
     const put = settledPut(item);
@@ -124,7 +124,6 @@ export class PartitionCache {
       return;
     }
     this.setNumber(key, put.incarnation);
-    if (cause === 'read' && !documents.admits(put.body.length)) return;
     documents.set(
       this.#owner,
       StoredDocument.of(put.incarnation, encodeDocument(key, put), lsn),

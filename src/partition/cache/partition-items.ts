@@ -12,11 +12,11 @@ import {
   visiblePut,
 } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { decodeDocument, type Position } from '../codec/record.ts';
+import { decodeDocument, type Position, settledNumber } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
 import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
-import { loadItem } from '../read/item-loader.ts';
+import { itemOf, stateRecord } from '../read/item-loader.ts';
 import { applyChange } from '../write/rollback.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
@@ -72,13 +72,24 @@ export class PartitionItems {
     const dirty = this.dirty.get(key);
     if (dirty !== undefined) return dirty;
     if (this.#isStoreEmpty || this.#storedKeys.lacks(key)) return undefined;
-    const { cache, store, number } = this.#options;
-    const cached = cache.get(key, this.#readDocument);
-    if (cached !== undefined) return cached;
-    const loaded = loadItem(store, number, key);
-    if (loaded === undefined) this.#storedKeys.noteMiss();
-    else cache.set(loaded, 'read');
-    return loaded;
+    return this.#options.cache.get(key, this.#readDocument) ?? this.#load(key);
+  }
+
+  #load(key: ItemKey): HeldItem | undefined {
+    const { cache, store, number: partition } = this.#options;
+    const record = stateRecord(store, partition, key);
+    if (record === undefined) {
+      this.#storedKeys.noteMiss();
+      return undefined;
+    }
+    const number = settledNumber(record);
+    // A query may have cached the document.
+    if (number !== undefined) cache.setNumber(key, number);
+    const settled = cache.get(key, this.#readDocument);
+    if (settled !== undefined) return settled;
+    const item = itemOf(record, store, partition, key);
+    cache.set(item);
+    return item;
   }
 
   readonly #readDocument = (number: Incarnation): Buffer | undefined =>

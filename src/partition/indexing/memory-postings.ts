@@ -40,7 +40,8 @@ export class MemoryPostings {
     if (this.#items.size === 0) return [];
     const isWanted = (term: TermText) => term >= from && term < to;
     const all = this.#wholePath(path);
-    const sorted = all === undefined ? await this.#gather(commonPrefix(from, to), isWanted) : within(await all, from, to);
+    const sorted =
+      all === undefined ? await this.#gather(commonPrefix(from, to), isWanted) : within(await all, from, to);
     if (reverse) sorted.reverse();
     if (after === undefined) return sorted;
     const sign = reverse ? -1 : 1;

@@ -13,9 +13,19 @@ type Reader = Pick<Store | StoreSnapshot, 'get'>;
 
 /** One item as the store has it; undefined when it has nothing of it. */
 export function loadItem(store: Reader, partition: PartitionNumber, key: ItemKey): HeldItem | undefined {
+  const record = stateRecord(store, partition, key);
+  return record && itemOf(record, store, partition, key);
+}
+
+/** The record that an item's key leads to. */
+export function stateRecord(store: Reader, partition: PartitionNumber, key: ItemKey): Buffer | undefined {
   const record = store.get(stateKey(partition, key));
   // In UTF-8 half a surrogate pair spells the key of another item, which memory would then have twice.
-  if (record === undefined || !isWellFormed(key)) return undefined;
+  return record !== undefined && isWellFormed(key) ? record : undefined;
+}
+
+/** The item of a `stateRecord`, with its document. */
+export function itemOf(record: Buffer, store: Reader, partition: PartitionNumber, key: ItemKey): HeldItem {
   const state = decodeState(record);
   if (typeof state === 'number') return settledItem(key, loadDocument(store, partition, state), 0);
   if (isSuppressedState(record)) return { key, state, visible: undefined, lsn: 0 };
