@@ -45,6 +45,15 @@ test('a created item costs one lookup, and then none', () => {
   expect(cache.get(key(1))?.visible).toEqual(held(1).visible);
 });
 
+test('a hot item stays decoded until it is written', () => {
+  const cache = new ItemCache(1 << 20).forPartition();
+  cache.set(held(1));
+  for (const _ of range(200)) cache.get(key(1));
+  expect(cache.get(key(1))).toBe(cache.get(key(1)));
+  cache.set(held(1, 100, 2));
+  expect(cache.get(key(1))).toEqual(held(1, 100, 2));
+});
+
 test('keys with the same hash are not confused', () => {
   const seen = new Map<number, number>();
   let n = 0;

@@ -1,4 +1,4 @@
-import { hashText, WeightedCache } from '../../base/index.ts';
+import { fmix32, hashText, WeightedCache } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { type Incarnation, type ItemState, isMerged, type StoredPut, visiblePut } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -27,12 +27,14 @@ export function candidateOf(item: HeldItem | undefined): StoredPut | undefined {
   return item === undefined ? undefined : (item.visible ?? visiblePut(item.state));
 }
 
-/** What an unsettled item costs beside its bodies, in bytes. */
+/** What a decoded item costs beside its bodies, in bytes. */
 const OVERHEAD_BYTES = 400;
+/** One in so many point reads of a cached document keeps it decoded, which selects the hot items. */
+const HITS_PER_PROMOTION = 16;
 const NUMBERS_SHARE = 1 / 32;
-const UNSETTLED_SHARE = 1 / 16;
-/** Unsettled items are objects, and the limit of the heap does not grow with the cache. */
-const UNSETTLED_BYTES_MAX = 128 << 20;
+const DECODED_SHARE = 1 / 16;
+/** Decoded items are objects, and the limit of the heap does not grow with the cache. */
+const DECODED_BYTES_MAX = 128 << 20;
 
 /** Caches what the store has of the items of all partitions, within one budget (decision 173). */
 export class ItemCache {
@@ -41,20 +43,20 @@ export class ItemCache {
   readonly documents: DocumentCache;
   /** Numbers of settled items by the hashes of their keys. They save a point read one of its two lookups. */
   readonly numbers: HintTable;
-  /** Items whose document is not their whole state, by the hashes of their keys. */
-  readonly unsettled: WeightedCache<number, HeldItem>;
+  /** Hot items, and items whose document is not their whole state, by the hashes of their keys. */
+  readonly decoded: WeightedCache<number, HeldItem>;
   #owners = 0;
 
   constructor(bytesMax: number) {
-    const unsettledBytes = Math.min(UNSETTLED_BYTES_MAX, bytesMax * UNSETTLED_SHARE);
+    const decodedBytes = Math.min(DECODED_BYTES_MAX, bytesMax * DECODED_SHARE);
     this.waiting = new PackedItems(bytesMax);
     this.numbers = new HintTable(bytesMax * NUMBERS_SHARE);
-    this.unsettled = new WeightedCache(unsettledBytes);
-    this.documents = new DocumentCache(bytesMax * (1 - NUMBERS_SHARE) - unsettledBytes);
+    this.decoded = new WeightedCache(decodedBytes);
+    this.documents = new DocumentCache(bytesMax * (1 - NUMBERS_SHARE) - decodedBytes);
   }
 
   get bytes(): number {
-    return this.documents.bytes + this.unsettled.weight;
+    return this.documents.bytes + this.decoded.weight;
   }
 
   forPartition(): PartitionCache {
@@ -71,6 +73,7 @@ export class PartitionCache {
   readonly #newOwner: () => number;
   #owner: number;
   #flushes = 0;
+  #hits = 0;
 
   constructor(shared: ItemCache, newOwner: () => number) {
     this.#shared = shared;
@@ -90,37 +93,38 @@ export class PartitionCache {
 
   /** An item that is not dirty. `readDocument` is called when only its number is cached. */
   get(key: ItemKey, readDocument?: (number: Incarnation) => Buffer | undefined): HeldItem | undefined {
-    const { numbers, unsettled, documents } = this.#shared;
+    const { numbers, decoded, documents } = this.#shared;
     const hash = hashText(key, this.#owner);
+    const known = decoded.get(hash);
+    if (known?.key === key) return known;
     const number = numbers.get(hash);
-    if (number === undefined) {
-      const item = unsettled.get(hash);
-      return item?.key === key ? item : undefined;
-    }
+    if (number === undefined) return undefined;
     const cached = documents.get(this.#owner, number, this.#flushes, 'copy');
     const record = cached === undefined ? readDocument?.(number) : undefined;
     const document = record === undefined ? cached : StoredDocument.of(number, record);
     if (document?.key !== key) return undefined;
+    const item = settledItem(key, document.put, document.lsn);
     if (cached === undefined) this.offer(document, this.#flushes);
-    return settledItem(key, document.put, document.lsn);
+    else if (fmix32(++this.#hits) % HITS_PER_PROMOTION === 0) decoded.set(hash, unshared(item), weigh(item));
+    return item;
   }
 
   /** Notes that the store has a settled item under this number. */
   setNumber(key: ItemKey, number: Incarnation): void {
     const hash = hashText(key, this.#owner);
-    this.#shared.unsettled.delete(hash);
+    this.#shared.decoded.delete(hash);
     this.#shared.numbers.set(hash, number);
   }
 
   /** Notes what the store has of an item that is not dirty. A full cache makes room for it. */
   set(item: HeldItem): void {
-    const { numbers, unsettled, documents } = this.#shared;
+    const { numbers, decoded, documents } = this.#shared;
     const { key, lsn } = item;
     const put = settledPut(item);
     if (put === undefined) {
       const hash = hashText(key, this.#owner);
       numbers.delete(hash);
-      unsettled.set(hash, unshared(item), weigh(item));
+      decoded.set(hash, unshared(item), weigh(item));
       return;
     }
     this.setNumber(key, put.incarnation);
