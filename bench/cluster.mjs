@@ -107,7 +107,7 @@ async function connectDirectly(primary) {
 async function repeat(writeBatch) {
   const startMs = performance.now();
   let operations = 0;
-  for (; operations < 2 * count; operations += IN_FLIGHT) await writeBatch();
+  for (; operations < count; operations += IN_FLIGHT) await writeBatch();
   return { operations, perSecond: (operations * 1000) / (performance.now() - startMs) };
 }
 
@@ -133,7 +133,7 @@ async function compare(servers, cases) {
       const used = (pids, at) =>
         pids.reduce((sum, pid, index) => sum + Math.max(0, cpuSeconds([pid]) - before[at][index]), 0);
       const cpuUs = trees.map((pids, at) => (used(pids, at) * 1e6) / operations);
-      process.stderr.write(`round ${round}, ${name}: ${[perSecond, ...cpuUs].map(Math.round).join(' ')}\n`);
+      process.stderr.write(`round ${round}, ${name}: ${[perSecond, ...cpuUs].map(Math.round)}\n`);
       if (round > 0) samples.push({ name, figures: [perSecond, ...cpuUs] });
     }
   }

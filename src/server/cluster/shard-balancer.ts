@@ -80,6 +80,10 @@ export class ShardBalancer implements ShardPolicy {
     return this.#options.shards.size === 1 || this.#holders(shard).includes(this.#options.address);
   }
 
+  heldCount(): number {
+    return [...this.#options.shards].filter(([number, { isHeld }]) => isHeld || this.shouldHold(number)).length;
+  }
+
   mayDrop(shard: number): boolean {
     if (this.shouldHold(shard)) return false;
     const nodes = this.#liveNodes();

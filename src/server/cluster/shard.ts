@@ -32,6 +32,8 @@ export type SharedRegionOptions = Omit<
 export interface ShardPolicy {
   /** Whether the node should keep a store of the shard. */
   shouldHold(shard: number): boolean;
+  /** How many shards the node holds, and so may have to lead. */
+  heldCount(): number;
   /** Whether other nodes have taken its place. */
   mayDrop(shard: number): boolean;
   /** See LogCandidate.poll. */
@@ -287,7 +289,7 @@ export class Shard {
       transport: this.#options.transport,
       holdsLease: () => leadership.holdsLease(),
       directory: account,
-      cacheShares: () => account.state.shards?.length ?? 1,
+      cacheShares: () => this.#options.policy.heldCount(),
       paths,
       onFatal,
       leases: {
