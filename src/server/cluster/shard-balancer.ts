@@ -81,7 +81,8 @@ export class ShardBalancer implements ShardPolicy {
   }
 
   heldCount(): number {
-    return [...this.#options.shards].filter(([number, { isHeld }]) => isHeld || this.shouldHold(number)).length;
+    return [...this.#options.shards].filter(([number, { isHeld }]) => isHeld || this.shouldHold(number))
+      .length;
   }
 
   mayDrop(shard: number): boolean {
