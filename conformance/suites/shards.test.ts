@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import { setTimeout } from 'node:timers/promises';
 import { TableClient } from '@azure/data-tables';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import * as graphs from '../gremlin-judges/graphs.mjs';
@@ -173,6 +175,49 @@ describe('--workers 2', SLOW, () => {
     const fewer = await runCommand(['start', '--port=0', `--data=${data}`, '--workers=1']);
     expect(fewer.stderr).toContain('holds an account with --workers 2');
   });
+});
+
+test('ranges spread when --workers grows, and move by hand, under an SDK client', SLOW, async () => {
+  const data = await makeDataFolder();
+  const small = await ServerProcess.start({ data, flags: ['--regions=A,B'] });
+  const created = await spreadContainer(small.endpoint);
+  await fill(created);
+  await small.stop();
+  const grown = await ServerProcess.start({ data, flags: ['--workers=2'] });
+  onTestFinished(() => grown.stop());
+  const container = connect(sdk, grown).database(created.database.id).container(created.id);
+  const name = `${created.database.id}/${created.id}`;
+  const placement = async () =>
+    (await (await fetch(`${grown.management}/shards`)).json()).map(({ ranges }) => ranges[name]);
+  const pages = container.items.query('SELECT VALUE c.id FROM c ORDER BY c.id', { maxItemCount: 2 });
+  const ids = (await pages.fetchNext()).resources;
+  await eventually(placement).toEqual([['0'], ['1']]);
+
+  let isMoving = true;
+  const move = (range, shard) =>
+    runCommand(['move', name, `--range=${range}`, `--shard=${shard}`, `--management=${grown.management}`]);
+  // A loaded machine may miss the deadline of the switch, which aborts the move.
+  const moving = eventually(async () => (await move(1, 0)).stdout)
+    .toContain('range 1 was moved to shard 0')
+    .finally(() => {
+      isMoving = false;
+    });
+  const increment = async (n) => {
+    let expected = n;
+    while (isMoving) {
+      const { resource } = await container.item(`${n}`, `${n}`).patch([{ op: 'incr', path: '/n', value: 1 }]);
+      expect(resource.n).toBe(++expected);
+      await setTimeout(40);
+    }
+    return expected;
+  };
+  const [, ...counts] = await Promise.all([moving, ...NUMBERS.map(increment)]);
+  expect(await placement()).toEqual([['0', '1'], undefined]);
+  expect(await sorted(container)).toEqual(counts.sort((a, b) => a - b));
+  while (pages.hasMoreResults()) ids.push(...((await pages.fetchNext()).resources ?? []));
+  expect(ids).toEqual(NUMBERS.map(String).sort());
+  expect(await move(1, 2)).toMatchObject({ code: 1, stderr: expect.stringContaining('no shard 2') });
+  expect(await readFile(`${data}/format`, 'utf8')).toBe('3\n');
 });
 
 /** Below the range that other tests get for port 0. */

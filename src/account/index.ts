@@ -29,8 +29,10 @@ export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isProbeContainer, PROBE_DATABASE_RID, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
   changeOf,
+  familyOf,
   formerRangesOf,
   type ListedRange,
+  lineagesOf,
   mergeOf,
   nextRangeId,
   rangeById,
@@ -55,6 +57,8 @@ export {
   type Security,
   securityOf,
 } from './security/security.ts';
+export { balancingMove } from './shards/balance.ts';
+export { type MoveCommand, type MoveRecord, sealedPartition } from './shards/moves.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {
   isInShard,

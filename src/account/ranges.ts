@@ -1,4 +1,5 @@
 import { DatabaseError } from '../errors/index.ts';
+import type { PartitionNumber } from '../log/index.ts';
 import type { EpkRange } from '../resource/index.ts';
 import type { ContainerRecord, MergeRecord, PartitionRecord } from './state.ts';
 
@@ -25,6 +26,17 @@ export function formerRangesOf({ parents, listing }: PartitionRecord): readonly 
 /** The partition as a part of the range `id`, which takes the place of the one that it was in. */
 export function listedAs(partition: PartitionRecord, id: string): Required<PartitionRecord>['listing'] {
   return { id, parents: [...formerRangesOf(partition), rangeIdOf(partition)] };
+}
+
+/** The logs that make up the partition's history, oldest first: before each of its moves, and now. */
+export function lineagesOf(record: PartitionRecord): (readonly PartitionNumber[])[] {
+  const { formerLineages = [], ancestors = [], number } = record;
+  return [...formerLineages, [...ancestors, number]];
+}
+
+/** The first number of the partition's oldest ancestor. Rids and fences keep it through splits and moves. */
+export function familyOf({ formerLineages, ancestors, number }: PartitionRecord): PartitionNumber {
+  return formerLineages?.[0]?.[0] ?? ancestors?.[0] ?? number;
 }
 
 /** Records are immutable, and every request that names a range asks. */

@@ -13,6 +13,7 @@ import type {
 import type { FailoverReport } from './commands/failover-reports.ts';
 import type { GeoFence } from './security/geo-fence.ts';
 import type { Security } from './security/security.ts';
+import type { MoveRecord } from './shards/moves.ts';
 import type { ShardRecord } from './shards/shard-state.ts';
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
@@ -91,10 +92,12 @@ export interface PartitionRecord {
   readonly range: EpkRange;
   /** Ids of the retired ranges that this partition was split from, oldest first. */
   readonly parents: readonly string[];
-  /** The partition numbers of `parents`; undefined if empty. */
+  /** The partition numbers of `parents`, back to the last move; undefined if empty. */
   readonly ancestors?: readonly PartitionNumber[];
+  /** For each move of the partition or an ancestor, oldest first: its `ancestors` and `number` before. */
+  readonly formerLineages?: readonly (readonly PartitionNumber[])[];
   /**
-   * Which of 2^ancestors.length equal shares of the item number space this partition allocates from;
+   * Which of 2^parents.length equal shares of the item number space this partition allocates from;
    * zero-based, 0 by default. Keeps item numbers unique among all descendants of one partition.
    */
   readonly share?: number;
@@ -151,8 +154,10 @@ export interface ContainerRecord {
   readonly splits?: readonly SplitRecord[];
   /** Undefined if no merge was ever started. */
   readonly merges?: readonly MergeRecord[];
-  /** The shard of each initial partition, and so of its descendants. Undefined: all are in shard 0. */
+  /** The shard in which each initial partition was created; read it through `shardOf`. Undefined: 0. */
   readonly shards?: readonly number[];
+  /** Where partitions have moved to, by their ids. Undefined until the first move begins. */
+  readonly placements?: Readonly<Record<string, { readonly shard: number; readonly isPinned: boolean }>>;
 }
 
 export interface OfferRecord {
@@ -227,6 +232,9 @@ export interface AccountState {
   readonly shards?: readonly ShardRecord[];
   /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
   readonly shard?: number;
+  readonly move?: MoveRecord | null;
+  /** Whether partitions move by themselves to even out the shards; true if undefined. */
+  readonly balancing?: boolean;
   /** The latest forced failovers, oldest first. */
   readonly failovers?: readonly FailoverReport[];
   /** Whether a lost write region is replaced without operator action. */

@@ -21,6 +21,8 @@ orrery split DATABASE/CONTAINER [--range ID] [flags]
                           split a range of a container, the largest unless told which
 orrery merge DATABASE/CONTAINER [--range ID] [flags]
                           merge a range with the one above it, the two smallest unless told which
+orrery move DATABASE/CONTAINER --shard N [--range ID] [flags]
+                          move a range to another shard, the largest unless told which
 orrery backup --to DIR [--continuous]
 orrery restore --from DIR [--at TIME] --data NEW
                           back up a running server, or restore it to any moment; see orrery backup --help
@@ -86,6 +88,7 @@ async function run(command: string | undefined, argv: readonly string[]): Promis
   if (command === 'fault') return (await import('./fault-command.ts')).fault(argv, terminal);
   if (command === 'split') return (await import('./range-commands.ts')).split(argv, terminal);
   if (command === 'merge') return (await import('./range-commands.ts')).merge(argv, terminal);
+  if (command === 'move') return (await import('./range-commands.ts')).move(argv, terminal);
   if (command === 'regions') return (await import('./region-command.ts')).regions(argv, terminal);
   if (command === 'failover') return (await import('./region-command.ts')).failover(argv, terminal);
   if (command === 'explain') return (await import('./explain-command.ts')).explain(argv, terminal);

@@ -14,6 +14,25 @@ interface MergeResult {
   readonly isDone: boolean;
 }
 
+interface MoveResult {
+  readonly range: string;
+  readonly shard: number;
+  readonly isDone: boolean;
+}
+
+const MOVE_OPTIONS = {
+  ...RANGE_OPTIONS,
+  shard: {
+    type: 'integer',
+    placeholder: 'N',
+    default: undefined,
+    variable: false,
+    min: 0,
+    max: 63,
+    help: 'The shard to move the range to.',
+  },
+} as const;
+
 /**
  * Runs `orrery split DATABASE/CONTAINER`: exit code 0 when the range is split, or is being split and needs
  * longer; 1 when it was refused or nobody answers; 2 for a wrong command line.
@@ -27,22 +46,33 @@ export function merge(argv: readonly string[], terminal: Terminal): Promise<numb
   return changeRanges('merge', argv, terminal, (answer) => describeMerge(answer as MergeResult));
 }
 
+/** Runs `orrery move DATABASE/CONTAINER --shard N`; exit codes as of `split`. */
+export function move(argv: readonly string[], terminal: Terminal): Promise<number> {
+  return changeRanges('move', argv, terminal, (answer) => describeMove(answer as MoveResult));
+}
+
 async function changeRanges(
-  command: 'split' | 'merge',
+  command: 'split' | 'merge' | 'move',
   argv: readonly string[],
   terminal: Terminal,
   describe: (answer: unknown) => string,
 ): Promise<number> {
-  const { values, positionals, problems } = readFlags(RANGE_OPTIONS, argv, environment());
+  const { values, positionals, problems } = readFlags(
+    command === 'move' ? MOVE_OPTIONS : RANGE_OPTIONS,
+    argv,
+    environment(),
+  );
   const [container, ...more] = positionals;
   const found = [...problems, ...more.map((word) => `unexpected argument '${word}'`)];
   if (container === undefined) found.push(`${command} needs a container: DATABASE/CONTAINER`);
+  const shard = 'shard' in values && typeof values.shard === 'number' ? values.shard : undefined;
+  if (command === 'move' && shard === undefined) found.push('move needs --shard N');
   if (found.length > 0) {
     refuse(terminal, values.json, found);
     return 2;
   }
   const { range } = values;
-  const body = range === undefined ? { container } : { container, range };
+  const body = { container, ...(range !== undefined && { range }), ...(shard !== undefined && { shard }) };
   const tell = (answer: unknown) => [describe(answer)];
   return carryOut({ method: 'POST', path: `/${command}`, body, tell }, values, terminal);
 }
@@ -57,4 +87,9 @@ function describeMerge({ ranges, into, isDone }: MergeResult): string {
   const parents = ranges.join(' and ');
   if (isDone) return `ranges ${parents} were merged into ${into}`;
   return `ranges ${parents} are being merged into ${into}; they serve until every region is ready`;
+}
+
+function describeMove({ range, shard, isDone }: MoveResult): string {
+  if (isDone) return `range ${range} was moved to shard ${shard}`;
+  return `range ${range} is moving to shard ${shard}; it serves while it is copied`;
 }

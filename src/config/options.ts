@@ -248,7 +248,7 @@ export const CLIENT_OPTIONS = {
   json: OPTIONS.json,
 } as const satisfies OptionTable;
 
-/** What `orrery split` and `orrery merge` take. */
+/** What `orrery split`, `merge` and `move` take. */
 export const RANGE_OPTIONS = {
   ...CLIENT_OPTIONS,
   range: {
@@ -256,7 +256,7 @@ export const RANGE_OPTIONS = {
     placeholder: 'ID',
     default: undefined,
     variable: false,
-    help: 'The range to split, or to merge with the one above it; chosen by size unless given.',
+    help: 'The range to split, to move, or to merge with the one above it; chosen by size unless given.',
   },
 } as const satisfies OptionTable;
 

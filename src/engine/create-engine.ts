@@ -1,4 +1,4 @@
-import type { ContainerRecord, Directory, ListedRange } from '../account/index.ts';
+import type { ContainerRecord, Directory, ListedRange, MoveRecord } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Partition, PartitionHost } from '../partition/index.ts';
@@ -95,6 +95,10 @@ export interface EngineParts {
   open(record: ContainerRecord): Promise<void>;
   /** Makes ready what is to take the place of ranges that are being split; gives the ids of those. */
   prepareSplits(record: ContainerRecord): Promise<string[]>;
+  /** Applies to the copy of a moving partition what its log has so far. Only while the move lasts. */
+  growCopy(move: MoveRecord): Promise<Partition>;
+  /** Closes a partition that has moved to another shard. */
+  retire(partition: number): Promise<void>;
   /** Forgets a container that the account has no more, with all its items. */
   drop(record: ContainerRecord): Promise<void>;
 }
@@ -108,7 +112,7 @@ export function createEngine(given: EngineOptions): EngineParts {
   const options = { ...given, seal: new TokenSeal(given.directory.state.tokenSecret) };
   const { directory, region, host } = options;
   const now = ({ rid }: ContainerRecord) => directory.state.containers[rid];
-  const partitions = new RegionPartitions(host, options.origin, now, directory.state.shard);
+  const partitions = new RegionPartitions(host, options.origin, directory);
   const containers = new Containers(directory, partitions, options.settings?.strict);
   const deadlines = new Deadlines(options.runtime, options.operationTimeoutMs);
   const scripts = createScriptOperations(options, containers, options.forwarder);
@@ -163,6 +167,8 @@ export function createEngine(given: EngineOptions): EngineParts {
       retention.watch(record);
     },
     prepareSplits: (record) => partitions.prepareSplits(record, containers.policiesNow(record).indexer),
+    growCopy: (move) => partitions.growCopy(move, (record) => containers.policiesNow(record).indexer),
+    retire: (number) => partitions.retire(number),
     async drop(record) {
       hub.forget(record);
       governor.forget(record);

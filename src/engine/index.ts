@@ -3,7 +3,7 @@
 export { uniqueViolationOf } from '../errors/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';
 export { openPartitions } from './catalog/open-partitions.ts';
-export { numbersOf, servingPartition } from './catalog/region-partitions.ts';
+export { numbersOf, rangeGone, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';
 export type { Peer } from './conflicts/conflict-barrier.ts';
 export {

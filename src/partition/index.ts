@@ -14,7 +14,7 @@ export {
   renamedCheckpoint,
 } from './checkpoint/checkpoint-catalog.ts';
 export { Checkpoint } from './checkpoint/checkpoint-file.ts';
-export { crossedFences } from './checkpoint/partition-history.ts';
+export { crossedFences, fencesOver } from './checkpoint/partition-history.ts';
 export { writeCheckpoint } from './checkpoint/write-checkpoint.ts';
 export {
   type Change,
@@ -30,7 +30,7 @@ export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
 export { STORE_FORMAT } from './codec/store-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
-export { PartitionHost } from './host/partition-host.ts';
+export { PartitionHost, RETIRED_VIEWS_MS } from './host/partition-host.ts';
 export { holds } from './host/split-lineage.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';

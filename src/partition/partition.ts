@@ -27,7 +27,7 @@ import { decodePosition, type Position, START } from './codec/record.ts';
 import { manifestKey, positionKey } from './codec/store-key.ts';
 import { CollectionHorizon, type Horizon } from './gc/horizon.ts';
 import type { UnsettledItems } from './gc/unsettled-items.ts';
-import { holds } from './host/split-lineage.ts';
+import { familyIn, holds } from './host/split-lineage.ts';
 import { decodeManifest, IndexRuns, NO_RUNS } from './indexing/index-runs.ts';
 import { VectorViews } from './indexing/vector-views.ts';
 import type { PartitionOptions } from './partition-options.ts';
@@ -174,7 +174,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
 
   /** The number that rids of its items carry: of the partition that it came from by splits, if it did. */
   get family(): PartitionNumber {
-    return this.#options.descent?.ancestors[0] ?? this.number;
+    return familyIn(this.#options.descent) ?? this.number;
   }
 
   /** False for an item of an ancestor that went to another of its descendants. */

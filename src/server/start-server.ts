@@ -405,7 +405,7 @@ class Server {
     if (log.tail(DIRECTORY_PARTITION) === 0) checkAllowedRegions(this.#options, this.#options.regions);
     const directory = await openEmbeddedDirectory({
       admit: this.#space.admit,
-      raiseFormat: () => data.raiseFormat(2),
+      raiseFormat: (format) => data.raiseFormat(format),
       runtime,
       log,
       initial: { ...newAccount(this.#options, runtime.uuid()), ...(tenant && { id: tenant.name }) },

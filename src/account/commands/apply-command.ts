@@ -21,6 +21,7 @@ import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
+import { abortingOvertakenMove, decideMove, type MoveCommand } from '../shards/moves.ts';
 import { addShards, decideInAllShards, decideInShard } from '../shards/shard-commands.ts';
 import { placePartitions, shardsOf } from '../shards/shard-state.ts';
 import type {
@@ -34,7 +35,7 @@ import type {
 import { replaceQuorum } from '../topology/quorum.ts';
 import { checkTopology } from '../topology/topology.ts';
 import { accessRemovedWith, deleteAccess, putAccess } from './access.ts';
-import type { Command, CommandResult } from './command.ts';
+import type { Command, CommandResult, RegionCommand } from './command.ts';
 import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from './decision.ts';
 import { reportFailover } from './failover-reports.ts';
 import { beginMerge, reportMerge } from './merges.ts';
@@ -54,7 +55,7 @@ const SHARED_CONTAINERS_MAX = 25;
 export function decide<C extends Command>(view: AccountView, command: C): Decision<CommandResult<C>> {
   const decision =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
-  return decision as Decision<CommandResult<C>>;
+  return abortingOvertakenMove(view.state, decision) as Decision<CommandResult<C>>;
 }
 
 function decideAny(view: AccountView, command: Command): Decision {
@@ -95,10 +96,7 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'beginWriteModeChange':
     case 'changeWriteMode':
       return decidePolicy(view.state, command);
-    case 'addShards':
-      return addShards(view.state, command.count);
-    case 'inShard':
-      return decideInShard(view.state, command, decideAny);
+
     case 'reportFailover':
       return reportFailover(view.state, command.report);
     case 'renewOrigin':
@@ -119,6 +117,27 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'beginMerge':
     case 'reportMerge':
       return decideMerge(view, command);
+    default:
+      return decideShards(view, command);
+  }
+}
+
+function decideShards(
+  view: AccountView,
+  command: Of<'addShards' | 'inShard' | 'changeBalancing'> | MoveCommand | RegionCommand,
+): Decision {
+  switch (command.kind) {
+    case 'addShards':
+      return addShards(view.state, command.count);
+    case 'inShard':
+      return decideInShard(view.state, command, decideAny);
+    case 'changeBalancing':
+      return { change: { ...step(view.state), fields: { balancing: command.isOn } }, result: undefined };
+    case 'beginMove':
+    case 'reportMove':
+    case 'extendMove':
+    case 'abortMove':
+      return decideMove(view, command);
     default:
       return decideRegions(view.state, command);
   }

@@ -7,6 +7,7 @@ import type {
   ScriptDefinition,
   Throughput,
 } from '../../resource/index.ts';
+import type { MoveCommand, MoveRecord } from '../shards/moves.ts';
 import type {
   AccessRecord,
   AccountState,
@@ -163,6 +164,8 @@ export type Command =
       readonly isOn: boolean;
     }
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
+  | { readonly kind: 'changeBalancing'; readonly isOn: boolean }
+  | MoveCommand
   | AccessCommand
   | PolicyCommand
   | RegionCommand;
@@ -272,6 +275,11 @@ export interface CommandResults {
   readonly finishSplit: ContainerRecord;
   readonly beginMerge: MergeRecord;
   readonly reportMerge: undefined;
+  readonly beginMove: MoveRecord;
+  readonly reportMove: MoveRecord;
+  readonly extendMove: MoveRecord;
+  readonly abortMove: MoveRecord;
+  readonly changeBalancing: undefined;
   readonly addRegion: RegionRecord;
   readonly admitRegion: RegionRecord;
   readonly beginRemoval: RegionRecord;

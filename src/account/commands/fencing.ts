@@ -49,7 +49,7 @@ export function takeOver(
 }
 
 /** Partitions are only ever split, so a fence covers all of a later range or none of it. */
-function fencesWithin(fences: readonly Fence[], range: EpkRange): Fence[] {
+export function fencesWithin(fences: readonly Fence[], range: EpkRange): Fence[] {
   return fences
     .filter((fence) => fence.range.min <= range.min && range.max <= fence.range.max)
     .map((fence) => ({ ...fence, range }));

@@ -50,7 +50,8 @@ export function beginSplit(
       range: half === 0 ? { min: parent.range.min, max: middle } : { min: middle, max: parent.range.max },
       parents: [...parent.parents, parent.id],
       ancestors: [...ancestors, parent.number],
-      share: share + half * 2 ** ancestors.length,
+      share: share + half * 2 ** parent.parents.length,
+      ...(parent.formerLineages && { formerLineages: parent.formerLineages }),
       // What clients have folded of tokens from before a merge must never be taken for a partition's own.
       ...(parent.listing && { listing: listedAs(parent, String(firstId + HALVES.length + half)) }),
     }),

@@ -43,6 +43,8 @@ export interface AccountChange {
       | 'geoFences'
       | 'multipleWriteRegions'
       | 'shards'
+      | 'move'
+      | 'balancing'
       | 'failovers'
       | 'automaticFailover'
     >

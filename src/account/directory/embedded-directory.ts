@@ -33,7 +33,7 @@ export interface EmbeddedDirectoryOptions {
    */
   readonly snapshotBytesMin?: number;
   /** Awaited before anything is stored that older versions would misread. */
-  readonly raiseFormat?: () => Promise<void>;
+  readonly raiseFormat?: (format: number) => Promise<void>;
   /** Throws to refuse a command before it is decided. */
   readonly admit?: (command: Command) => void;
 }
@@ -106,7 +106,8 @@ class EmbeddedDirectory extends AccountView implements Directory {
   async execute<C extends Command>(command: C): Promise<CommandResult<C>> {
     this.#admit?.(command);
     if (storesModel(command) || ['putAccess', 'changeSecurity', 'changeGeoFences'].includes(command.kind))
-      await this.#raiseFormat?.();
+      await this.#raiseFormat?.(2);
+    if (command.kind === 'beginMove' && this.state.shards !== undefined) await this.#raiseFormat?.(3);
     if (this.#isClosed) throw new DatabaseError('ServiceUnavailable', 'The account directory is closed.');
     const decision = this.#decide(command);
     await this.#durable;

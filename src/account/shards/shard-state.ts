@@ -1,7 +1,10 @@
 /** A shard sees the account as if it had only that shard's containers, write region and quorum set. */
 
 import type { Origin } from '../../causality/index.ts';
+import type { Fence } from '../../merge/index.ts';
+import { fencesWithin } from '../commands/fencing.ts';
 import { userContainers } from '../probe-container.ts';
+import { familyOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, PartitionRecord, RegionRecord } from '../state.ts';
 import { inOrder } from '../topology/region-roles.ts';
 
@@ -21,13 +24,15 @@ export function shardNumbers({ shards }: AccountState): number[] {
 }
 
 /** The shard that holds a partition, in every region. */
-export function shardOf({ shards }: ContainerRecord, { id, parents }: PartitionRecord): number {
-  return shards?.[Number(parents[0] ?? id)] ?? 0;
+export function shardOf({ shards, placements }: ContainerRecord, { id, parents }: PartitionRecord): number {
+  const moved = placements?.[id] ?? placements?.[parents.findLast((parent) => parent in placements) ?? id];
+  return moved?.shard ?? shards?.[Number(parents[0] ?? id)] ?? 0;
 }
 
 /** The shards that hold a part of the container, in key order. */
-export function shardsOf({ shards = [0] }: ContainerRecord): number[] {
-  return [...new Set(shards)];
+export function shardsOf(container: ContainerRecord): number[] {
+  const { shards = [0], placements, partitions } = container;
+  return [...new Set(placements ? partitions.map((partition) => shardOf(container, partition)) : shards)];
 }
 
 /** Whether the shard with this view of the account holds the partition. */
@@ -50,8 +55,9 @@ export function shardState(state: AccountState, shard: number): AccountState {
     return phase === undefined ? region : { ...region, phase };
   });
   regions.sort((a, b) => Number(b.name === writer) - Number(a.name === writer));
-  const containers = Object.entries(state.containers).filter(([, container]) =>
-    shardsOf(container).includes(shard),
+  // A request may be routed by an older placement, and must be redirected rather than get a 404.
+  const containers = Object.entries(state.containers).filter(
+    ([, container]) => container.placements !== undefined || shardsOf(container).includes(shard),
   );
   return { ...account, ...own, shard, regions: inOrder(regions), containers: Object.fromEntries(containers) };
 }
@@ -78,15 +84,29 @@ export function regionServing(state: AccountState, shard: number, region: string
   return isWriteRegion || phases?.[origin] !== undefined ? writer : region;
 }
 
-/** Spreads `count` partitions, in contiguous runs, over at most `width` of the emptiest shards. */
-export function placePartitions(state: AccountState, count: number, width: number): number[] {
-  const taken = userContainers(state).flatMap((container) =>
+/** How many partitions of these containers each shard has. */
+export function partitionCounts(state: AccountState, containers: readonly ContainerRecord[]): number[] {
+  const taken = containers.flatMap((container) =>
     container.partitions.map((partition) => shardOf(container, partition)),
   );
-  const loads = shardNumbers(state).map((shard) => ({
-    shard,
-    load: taken.filter((one) => one === shard).length,
-  }));
+  return shardNumbers(state).map((shard) => taken.filter((one) => one === shard).length);
+}
+
+/** A container's fences by family, each taken from the shard that holds its range. */
+export function fencesOfPartitions(state: AccountState, container: ContainerRecord): Record<number, Fence[]> {
+  const fences: Record<number, Fence[]> = {};
+  for (const partition of container.partitions) {
+    const family = familyOf(partition);
+    const known = state.shards?.[shardOf(container, partition)]?.fencing.fences[family];
+    if (known !== undefined)
+      fences[family] = [...(fences[family] ?? []), ...fencesWithin(known, partition.range)];
+  }
+  return fences;
+}
+
+/** Spreads `count` partitions, in contiguous runs, over at most `width` of the emptiest shards. */
+export function placePartitions(state: AccountState, count: number, width: number): number[] {
+  const loads = partitionCounts(state, userContainers(state)).map((load, shard) => ({ shard, load }));
   const chosen = loads.sort((a, b) => a.load - b.load).slice(0, width);
   return Array.from(
     { length: count },
@@ -96,15 +116,20 @@ export function placePartitions(state: AccountState, count: number, width: numbe
 
 /** The same account with all containers in one shard. */
 export function withoutShards(state: AccountState): AccountState {
-  const { shards, ...account } = state;
+  const { shards, move: _move, ...account } = state;
   if (shards === undefined) return state;
-  const containers = Object.values(state.containers).map(({ shards: _, ...record }) => [record.rid, record]);
+  const containers = Object.values(state.containers).map(
+    ({ shards: _shards, placements: _placements, ...record }) => [record.rid, record],
+  );
   const all = shards.map(({ fencing }) => fencing);
   const fencing = {
     isDue: all.some(({ isDue }) => isDue),
     generation: Math.max(...all.map(({ generation }) => generation)),
     origins: [...new Set(all.flatMap(({ origins }) => origins))],
-    fences: Object.assign({}, ...all.map(({ fences }) => fences)),
+    fences: Object.assign(
+      {},
+      ...Object.values(state.containers).map((container) => fencesOfPartitions(state, container)),
+    ),
   };
   const origins = new Set([
     ...state.regions.slice(0, 1).map(({ origin }) => origin),

@@ -2,7 +2,9 @@
  * The succession of write regions through planned failovers. A planned failover drains the old write region
  * first, so all regions log the writes in one order, and an LSN names the same writes in each of them.
  */
+
 import { type Origin, VersionVector } from '../../causality/index.ts';
+import { lineagesOf } from '../ranges.ts';
 import type { AccountState, PartitionRecord, WriterTerm } from '../state.ts';
 
 /** The origin of an account's first write region. */
@@ -42,7 +44,7 @@ export function withWriter(
 
 /** The first `lsn` writes of a partition, if only the regions of the succession wrote them. */
 export function writesUpTo(state: AccountState, record: PartitionRecord, lsn: number): VersionVector {
-  const lineage = [record.number, ...(record.ancestors ?? [])];
+  const lineage = lineagesOf(record).flat();
   const counts = new Map<Origin, number>();
   let writer = FIRST_ORIGIN;
   let counted = 0;

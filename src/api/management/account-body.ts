@@ -23,6 +23,7 @@ export function accountBody(state: AccountState): JsonObject {
     consistency: { ...consistency },
     quorum: { epoch: quorum.epoch, regions: quorum.origins.map((origin) => nameOfOrigin(state, origin)) },
     topology: { ...topology },
+    ...(state.balancing !== undefined && { balancing: state.balancing }),
     ...(state.rateLimit !== undefined && { rateLimit: state.rateLimit }),
     ...(state.burstCapacity !== undefined && { burstCapacity: state.burstCapacity }),
   };
@@ -39,13 +40,13 @@ export function nameOfOrigin({ regions }: AccountState, origin: Origin): string 
  */
 export function accountCommands(body: Json | undefined, state: AccountState): Command[] {
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'The body must be a JSON object.');
-  const { consistency, topology, regions, automaticFailover, unsafeBounds, ...unknown } = body;
+  const { consistency, topology, regions, automaticFailover, balancing, unsafeBounds, ...unknown } = body;
   const [stranger] = Object.keys(unknown).filter((key) => !RATE_SETTINGS.some((name) => name === key));
   if (stranger !== undefined) {
     throw new DatabaseError(
       'BadRequest',
       `'${stranger}' cannot be changed; consistency, topology, the order of regions, automaticFailover, ` +
-        'rateLimit and burstCapacity can.',
+        'balancing, rateLimit and burstCapacity can.',
     );
   }
   const commands: Command[] = [];
@@ -58,6 +59,11 @@ export function accountCommands(body: Json | undefined, state: AccountState): Co
       throw new DatabaseError('BadRequest', 'automaticFailover must be true or false.');
     }
     commands.push({ kind: 'changeAutomaticFailover', isOn: automaticFailover });
+  }
+  if (balancing !== undefined) {
+    if (typeof balancing !== 'boolean')
+      throw new DatabaseError('BadRequest', 'balancing must be true or false.');
+    commands.push({ kind: 'changeBalancing', isOn: balancing });
   }
   for (const setting of RATE_SETTINGS) {
     const isOn = body[setting];

@@ -33,7 +33,7 @@ import {
   showSlas,
 } from './monitor-routes.ts';
 import { differences } from './quiescence.ts';
-import { containerNamed, mergeRanges, splitRange } from './range-routes.ts';
+import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
 import { changeRegion, failoverRows, regionRows, shardRows } from './region-routes.ts';
 
 export interface ManagementOptions {
@@ -84,6 +84,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'PATCH', pattern: /^\/account$/, isFault: false, run: changeAccount },
   { method: 'POST', pattern: /^\/split$/, isFault: false, run: split },
   { method: 'POST', pattern: /^\/merge$/, isFault: false, run: merge },
+  { method: 'POST', pattern: /^\/move$/, isFault: false, run: move },
   { method: 'GET', pattern: /^\/regions$/, isFault: false, run: listRegions },
   { method: 'GET', pattern: /^\/failovers$/, isFault: false, run: listFailovers },
   { method: 'GET', pattern: /^\/shards$/, isFault: false, run: listShards },
@@ -255,6 +256,10 @@ async function split(options: ManagementOptions, request: HttpRequest): Promise<
 
 async function merge(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
   return json(200, await mergeRanges(options, bodyOf(request)));
+}
+
+async function move(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
+  return json(200, await moveRange(options, bodyOf(request)));
 }
 
 async function listRegions({ deployment }: ManagementOptions): Promise<HttpResponse> {

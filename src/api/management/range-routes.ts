@@ -1,16 +1,20 @@
 import {
   type AccountState,
+  applyCommand,
   type ContainerRecord,
   changeOf,
   type ListedRange,
+  rangeById,
   rangesOf,
+  shardOf,
+  withoutShards,
 } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Deployment } from './deployment.ts';
 
-/** The answer says so when a split or merge takes longer; it goes on all the same. */
+/** The answer says so when a split, merge or move takes longer; it goes on all the same. */
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 25;
 
@@ -49,12 +53,64 @@ export async function mergeRanges(around: RouteContext, body: Json | undefined):
   const { container, range } = readBody(deployment, body);
   const { rid } = container;
   const rangeId = range ?? firstBy(inPairs(await weigh(deployment, container)), (bytes) => bytes);
+  await bringTogether(around, rid, rangeId);
   const { id, parents } = await deployment.directory.execute({
     kind: 'beginMerge',
     containerRid: rid,
     rangeId,
   });
   return { container: rid, ranges: [...parents], into: id, isDone: await untilGone(around, rid, rangeId) };
+}
+
+/** Before a merge of ranges in two shards, moves one of them to the other. */
+async function bringTogether(around: RouteContext, containerRid: string, rangeId: string): Promise<void> {
+  const { state } = around.deployment.directory;
+  if (state.shards === undefined) return;
+  // A dry run, so that nothing moves for a merge that would be refused anyway.
+  const { parents } = applyCommand(withoutShards(state), {
+    kind: 'beginMerge',
+    containerRid,
+    rangeId,
+  }).result;
+  const container = containerNamed(state, containerRid);
+  const [lower, upper] = [rangeById(container, parents[0]), rangeById(container, parents[1])];
+  const [moving, staying] = upper.partitions.length === 1 ? [upper, lower] : [lower, upper];
+  const to = shardOf(container, staying.partitions[0]);
+  if (to === shardOf(container, moving.partitions[0]) || (await runMove(around, containerRid, moving.id, to)))
+    return;
+  throw new DatabaseError(
+    'Conflict',
+    `The range '${moving.id}' is moving to shard ${to} first; merge again when it is there.`,
+  );
+}
+
+/**
+ * Moves a range, the largest unless the body names one, to the body's `shard`, and waits for that.
+ * @throws DatabaseError as `splitRange`, and `ServiceUnavailable` if the move is aborted.
+ */
+export async function moveRange(around: RouteContext, body: Json | undefined): Promise<JsonObject> {
+  const { container, range } = readBody(around.deployment, body);
+  const shard = isJsonObject(body) ? body.shard : undefined;
+  if (typeof shard !== 'number') throw new DatabaseError('BadRequest', 'shard must be the number of a shard');
+  const { rid } = container;
+  const rangeId = range ?? firstBy(await weigh(around.deployment, container), (bytes) => -bytes);
+  return { container: rid, range: rangeId, shard, isDone: await runMove(around, rid, rangeId, shard) };
+}
+
+/** False if the move is still in progress at the timeout. */
+async function runMove(
+  { deployment: { directory }, runtime }: RouteContext,
+  containerRid: string,
+  rangeId: string,
+  to: number,
+): Promise<boolean> {
+  const { copy } = await directory.execute({ kind: 'beginMove', containerRid, rangeId, to, isPinned: true });
+  if (!(await outlast(runtime, () => directory.state.move?.copy.number === copy.number))) return false;
+  if (directory.state.containers[containerRid]?.placements?.[copy.id]?.shard === to) return true;
+  throw new DatabaseError(
+    'ServiceUnavailable',
+    `The move was aborted, and the range '${rangeId}' stays in its shard. A move needs every region.`,
+  );
 }
 
 function readBody({ directory }: Deployment, body: Json | undefined) {
@@ -66,18 +122,19 @@ function readBody({ directory }: Deployment, body: Json | undefined) {
 }
 
 /** False if the range still exists at the timeout. */
-async function untilGone(
-  { deployment, runtime }: RouteContext,
-  rid: string,
-  rangeId: string,
-): Promise<boolean> {
+function untilGone({ deployment, runtime }: RouteContext, rid: string, rangeId: string): Promise<boolean> {
   const isThere = () => {
     const container = deployment.directory.state.containers[rid];
     return container !== undefined && rangesOf(container).some(({ id }) => id === rangeId);
   };
+  return outlast(runtime, isThere);
+}
+
+/** Waits while `isPending`; false at the timeout. */
+async function outlast(runtime: Runtime, isPending: () => boolean): Promise<boolean> {
   const deadlineMs = runtime.monotonicMs() + TIMEOUT_MS;
-  while (isThere() && runtime.monotonicMs() < deadlineMs) await sleep(runtime, POLL_MS);
-  return !isThere();
+  while (isPending() && runtime.monotonicMs() < deadlineMs) await sleep(runtime, POLL_MS);
+  return !isPending();
 }
 
 /**

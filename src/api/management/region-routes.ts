@@ -1,9 +1,13 @@
 /** Regions that come and go, and the write region that moves: what the management listener offers for it. */
 import {
+  type ContainerRecord,
   displayedRegionName,
   type FailoverReport,
   findRegion,
   foldedRegionName,
+  isInShard,
+  rangeIdOf,
+  rangesOf,
   servingRegions,
   shardNumbers,
   shardState,
@@ -81,17 +85,29 @@ export async function failoverRows(deployment: Deployment): Promise<JsonObject[]
 
 /** Each shard with its containers, and its regions by priority. */
 export function shardRows({ directory: { state } }: Deployment): JsonObject[] {
+  const { move, databases } = state;
+  const nameOf = ({ databaseRid, definition }: ContainerRecord) =>
+    `${databases[databaseRid]?.id}/${definition.id}`;
   return shardNumbers(state).map((shard) => {
     const seen = shardState(state, shard);
-    const containers = userContainers(seen).map(
-      ({ databaseRid, definition }) => `${state.databases[databaseRid]?.id}/${definition.id}`,
-    );
+    const ranges: Record<string, string[]> = {};
+    for (const container of userContainers(seen)) {
+      const own = rangesOf(container).filter(({ partitions }) => isInShard(seen, container, partitions[0]));
+      if (own.length > 0) ranges[nameOf(container)] = own.map(({ id }) => id);
+    }
+    const moving = move?.to === shard && state.containers[move.containerRid];
+    const incoming = moving && {
+      container: nameOf(moving),
+      range: rangeIdOf(move.copy),
+      from: move.from,
+      step: move.step,
+    };
     const regions = seen.regions.map(({ name, phase = 'online' }) => ({
       region: name,
       status: phase,
       role: takesWrites(seen, name) ? 'readWrite' : 'read',
     }));
-    return { shard, containers, regions };
+    return { shard, containers: Object.keys(ranges), ranges, regions, ...(incoming && { incoming }) };
   });
 }
 

@@ -61,4 +61,6 @@ export interface BackupListing extends RegionListing {
   /** The regions that may have acknowledged writes which the listed logs lack. */
   readonly unreached: readonly string[];
   readonly account: AccountHistory;
+  /** For the log of each moved partition: the logs that it was copied from, which have the same entries. */
+  readonly copiedFrom?: Readonly<Record<number, readonly number[]>>;
 }

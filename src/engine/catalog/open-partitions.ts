@@ -11,12 +11,7 @@ export async function openPartitions(
   directory: Directory,
 ): Promise<void> {
   const records = Object.values(directory.state.containers);
-  const partitions = new RegionPartitions(
-    host,
-    origin,
-    ({ rid }) => directory.state.containers[rid],
-    directory.state.shard,
-  );
+  const partitions = new RegionPartitions(host, origin, directory);
   const containers = new Containers(directory, partitions);
   const numbers = records.flatMap((record) => record.partitions.map(({ number }) => number));
   await host.forgetOthers(new Set(numbers), () => true);

@@ -1,4 +1,12 @@
-import { type ContainerRecord, type PartitionRecord, shardOf } from '../../account/index.ts';
+import {
+  type ContainerRecord,
+  type Directory,
+  familyOf,
+  type MoveRecord,
+  type PartitionRecord,
+  sealedPartition,
+  shardOf,
+} from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -25,29 +33,37 @@ export class RegionPartitions {
   readonly #host: PartitionHost;
   readonly #origin: Origin;
   readonly #shard: number;
-  readonly #now: (container: ContainerRecord) => ContainerRecord | undefined;
+  readonly #directory: Pick<Directory, 'state'>;
   readonly #opening = new Map<PartitionNumber, Promise<Partition>>();
 
-  /** `now`: the container as it is now; undefined where the account has it no more, and nothing is opened. */
-  constructor(
-    host: PartitionHost,
-    origin: Origin,
-    now: (container: ContainerRecord) => ContainerRecord | undefined,
-    shard = 0,
-  ) {
-    this.#shard = shard;
+  constructor(host: PartitionHost, origin: Origin, directory: Pick<Directory, 'state'>) {
+    this.#shard = directory.state.shard ?? 0;
     this.#host = host;
     this.#origin = origin;
-    this.#now = now;
+    this.#directory = directory;
+  }
+
+  /** The container as it is now; undefined if it was deleted. */
+  #now({ rid }: ContainerRecord): ContainerRecord | undefined {
+    return this.#directory.state.containers[rid];
   }
 
   /**
    * The open partition, or a promise of it.
    * @throws DatabaseError `OwnerNotFound` when the account has the container no more, and
    * `PartitionKeyRangeGone` when the partition was split: a request may have found it before, and come here
-   * after.
+   * after. A redirect when it is in another shard, or sealed for a move.
    */
   get(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Partition | Promise<Partition> {
+    if (record.number === sealedPartition(this.#directory.state)) throw redirectTo(this.#shard);
+    return this.#obtain(container, record, indexer);
+  }
+
+  #obtain(
+    container: ContainerRecord,
+    record: PartitionRecord,
+    indexer: Indexer,
+  ): Partition | Promise<Partition> {
     return this.#host.get(record.number) ?? this.#open(container, record, indexer);
   }
 
@@ -107,9 +123,8 @@ export class RegionPartitions {
   }
 
   #heirOf(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): SplitChild {
-    const { number, ancestors = [], share = 0, range } = record;
-    const rules = { ...rulesOf(container, record), descent: { ancestors, share, range } };
-    return { number, origin: this.#origin, indexer, rules };
+    const rules = { ...rulesOf(container, record), descent: descentOf(record) };
+    return { number: record.number, origin: this.#origin, indexer, rules };
   }
 
   /**
@@ -130,6 +145,22 @@ export class RegionPartitions {
     return ready;
   }
 
+  /** Applies to the copy of a moving partition what its log has so far. */
+  growCopy(
+    { containerRid, copy }: MoveRecord,
+    indexerOf: (container: ContainerRecord) => Indexer,
+  ): Promise<Partition> {
+    const container = this.#directory.state.containers[containerRid];
+    assert(container !== undefined, 'deleting a container ends its move');
+    return this.#host.grow(this.#heirOf(container, copy, indexerOf(container)));
+  }
+
+  /** Closes a partition that has moved away; at once, unless it is still opening. */
+  async retire(number: PartitionNumber): Promise<void> {
+    if (this.#opening.has(number)) await this.#opening.get(number);
+    this.#host.retire(number, rangeGone());
+  }
+
   #isBeingSplit(container: ContainerRecord, parent: string): boolean {
     return this.#now(container)?.splits?.some((split) => split.parent === parent) === true;
   }
@@ -139,13 +170,15 @@ export class RegionPartitions {
    * it is deleted meanwhile.
    */
   async openAll(container: ContainerRecord, policiesNow: () => PartitionPolicies): Promise<void> {
-    for (const record of this.#now(container)?.partitions ?? []) {
-      if (shardOf(container, record) !== this.#shard) continue;
+    const now = this.#now(container);
+    if (now === undefined) return;
+    for (const record of now.partitions) {
+      if (shardOf(now, record) !== this.#shard) continue;
       // It may have been split since.
       const isWanted = () => this.#now(container)?.partitions.some((one) => one.number === record.number);
       if (isWanted() !== true) continue;
       try {
-        const partition = await this.get(container, record, policiesNow().indexer);
+        const partition = await this.#obtain(container, record, policiesNow().indexer);
         if (isWanted() !== true) continue;
         this.#host.setIndexer(partition, policiesNow().indexer);
         partition.keepsHistory = policiesNow().keepsHistory;
@@ -185,11 +218,18 @@ export function numbersOf({ partitions, splits = [] }: ContainerRecord): Readonl
   return new Set(all.flatMap(({ number, ancestors = [] }) => [number, ...ancestors]));
 }
 
-function rulesOf(
-  { definition }: ContainerRecord,
-  { ancestors, share = 0, range }: PartitionRecord,
-): PartitionRules {
-  const descent = ancestors === undefined ? undefined : { ancestors, share, range };
+function descentOf(record: PartitionRecord): SplitChild['rules']['descent'] {
+  const { ancestors = [], share = 0, range, formerLineages, parents } = record;
+  return {
+    ancestors,
+    share,
+    range,
+    moved: formerLineages && { family: familyOf(record), splits: parents.length },
+  };
+}
+
+function rulesOf({ definition }: ContainerRecord, record: PartitionRecord): PartitionRules {
+  const descent = familyOf(record) === record.number ? undefined : descentOf(record);
   const keepsHistory = historyMinutes(definition) > 0;
   return {
     defaultTtl: definition.defaultTtl,

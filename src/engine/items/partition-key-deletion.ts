@@ -1,4 +1,4 @@
-import { type Directory, demandWriteRole } from '../../account/index.ts';
+import { type Directory, demandWriteRole, sealedPartition } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type ItemKey, itemKey, type Partition, type PartitionHost } from '../../partition/index.ts';
 import { completeKey, effectivePartitionKey, partitionKeyRange } from '../../resource/index.ts';
@@ -65,7 +65,7 @@ async function deleteAll(options: DeletionOptions, scope: FeedScope, leftMs: Tim
     requireUnsplit(partition);
     for (const keys of chunks(found.keys)) {
       await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
-      await write(() => takeAwayExpired(partition, keys));
+      await write(() => takeAwayExpired(directory, partition, keys));
       charge += keys.length * createCharge(0);
     }
     isAll = found.isAll;
@@ -97,13 +97,18 @@ function requireUnsplit(partition: Partition): void {
 }
 
 /** Deletes do not find what has expired, and a longer default of the container would show it again. */
-async function takeAwayExpired(partition: Partition, keys: readonly ItemKey[]): Promise<void> {
+async function takeAwayExpired(
+  directory: Directory,
+  partition: Partition,
+  keys: readonly ItemKey[],
+): Promise<void> {
   requireUnsplit(partition);
   const expired = keys.filter((key) => {
     const item = partition.lookup(key);
     return item?.visible !== undefined && partition.shown(item) === undefined;
   });
   if (expired.length === 0) return;
+  if (partition.number === sealedPartition(directory.state)) throw rangeGone();
   // Of items with large conflicts fewer fit one entry.
   await (partition.expire(expired) ?? Promise.all(expired.map((key) => partition.expire([key]))));
 }

@@ -48,9 +48,10 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     },
     conflicts: {
       list: (path, withDetails) => listConflicts(router, path, withDetails),
-      read: (path, id, key) => whereFound(router, path, (one) => router.call('readConflict', one, id, key)),
+      read: (path, id, key) =>
+        throughSplits(() => whereFound(router, path, (one) => router.call('readConflict', one, id, key))),
       delete: (path, id, key) =>
-        whereFound(router, path, (one) => router.call('deleteConflict', one, id, key)),
+        throughSplits(() => whereFound(router, path, (one) => router.call('deleteConflict', one, id, key))),
     },
   };
 }

@@ -1,7 +1,9 @@
 /** The reads that combine the shards of one container. Each shard answers from its own snapshot. */
+
 import { shardsOf } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ContainerUsage } from '../engine.ts';
 import type { ReadManyRequest, ReadManyResult } from '../model-operations.ts';
 import { roundCharge } from '../requests/charge.ts';
@@ -12,13 +14,24 @@ function targetsOf(router: ShardRouter, path: ContainerPath): Addressed[] {
   return shardsOf(router.containerOf(path)).map((shard) => ({ path, shard }));
 }
 
+/** The answers of the container's shards. They are asked again if a partition has moved meanwhile. */
+async function askAll<R>(
+  router: ShardRouter,
+  path: ContainerPath,
+  ask: (target: Addressed) => Promise<R>,
+): Promise<R[]> {
+  const { placements } = router.containerOf(path);
+  const answers = await throughSplits(() => Promise.all(targetsOf(router, path).map(ask)));
+  return router.containerOf(path).placements === placements ? answers : askAll(router, path, ask);
+}
+
 /** The sum over the container's shards. */
 export async function usage(
   router: ShardRouter,
   path: ContainerPath,
   rangeId?: string,
 ): Promise<ContainerUsage> {
-  const parts = await Promise.all(targetsOf(router, path).map((one) => router.call('usage', one, rangeId)));
+  const parts = await askAll(router, path, (one) => router.call('usage', one, rangeId));
   return parts.reduce((a, b) => ({
     itemCount: a.itemCount + b.itemCount,
     itemBytes: a.itemBytes + b.itemBytes,
@@ -32,9 +45,7 @@ export async function listConflicts(
   path: ContainerPath,
   withDetails?: boolean,
 ): Promise<JsonObject[]> {
-  const parts = await Promise.all(
-    targetsOf(router, path).map((one) => router.call('listConflicts', one, withDetails)),
-  );
+  const parts = await askAll(router, path, (one) => router.call('listConflicts', one, withDetails));
   return parts.flat().sort((a, b) => Number(a._ts) - Number(b._ts));
 }
 
@@ -44,6 +55,7 @@ export async function whereFound<R>(
   path: ContainerPath,
   ask: (target: Addressed) => Promise<R>,
 ): Promise<R> {
+  const { placements } = router.containerOf(path);
   let notFound: unknown;
   for (const target of targetsOf(router, path)) {
     try {
@@ -53,6 +65,7 @@ export async function whereFound<R>(
       notFound = error;
     }
   }
+  if (router.containerOf(path).placements !== placements) return whereFound(router, path, ask);
   throw notFound;
 }
 

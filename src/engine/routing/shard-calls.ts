@@ -93,7 +93,8 @@ export const READS: ReadonlySet<OperationName> = new Set([
 
 export interface ShardCall {
   readonly shard: number;
-  readonly name: OperationName;
+  /** `copy` is no client's operation: the target of a move reads from the source. */
+  readonly name: OperationName | 'copy';
   readonly request: Addressed;
   readonly rest: readonly unknown[];
   /** How much of its timeout the request has used: monotonic clocks differ between processes. */

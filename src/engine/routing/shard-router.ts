@@ -68,7 +68,10 @@ export class ShardRouter {
     for (;;) {
       const outcome = await this.#send({ name, request, rest }, startMs);
       if (outcome !== undefined) {
-        if (name === 'replaceContainer') await awaitRevision(runtime, directory, outcome.revision);
+        // These answer for whatever the shard holds, so the caller must learn of a move that has ended.
+        const isOfShard = name === 'usage' || name === 'listConflicts';
+        if (name === 'replaceContainer' || (isOfShard && directory.state.move))
+          await awaitRevision(runtime, directory, outcome.revision);
         return outcome.result as Result<N>;
       }
       if (this.#isLate(startMs))
@@ -129,7 +132,7 @@ export class ShardRouter {
 
   /** Undefined if the call had no effect and is worth repeating. */
   async #send(
-    { name, request, rest }: Pick<ShardCall, 'name' | 'request' | 'rest'>,
+    { name, request, rest }: Pick<ShardCall, 'request' | 'rest'> & { readonly name: OperationName },
     startMs: number,
     redirectedTo?: number,
   ): Promise<Extract<ShardOutcome, { result: unknown }> | undefined> {
@@ -197,9 +200,9 @@ export function shardFor(
   container: ContainerRecord,
   { partitionKey, rangeId, epkRange }: Omit<Addressed, 'path'>,
 ): number {
-  const { shards, partitions, definition } = container;
+  const { shards, placements, partitions, definition } = container;
   const first = shards?.[0] ?? 0;
-  if (shards === undefined || first === shards.at(-1)) return first;
+  if (placements === undefined && first === (shards?.at(-1) ?? 0)) return first;
   const key = partitionKey === undefined ? '' : partitionKeyRange(definition.partitionKey, partitionKey).min;
   const partition = partitions.find((one) =>
     rangeId === undefined

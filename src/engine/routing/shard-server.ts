@@ -1,7 +1,8 @@
-import { type Directory, isGone } from '../../account/index.ts';
+import { type AccountState, type Directory, isGone, sealedPartition } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Engine } from '../engine.ts';
+import { redirectionOf } from './redirect.ts';
 import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
 import { encodeError } from './wire-error.ts';
 
@@ -10,6 +11,8 @@ export interface ShardServerOptions {
   /** The shard's own view of the account, and its engine. */
   readonly directory: Directory;
   readonly engine: Engine;
+  /** Answers the calls named `copy`. */
+  readonly copy: (request: ShardCall['request'], ...rest: never[]) => unknown;
   /** Whether the engine is open and admitted, and no other process can be leading the shard. */
   readonly isServing: () => boolean;
   readonly onFault: (error: unknown) => void;
@@ -18,6 +21,8 @@ export interface ShardServerOptions {
 const REVISION_WAIT_MS = 1_000;
 const DRAIN_MS = 3_000;
 const POLL_MS = 2;
+const SEALED_WAIT_MS = 500;
+const SEALED_POLL_MS = 10;
 
 /** Waits briefly for a change of the account that another process has already seen. */
 export async function awaitRevision(runtime: Runtime, directory: Directory, revision: number): Promise<void> {
@@ -28,7 +33,7 @@ export async function awaitRevision(runtime: Runtime, directory: Directory, revi
 /** Answers the calls that are routed to one shard. */
 export class ShardServer {
   readonly #options: ShardServerOptions;
-  readonly #operations: ShardOperations;
+  readonly #operations: ShardOperations & Pick<ShardServerOptions, 'copy'>;
   /** A shard that is cut from the directory waits only once for each revision. */
   #awaitedRevision = 0;
   #running = 0;
@@ -36,7 +41,7 @@ export class ShardServer {
 
   constructor(options: ShardServerOptions) {
     this.#options = options;
-    this.#operations = shardOperations(options.engine);
+    this.#operations = { ...shardOperations(options.engine), copy: options.copy };
   }
 
   /** Never rejects. */
@@ -49,6 +54,7 @@ export class ShardServer {
     }
     if (!this.#accepts(call)) return 'unreached';
     const operation = this.#operations[call.name] as (...all: unknown[]) => unknown;
+    const before = directory.state;
     this.#running++;
     try {
       // Adding a field after a spread misses V8's inline caches, here and in the engine.
@@ -57,6 +63,10 @@ export class ShardServer {
       const result = await operation(request, ...call.rest);
       return { result, revision: directory.state.revision };
     } catch (error) {
+      if (error instanceof DatabaseError && this.#hasMetMove(error, before)) {
+        await this.#awaitUnsealed();
+        return 'unreached';
+      }
       if (error instanceof DatabaseError)
         return error.kind.status < 500 || isServing() ? { error: encodeError(error) } : 'unknown';
       onFault(error);
@@ -64,6 +74,22 @@ export class ShardServer {
     } finally {
       this.#running--;
     }
+  }
+
+  /** Whether a move may have caused the refusal. The range still exists then, so clients get no 410. */
+  #hasMetMove(error: DatabaseError, before: AccountState): boolean {
+    const { state } = this.#options.directory;
+    if (state.move === undefined) return false;
+    if (error.code !== 'PartitionKeyRangeGone') return redirectionOf(encodeError(error)) === state.shard;
+    return state.revision !== before.revision || (state.move !== null && state.move.step !== 'copying');
+  }
+
+  /** Every refused attempt counts in the metrics, so a call waits here before it is sent again. */
+  async #awaitUnsealed(): Promise<void> {
+    const { runtime, directory } = this.#options;
+    const endMs = runtime.monotonicMs() + SEALED_WAIT_MS;
+    while (sealedPartition(directory.state) !== undefined && runtime.monotonicMs() < endMs)
+      await sleep(runtime, SEALED_POLL_MS);
   }
 
   /** Takes no more calls, and waits briefly for those in flight. */

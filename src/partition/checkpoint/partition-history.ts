@@ -2,6 +2,7 @@ import { assert } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { LogDamagedError, type Lsn } from '../../log/index.ts';
 import type { Fence } from '../../merge/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -14,6 +15,11 @@ import type { Checkpoint } from './checkpoint-file.ts';
 
 /** The writes that were trimmed from a log. */
 export type LogBase = Pick<Position, 'lsn' | 'vector'>;
+
+/** The fences that overlap a range. Those of a sibling count other writes, and perhaps other generations. */
+export function fencesOver(fences: readonly Fence[], { min, max }: EpkRange): Fence[] {
+  return fences.filter(({ range }) => range.min < max && min < range.max);
+}
 
 /** The fences that were set after `position`, and cancel writes that it had applied. */
 export function crossedFences(position: Position, fences: readonly Fence[]): Fence[] {

@@ -25,28 +25,16 @@ import type { OpenedListener, PartitionTable } from '../replicated-partition.ts'
 import { buildExpiryIndex, hasExpiryIndex } from '../ttl/expiry-index.ts';
 import { PartitionLog } from '../write/partition-log.ts';
 import { rollBackAll } from '../write/rollback.ts';
+import { catchUp, type Growing } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import { clearViews, storedPartitions } from './stored-partitions.ts';
-
-interface Growing {
-  readonly partition: Partition;
-  readonly log: PartitionLog;
-  /** Ends when it has caught up with what the log had: one round after the other. */
-  round: Promise<void>;
-}
-
-/** Applies what the log has and memory lacks, after all earlier rounds: two at once would apply it twice. */
-function catchUp(growing: Growing, pause: () => Promise<void>, chunkBytes?: number): Promise<void> {
-  growing.round = growing.round.then(() => growing.partition.recover(pause, chunkBytes));
-  return growing.round;
-}
 
 /** For what nobody waits for, beside those who serve: the store has so much less to catch up on. */
 const BACKGROUND_SHARE = 0.25;
 /** Applied at one go: some milliseconds of work. */
 const GROWING_CHUNK_BYTES = 32 << 10;
-/** Longer than any operation that may still read from a partition that was split. */
-const RETIRED_VIEWS_MS = 10_000;
+/** Longer than any operation that may still read from a partition that was split or moved. */
+export const RETIRED_VIEWS_MS = 10_000;
 
 /** Few enough that queries can go through all dirty items, enough that a batch is worth its sync. */
 const BATCH_ITEMS = 1024;
@@ -195,7 +183,7 @@ export class PartitionHost implements PartitionTable {
    * Makes the views of a partition that is to take over a part of one that serves, from what that one has
    * written so far, while others have their turn. To be repeated, or to be followed by `succeed`.
    */
-  async grow(heir: SplitChild): Promise<void> {
+  async grow(heir: SplitChild): Promise<Partition> {
     const { number, origin, indexer, rules } = heir;
     assert(!this.#partitions.has(number), 'what serves has grown up');
     let growing = this.#growing.get(number);
@@ -219,6 +207,7 @@ export class PartitionHost implements PartitionTable {
       // The logs go with the container.
       if (!partition.isEnded) throw error;
     }
+    return partition;
   }
 
   /**
@@ -250,6 +239,14 @@ export class PartitionHost implements PartitionTable {
     }
     this.#leave(before, moved);
     this.#retire(before);
+  }
+
+  /** Closes a partition that has moved to another shard. Its log stays until `drop`. */
+  retire(number: PartitionNumber, reason: DatabaseError): void {
+    const partition = this.#partitions.get(number);
+    if (partition === undefined || this.#isStopped) return;
+    this.#leave(partition, reason);
+    this.#retire(partition);
   }
 
   /** A region that hears of two splits at once has grown partitions for the first that will never serve. */

@@ -30,7 +30,7 @@ export class AppliedPosition implements Position {
   constructor(
     start: Position,
     origin: Origin,
-    descent: Pick<SplitLineage, 'ancestors' | 'share'> | undefined,
+    descent: Pick<SplitLineage, 'ancestors' | 'share' | 'moved'> | undefined,
   ) {
     this.lsn = start.lsn;
     this.vector = start.vector.clone();
@@ -41,7 +41,7 @@ export class AppliedPosition implements Position {
     this.unsettled = start.unsettled;
     this.fenceGeneration = start.fenceGeneration;
     this.#origin = origin;
-    this.#stride = 2 ** (descent?.ancestors.length ?? 0);
+    this.#stride = 2 ** (descent?.moved?.splits ?? descent?.ancestors.length ?? 0);
     this.#share = descent?.share ?? 0;
   }
 

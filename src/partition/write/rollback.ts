@@ -11,7 +11,7 @@ import {
   type ItemState,
   isFenced,
 } from '../../merge/index.ts';
-import { crossedFences } from '../checkpoint/partition-history.ts';
+import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
 import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
 import { type ItemKey, idIn } from '../codec/item-key.ts';
 import type { Partition } from '../partition.ts';
@@ -31,9 +31,10 @@ type Restore = (states: ReadonlyMap<ItemKey, ItemState>, generation: number) => 
 
 export class Rollback {
   readonly #partition: Partition;
-  readonly #options: Pick<PartitionOptions, 'fencing' | 'turn'>;
+  readonly #options: Pick<PartitionOptions, 'fencing' | 'turn' | 'descent'>;
   readonly #restore: Restore;
   #running: Promise<void> | undefined;
+  #fences = { ofFamily: NO_FENCES, own: NO_FENCES };
 
   constructor(partition: Partition, options: PartitionOptions, restore: Restore) {
     this.#partition = partition;
@@ -43,7 +44,11 @@ export class Rollback {
 
   /** The account's present fences for this partition. */
   get fences(): readonly Fence[] {
-    return this.#options.fencing?.().fences[this.#partition.family] ?? NO_FENCES;
+    const ofFamily = this.#options.fencing?.().fences[this.#partition.family] ?? NO_FENCES;
+    const range = this.#options.descent?.range;
+    if (ofFamily !== this.#fences.ofFamily)
+      this.#fences = { ofFamily, own: range ? fencesOver(ofFamily, range) : ofFamily };
+    return this.#fences.own;
   }
 
   get #generation(): number {

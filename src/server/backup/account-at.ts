@@ -5,6 +5,7 @@ import {
   applyCommand,
   servingRegions,
   stateAfter,
+  withoutShards,
 } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { type BlobStore, readBlocks } from '../../log/index.ts';
@@ -36,8 +37,9 @@ export async function accountAt(
   const changes = parts.flatMap((part) => part.changes);
   const cut = changes.findIndex((change) => changeTime(change) > atMs);
   const later = cut < 0 ? [] : changes.splice(cut);
-  const then = stateAfter(start, changes);
-  const latest = stateAfter(then, later);
+  const sharded = stateAfter(start, changes);
+  const then = withoutShards(sharded);
+  const latest = withoutShards(stateAfter(sharded, later));
   const containers = { ...then.containers };
   const fences = { ...then.fencing.fences };
   for (const change of later) {
@@ -49,7 +51,7 @@ export async function accountAt(
     }
   }
   const { epoch, next } = latest;
-  const fencing = { ...latest.fencing, fences, isDue: false };
+  const fencing = { ...latest.fencing, fences: { ...fences, ...latest.fencing.fences }, isDue: false };
   const deleted = new Set(Object.keys(containers).filter((rid) => !(rid in latest.containers)));
   return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted };
 }

@@ -1,6 +1,8 @@
 /** The server's side of a backup: it picks a region, and adds the account's history to that region's data. */
+
 import { createHash } from 'node:crypto';
-import { readAccountHistory, servingRegions } from '../../account/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { type AccountState, lineagesOf, readAccountHistory, servingRegions } from '../../account/index.ts';
 import type { BackupListing, BackupRequest, Deployment, RegionListing } from '../../api/management/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
@@ -27,6 +29,7 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const { name, origin } = await chooseRegion(options, request);
   const unreached = await catchUp(options, name);
   const tails = origin === request.origin ? request.tails : {};
+  const copiedFrom = movedLogs(deployment.directory.state);
   const held = JSON.parse(
     (await askRegion(options, { ...request, origin, tails })).toString(),
   ) as RegionListing;
@@ -34,9 +37,33 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const { revision, tokenSecret } = deployment.directory.state;
   const account =
     request.revision === revision ? { changes: [] } : await readAccountHistory(accountLog, request.revision);
+  const { state } = deployment.directory;
+  // A move has ended meanwhile, so the listed copy may be incomplete.
+  if (!isDeepStrictEqual(movedLogs(state), copiedFrom)) return serveBackup(options, request);
+  const unfinished = state.move?.copy.number;
+  const logs = held.logs.filter(({ partition }) => partition !== unfinished);
+  const bases = held.bases.filter((base) => Number.parseInt(base.name, 10) !== unfinished);
   const fingerprint = createHash('sha256').update(tokenSecret).digest('hex');
-  const listing: BackupListing = { ...held, fingerprint, origin, atMs, unreached, account };
+  const listing: BackupListing = {
+    ...held,
+    logs,
+    bases,
+    fingerprint,
+    origin,
+    atMs,
+    unreached,
+    account,
+    ...(state.move !== undefined && { copiedFrom }),
+  };
   return Buffer.from(JSON.stringify(listing));
+}
+
+/** See `BackupListing.copiedFrom`. */
+function movedLogs({ containers }: AccountState): Record<number, readonly number[]> {
+  const histories = Object.values(containers).flatMap(({ partitions }) => partitions.map(lineagesOf));
+  return Object.fromEntries(
+    histories.flatMap((lineages) => lineages.slice(1).map(([copy], index) => [copy, lineages[index]])),
+  );
 }
 
 async function askRegion({ deployment }: BackupServiceOptions, request: BackupRequest): Promise<Buffer> {

@@ -210,10 +210,16 @@ export class BackupWriter {
   }
 }
 
-function continues(chain: Chain, { origin, account, logs }: BackupListing): boolean {
+function continues(chain: Chain, { origin, account, logs, copiedFrom }: BackupListing): boolean {
   if (origin !== chain.origin || account.start !== undefined) return false;
+  const lengthOf = (lineage: readonly number[] = []): number => {
+    const tails = lineage.map(
+      (number) => (logs.find(({ partition }) => partition === number) ?? chain.logs[number])?.tail,
+    );
+    return tails.includes(undefined) ? 0 : tails.reduce((sum: number, tail = 0) => sum + tail, 0);
+  };
   return logs.every(({ partition, head, tail }) => {
-    const copied = chain.logs[partition]?.tail ?? 0;
+    const copied = chain.logs[partition]?.tail ?? lengthOf(copiedFrom?.[partition]);
     return head <= copied + 1 && copied <= tail;
   });
 }

@@ -2,15 +2,17 @@ import {
   type AccountState,
   applyCommand,
   type ContainerRecord,
+  familyOf,
+  lineagesOf,
   type PartitionRecord,
   userContainers,
-  withoutShards,
 } from '../../account/index.ts';
 import { type HybridTime, hybridTime, VersionVector } from '../../causality/index.ts';
 import { type BlobStore, type Log, type Lsn, readBlocks, verifyBlocks } from '../../log/index.ts';
 import {
   Checkpoint,
   crossedFences,
+  fencesOver,
   holds,
   latestTimeIn,
   peekEntry,
@@ -68,7 +70,7 @@ export async function planRestore(
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
   const partitions: PartitionPlan[] = [];
   const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
-  let state = withoutShards({ ...account.state, ...(await latestPolicies(blobs, newest)) });
+  let state = { ...account.state, ...(await latestPolicies(blobs, newest)) };
   for (const container of Object.values(state.containers)) {
     const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
     const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;
@@ -132,13 +134,14 @@ async function findDamage(
   return damages;
 }
 
-function lineageOf({ ancestors = [], number }: PartitionRecord): number[] {
-  return [...ancestors, number];
-}
-
 /** When a pass last copied the container; 0 for never. */
 function copiedUntilMs({ logs }: Chain, { partitions }: ContainerRecord): number {
-  return Math.max(...partitions.flatMap(lineageOf).map((number) => logs[number]?.listedMs ?? 0));
+  return Math.max(
+    ...partitions
+      .flatMap(lineagesOf)
+      .flat()
+      .map((number) => logs[number]?.listedMs ?? 0),
+  );
 }
 
 /** The newest usable checkpoint and the log after it; undefined when the chain lacks either. */
@@ -148,27 +151,47 @@ async function planPartition(
   record: PartitionRecord,
   damages: ReadonlyMap<string, string>,
 ): Promise<PartitionPlan | undefined> {
-  const lineage = lineageOf(record);
-  const fences = state.fencing.fences[record.ancestors?.[0] ?? record.number] ?? [];
+  const lineages = lineagesOf(record);
+  const fences = fencesOver(state.fencing.fences[familyOf(record)] ?? [], record.range);
   let checkpoint: Checkpoint | undefined;
   let start: Lsn = 0;
   for (const { name } of chain.checkpoints) {
-    if (!lineage.includes(Number.parseInt(name, 10)) || damages.has(name)) continue;
+    if (!lineages.flat().includes(Number.parseInt(name, 10)) || damages.has(name)) continue;
     const candidate = await Checkpoint.open(blobs, name);
     const { position } = candidate;
     if (position.lsn <= start || crossedFences(position, fences).length > 0) continue;
     if ((await latestTimeIn(candidate)) < before) [checkpoint, start] = [candidate, position.lsn];
   }
-  const files: EntriesFile[] = [];
-  let inherited: Lsn = 0;
-  for (const log of lineage.flatMap((number) => chain.logs[number] ?? [])) {
-    if (log.head > 1 && inherited + log.head > start + 1) return undefined;
-    files.push(
-      ...log.files.filter(({ lastLsn, timeMin }) => inherited + lastLsn > start && timeMin < before),
-    );
-    inherited += log.tail;
+  const files = filesAfter(chain, lineages, start)?.filter(({ timeMin }) => timeMin < before);
+  return files === undefined || files.some(({ name }) => damages.has(name))
+    ? undefined
+    : { record, checkpoint, files };
+}
+
+/** The files with a partition's entries after `start`; undefined if there is a gap. They may overlap. */
+function filesAfter(
+  chain: Chain,
+  lineages: readonly (readonly number[])[],
+  start: Lsn,
+): EntriesFile[] | undefined {
+  let files: EntriesFile[] = [];
+  let reached = start;
+  let isWhole = true;
+  for (const lineage of lineages) {
+    const logs = lineage.flatMap((number) => chain.logs[number] ?? []);
+    if (lineage !== lineages.at(-1) && logs.length < lineage.length) continue;
+    // The logs from before a move are needed only if the copy begins too late.
+    if ((logs[0]?.head ?? 1) <= start + 1) [files, reached] = [[], start];
+    let inherited: Lsn = 0;
+    for (const log of logs) {
+      isWhole = inherited + log.head <= reached + 1;
+      if (!isWhole) break;
+      files.push(...log.files.filter(({ lastLsn }) => inherited + lastLsn > reached));
+      inherited += log.tail;
+      reached = Math.max(reached, inherited);
+    }
   }
-  return files.some(({ name }) => damages.has(name)) ? undefined : { record, checkpoint, files };
+  return isWhole ? files : undefined;
 }
 
 /** Fills an empty region with the plan's checkpoints and entries. Its store is built when it opens. */

@@ -199,7 +199,15 @@ export class ClusterNode {
       term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
     );
     const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
-    return { address, region, endpoint, apiPorts, leads, holdings: this.#balancer.holdings() };
+    return {
+      address,
+      region,
+      endpoint,
+      apiPorts,
+      leads,
+      knowsMoves: true,
+      holdings: this.#balancer.holdings(),
+    };
   }
 
   #membersChanged(): void {

@@ -1,5 +1,6 @@
 import {
   type AccountState,
+  type Command,
   type Directory,
   keysOf,
   loggedAccount,
@@ -8,6 +9,7 @@ import {
 } from '../../account/index.ts';
 import { type BackupEndpoint, createManagementApi } from '../../api/management/index.ts';
 import type { Logger } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { type MonitorOptions, openMonitor } from '../../monitor/index.ts';
 import { type HttpHandler, type Network, type Runtime, sleep } from '../../runtime/index.ts';
 import { serveBackup } from '../backup/backup-service.ts';
@@ -96,6 +98,11 @@ export class Coordinator {
     throw new ClusterError(`${this.#options.address} is not the coordinator now`);
   }
 
+  readonly #admit = ({ kind }: Command): void => {
+    if (kind === 'beginMove' && !this.#options.members.allKnowMoves())
+      throw new DatabaseError('Conflict', 'Ranges can move only when every node has been upgraded.');
+  };
+
   async #campaign(): Promise<void> {
     const leadership = await this.#options.home.poll();
     if (leadership === undefined) return;
@@ -112,7 +119,7 @@ export class Coordinator {
     const initial = (await loggedAccount(log)) ?? seed;
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
     const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});
-    const directory = await openEmbeddedDirectory({ runtime, log, initial });
+    const directory = await openEmbeddedDirectory({ runtime, log, initial, admit: this.#admit });
     const grants = new Map<string, number>();
     // The predecessor may have granted leases until now.
     const startedAtMs = runtime.monotonicMs();

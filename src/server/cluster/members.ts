@@ -27,6 +27,8 @@ export interface Member {
   readonly apiPorts: ApiPorts;
   /** Absent with one shard, and while the node is stopping or cannot reach the log. */
   readonly holdings?: Holdings | undefined;
+  /** Absent from releases that would look for a moved partition in its first shard. */
+  readonly knowsMoves?: true;
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
 }
 
@@ -71,6 +73,11 @@ export class Members {
   all(): (Member & { readonly isLive: boolean })[] {
     const others = [...this.#contacts.values()].map(({ member, isLive }) => ({ ...member, isLive }));
     return [{ ...this.#options.self(), isLive: true }, ...others];
+  }
+
+  /** False during an upgrade from a release without partition moves. */
+  allKnowMoves(): boolean {
+    return this.all().every(({ knowsMoves }) => knowsMoves);
   }
 
   /** This node, and those that answered the last call. */

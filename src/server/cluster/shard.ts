@@ -287,6 +287,7 @@ export class Shard {
       },
       shard: number,
       transport: this.#options.transport,
+      mayBalance: () => members.allKnowMoves(),
       holdsLease: () => leadership.holdsLease(),
       directory: account,
       cacheShares: () => this.#options.policy.heldCount(),

@@ -122,8 +122,8 @@ export class DataDirectoryError extends Error {
 
 /** A directory keeps this format until it first holds data that needs a later one. */
 const FORMAT_INITIAL = 1;
-/** The latest format. 2: databases and containers may have a model, and logs may be trimmed. */
-const FORMAT = 2;
+/** The latest format. 2: resources may have a model, and logs may be trimmed. 3: partitions may move. */
+const FORMAT = 3;
 
 const FORMAT_TRIMMED = 2;
 /** A folder that exists while a restore fills the directory. */

@@ -1,5 +1,11 @@
 /** What the account's state means for one region. */
-import { type AccountState, servingRegions, takesWrites, topologyEdges } from '../../account/index.ts';
+import {
+  type AccountState,
+  sealedPartition,
+  servingRegions,
+  takesWrites,
+  topologyEdges,
+} from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { LevelDemand } from '../../replication/index.ts';
@@ -39,7 +45,7 @@ export function levelDemand(state: AccountState): LevelDemand {
  * `origin` wrote them last: on their home, and where that cannot or must not write, on the first region.
  */
 export function endsItemsOf(state: AccountState, region: string, origin: Origin): boolean {
-  if (!takesWrites(state, region)) return false;
+  if (!takesWrites(state, region) || sealedPartition(state) !== undefined) return false;
   const home = state.regions.find((candidate) => candidate.origin === origin)?.name;
   const isHomeFit = home !== undefined && takesWrites(state, home);
   return region === (isHomeFit ? home : state.regions[0]?.name);

@@ -54,7 +54,7 @@ import { type MemoryShares, regionMemory } from './region-memory.ts';
 
 export interface LocalRegionOptions
   extends MemoryShares,
-    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards'> {
+    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'moves'> {
   readonly media?: RegionMedia;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];

@@ -10,6 +10,7 @@ import type { PartitionTable } from '../../partition/index.ts';
 import type { Network, Runtime, SpareTime } from '../../runtime/index.ts';
 import type { ScriptRunner } from '../../script/index.ts';
 import type { Store } from '../../store/index.ts';
+import type { MoveLinks } from '../moves/shard-moves.ts';
 import type { RegionStorage } from '../storage/region-storage.ts';
 import type { StorageOptions } from '../storage/storage-options.ts';
 
@@ -26,6 +27,8 @@ export interface RegionOptions {
   /** Absent: the region keeps its whole log, and can be neither seeded nor backed up. */
   readonly storage?: StorageOptions | undefined;
   readonly directory: Directory;
+  /** Absent in an account with one shard. */
+  readonly moves?: MoveLinks;
   readonly region: string;
   /** Runs user scripts. The region does not close it. */
   readonly runner: ScriptRunner;
@@ -72,7 +75,7 @@ export interface Region {
   readonly engine: Engine;
   /** The host's runtime, with the wall clock corrected to stay close to those of the other regions. */
   readonly runtime: Runtime;
-  readonly storage: Pick<RegionStorage, 'backup'> | undefined;
+  readonly storage: Pick<RegionStorage, 'backup' | 'serveCopy'> | undefined;
   readonly partitions: PartitionTable;
   /** The bound addresses, with their actual ports. */
   readonly addresses: RegionAddresses;

@@ -9,6 +9,7 @@ import {
   type ContainerRecord,
   demandWriteRole,
   hubOf,
+  sealedPartition,
   takesWrites,
 } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
@@ -19,8 +20,8 @@ import {
   type Engine,
   type EngineParts,
   type Forwarder,
-  numbersOf,
   type Peer,
+  rangeGone,
   serveForwarding,
 } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -32,6 +33,7 @@ import { Merges } from '../jobs/merges.ts';
 import { RANGE_BYTES_MAX, Splits } from '../jobs/splits.ts';
 import { RegionStorage } from '../storage/region-storage.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { dropForgotten } from './forgotten-partitions.ts';
 import { partitionStatuses } from './partition-status.ts';
 import { PeerExposure } from './peer-exposure.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
@@ -232,7 +234,9 @@ class RegionNode implements Region {
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Until then others report their positions in it.
       this.#removals.push(this.#host.onDropped((number) => this.#book.forget(number)));
-      await this.#dropForgotten();
+      const cleared = dropForgotten(this.#host, directory.state);
+      this.storage?.joinMoves(this.#parts, cleared);
+      await cleared;
       for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
       if (directory.state.regions.length > 1) this.#clock.beginCheck();
       this.#replication = await this.#startReplication();
@@ -249,20 +253,6 @@ class RegionNode implements Region {
     this.#scheduleCollection();
     this.#expiryRounds.look();
     void this.#takeover.advance();
-  }
-
-  /** Containers may have been deleted while this region was down. */
-  async #dropForgotten(): Promise<void> {
-    const { containers, next } = this.#options.directory.state;
-    const serving = new Set<number>();
-    const kept = new Set<number>();
-    for (const container of Object.values(containers)) {
-      const { partitions, splits = [] } = container;
-      const growing = splits.flatMap(({ children }) => children);
-      for (const { number } of [...partitions, ...growing]) serving.add(number);
-      for (const number of numbersOf(container)) kept.add(number);
-    }
-    await this.#host.forgetOthers(serving, (number) => kept.has(number) || number >= next.partition);
   }
 
   #startReplication(): Promise<Replication> {
@@ -341,6 +331,7 @@ class RegionNode implements Region {
    */
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
+    if (partition === sealedPartition(this.#options.directory.state)) throw rangeGone();
     this.#options.storage?.space?.demandRoom();
     this.#options.leases?.demandWrite();
     if (!this.#takeover.allowsWrites)

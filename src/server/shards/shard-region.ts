@@ -6,9 +6,11 @@ import {
   ShardServer,
   type ShardTransport,
 } from '../../engine/index.ts';
+import type { CopyRequest, CopyResponse } from '../moves/partition-copy.ts';
+import type { MoveLinks } from '../moves/shard-moves.ts';
 import { LocalRegion, type LocalRegionOptions } from '../region/local-region.ts';
 
-export interface ShardRegionOptions extends LocalRegionOptions {
+export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'mayBalance'> {
   readonly shard: number;
   readonly transport: ShardTransport;
   /** Whether no other process can be leading the shard. */
@@ -30,14 +32,22 @@ export class ShardRegion {
     const route: LocalRegionOptions['route'] = (region, onFault) => {
       const { runtime, engine } = region;
       const isServing = () => this.local.region === region && this.local.isServing && options.holdsLease();
-      this.#server = new ShardServer({ runtime, directory, engine, isServing, onFault });
+      const copy = (_path: unknown, partition: number, request: CopyRequest) =>
+        region.storage?.serveCopy(partition, request);
+      this.#server = new ShardServer({ copy, runtime, directory, engine, isServing, onFault });
       return createRoutedEngine({ ...options, runtime });
     };
     this.directory = directory;
     this.local = new LocalRegion(
       directory === options.directory
         ? options
-        : { ...options, directory, route, otherShards: createRoutedEngine(options).items },
+        : {
+            ...options,
+            directory,
+            route,
+            moves: moveLinks(options),
+            otherShards: createRoutedEngine(options).items,
+          },
     );
   }
 
@@ -50,4 +60,26 @@ export class ShardRegion {
     await this.#server?.drain();
     await this.local.close();
   }
+}
+
+function moveLinks({ directory: account, transport, region, mayBalance }: ShardRegionOptions): MoveLinks {
+  return {
+    account,
+    mayBalance,
+    async askSource({ containerRid, from, source }, request) {
+      const { containers, revision } = account.state;
+      const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };
+      const outcome = await transport.send(region, {
+        shard: from,
+        name: 'copy',
+        request: { path },
+        rest: [source, request],
+        elapsedMs: 0,
+        revision,
+      });
+      return typeof outcome === 'object' && 'result' in outcome
+        ? (outcome.result as CopyResponse)
+        : undefined;
+    },
+  };
 }

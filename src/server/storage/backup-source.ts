@@ -54,15 +54,22 @@ function demandCheckpoints({ host }: StorageContext): void {
   }
 }
 
-function listingOf({ directory, log, host }: StorageContext, { deleted }: Trimmer): RegionListing {
+function listingOf({ directory, log, host, catalog }: StorageContext, { deleted }: Trimmer): RegionListing {
   const listed = Object.values(directory.state.containers).flatMap((container) => [...numbersOf(container)]);
   const numbers = [...new Set([...listed, ...deleted.keys(), ...log.partitions()])];
   const describe = ({ name, sizeBytes }: Checkpoint) => ({ name, sizeBytes });
   const histories = numbers.flatMap((number) => host.get(number)?.history ?? []);
+  // The shard may not have heard yet that a move has ended, or may still be opening the partition.
+  const { containers, move } = directory.state;
+  const records = Object.values(containers).flatMap(({ partitions }) => partitions);
+  const arriving = [...records, ...(move ? [move.copy] : [])].filter(
+    ({ number, formerLineages }) => formerLineages && !host.get(number) && log.head(number) > 1,
+  );
   return {
     logs: numbers.map((partition) => ({ partition, head: log.head(partition), tail: log.tail(partition) })),
     bases: histories
       .flatMap((history) => (history.base.lsn > 0 ? history.checkpoints().slice(0, 1) : []))
+      .concat(arriving.flatMap(({ number }) => catalog.of(number).slice(0, 1)))
       .map(describe),
     newest: histories.flatMap((history) => history.checkpoints().slice(-1)).map(describe),
   };

@@ -1,10 +1,13 @@
 import type { BackupRequest, StorageStatus } from '../../api/management/index.ts';
 import { AssertionError, assert } from '../../base/index.ts';
+import type { EngineParts } from '../../engine/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
 import { CheckpointCatalog, type PartitionHostOptions, ViewsForgetfulError } from '../../partition/index.ts';
 import type { Replication } from '../../replication/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import { StoreFailedError } from '../../store/index.ts';
+import { type CopyRequest, type CopyResponse, serveCopy } from '../moves/partition-copy.ts';
+import { ShardMoves } from '../moves/shard-moves.ts';
 import type { RegionOptions } from '../region/region-interface.ts';
 import { BackupHold } from './backup-hold.ts';
 import { answerBackup } from './backup-source.ts';
@@ -41,6 +44,7 @@ export class RegionStorage {
   readonly #catalog: CheckpointCatalog;
   readonly #hold: BackupHold;
   #openJobs: Jobs | undefined;
+  #moves: ShardMoves | undefined;
   #running: Promise<void> | undefined;
   #cancel: Cancel | undefined;
   #ticksSinceSeeding = 0;
@@ -98,6 +102,21 @@ export class RegionStorage {
       seeder: new Seeder(context, this.#options.network),
     };
     this.#schedule(TICK_MS);
+  }
+
+  /** Lets a shard take part in moves. Call after `open`; see ShardMoves for `cleared`. */
+  joinMoves({ growCopy, retire }: EngineParts, cleared: Promise<void>): void {
+    const { moves, directory, onFailed } = this.#options;
+    if (moves === undefined) return;
+    this.#moves = new ShardMoves(
+      { ...this.#jobs.context, ...moves, directory, onFailed, growCopy, retire },
+      cleared,
+    );
+  }
+
+  /** Answers the shard to which a partition is moving. */
+  serveCopy(partition: PartitionNumber, request: CopyRequest): Promise<CopyResponse> {
+    return serveCopy(this.#jobs.context, partition, request);
   }
 
   #schedule(delayMs: number): void {
@@ -228,6 +247,7 @@ export class RegionStorage {
     this.#isStopped = true;
     this.#cancel?.();
     this.#openJobs?.seeder.stop();
+    this.#moves?.stop();
   }
 
   /** After `stop`: resolves when no job touches the disk any more. */

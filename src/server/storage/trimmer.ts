@@ -80,9 +80,11 @@ export class Trimmer {
     }
   }
 
-  /** The children of a split in progress read their parent's log and checkpoints. */
+  /** The children of a split in progress read their parent's log and checkpoints, and so does a move. */
   #isUnchanged(container: ContainerRecord): boolean {
     const { directory, isStopped } = this.#context;
+    const { move, shard } = directory.state;
+    if (move?.containerRid === container.rid && move.from === shard) return false;
     return (
       !isStopped() && directory.state.containers[container.rid] === container && !container.splits?.length
     );

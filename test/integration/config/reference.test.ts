@@ -37,7 +37,7 @@ function showsDefault({ default: standard }: Option, shown: string): boolean {
 test.each<[string, OptionTable]>([
   ['`orrery start`', OPTIONS],
   ['The other commands', CLIENT_OPTIONS],
-  ['`orrery split` and `orrery merge`', { range: RANGE_OPTIONS.range }],
+  ['`orrery split`, `merge` and `move`', { range: RANGE_OPTIONS.range }],
   ['`orrery explain`', EXPLAIN_OPTIONS],
 ])('%s: the page has every option, and no other', (heading, table) => {
   const rows = rowsUnder(heading);

@@ -109,7 +109,12 @@ async function injectFaults(cluster: SimulatedCluster, kinds: string[]): Promise
   await Promise.all([series(), series()]);
 }
 
-async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = Object.keys(FAULTS)) {
+async function playWorld(
+  cluster: SimulatedCluster,
+  isStrong: boolean,
+  kinds = Object.keys(FAULTS),
+  beside = async (_isOver) => undefined,
+) {
   const history = new ClusterHistory(() => cluster.runtime.elapsedMs);
   let isOver = false;
   const runClient = async (node: string) => {
@@ -130,7 +135,7 @@ async function playWorld(cluster: SimulatedCluster, isStrong: boolean, kinds = O
     return handover === null && cluster.nodes.every((name) => cluster.running.get(name).node.isReady);
   };
   await cluster.play(async () => {
-    const clients = Promise.all(cluster.nodes.map(runClient));
+    const clients = Promise.all([...cluster.nodes.map(runClient), beside(() => isOver)]);
     await injectFaults(cluster, kinds);
     await cluster.sleep(10_000);
     await cluster.until(isWhole);
@@ -163,6 +168,34 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))
     const nodes = [...NODES, ...['A3', 'A4', 'A5'].slice(0, Math.ceil(seed / 2) % 4)];
     const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', { shards: 3, nodes });
     await playWorld(cluster, isStrong, kinds);
+  },
+);
+
+test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 2))(
+  'seed %i loses nothing while partitions move',
+  async (seed) => {
+    const isStrong = seed % 2 === 0;
+    const cluster = new SimulatedCluster(seed, isStrong ? 'Strong' : 'Session', {
+      shards: 3,
+      nodes: [...NODES, 'A3'],
+    });
+    const { random } = cluster;
+    const kinds = [...Object.keys(FAULTS), 'split', 'crash', 'crash', ...(isStrong ? ['shardFailover'] : [])];
+    let moved = 0;
+    await playWorld(cluster, isStrong, kinds, async (isOver) => {
+      while (!isOver()) {
+        const node = random.pick(NODES);
+        const { partitions = [{}] } =
+          cluster.running.get(node)?.node.directory?.findContainer('d', 'c') ?? {};
+        const order = { container: 'c', range: random.pick(partitions).id, shard: random.pick([0, 1, 2]) };
+        void cluster.manage(node, 'POST', '/move', order).then(({ body }) => {
+          cluster.note(`move: ${JSON.stringify(body)}`);
+          if (body?.isDone) moved++;
+        });
+        await cluster.sleep(random.between(100, 900));
+      }
+    });
+    expect(moved).toBeGreaterThan(0);
   },
 );
 

@@ -19,8 +19,6 @@ test('reads combine the shards of a container', async () => {
     await writeAll(cluster, 'A1', 1);
     const { items, resources } = cluster.engine('A1');
     expect(resources.containerOf(PATH).shards.toSorted()).toEqual([0, 1]);
-    const merge = await cluster.manage('A1', 'POST', '/merge', { container: 'c' });
-    expect(merge.body.message).toContain('another shard');
     const [offer] = resources.listOffers();
     await resources.replaceOffer(offer.id, { ...offer, content: { offerThroughput: 50_000 } });
     await cluster.sleep(8_000);

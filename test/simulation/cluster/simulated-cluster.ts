@@ -25,8 +25,8 @@ const { ClusterNode, COORDINATOR_LEASE_MS, createNodeManagement, isSettled, remo
 export const REGIONS = ['A', 'B', 'C'];
 /** A node's name begins with its region. */
 export const NODES = REGIONS.flatMap((region) => [`${region}1`, `${region}2`]);
-const KEY = btoa('the key');
-const DOCS = '/dbs/d/colls/c/docs';
+export const KEY = btoa('the key');
+export const DOCS = '/dbs/d/colls/c/docs';
 const CLIENT_TIMEOUT_MS = 8_000;
 
 /** Real nodes over a simulated network, a simulated log engine for each region, and one for the directory. */

@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest';
+import { normalizeContainer } from '../../resource/index.ts';
+import { AccountView } from '../account-view.ts';
+import { applyCommand, balancingMove, initialAccountState, shardOf } from '../index.ts';
+
+/** An account of two regions whose containers, with these numbers of ranges, were all created in shard 0. */
+function grownAccount(rangeCounts, shards, more = {}) {
+  const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
+  let state = initialAccountState({
+    id: 'a',
+    tokenSecret: 's',
+    regions: ['A', 'B'],
+    multipleWriteRegions: false,
+    consistency,
+  });
+  const run = (command) => {
+    const applied = applyCommand(state, { timeMs: 0, ...command });
+    state = applied.state;
+    return applied.result;
+  };
+  const databaseRid = run({ kind: 'createDatabase', id: 'd' }).rid;
+  const rids = rangeCounts.map((count, index) => {
+    const definition = {
+      ...normalizeContainer({ id: `c${index}`, partitionKey: { paths: ['/id'] } }),
+      ...more,
+    };
+    const { rid: containerRid } = run({ kind: 'createContainer', databaseRid, definition });
+    for (let range = 0; range < count - 1; range++)
+      for (const kind of ['beginSplit', 'finishSplit']) run({ kind, containerRid, rangeId: String(range) });
+    return containerRid;
+  });
+  run({ kind: 'addShards', count: shards });
+  const finish = ({ copy }) => {
+    for (const step of ['copying', 'sealing', 'draining'])
+      for (const origin of [1, 2]) run({ kind: 'reportMove', copy: copy.number, step, origin });
+  };
+  const begin = (fields = {}) =>
+    run({ kind: 'beginMove', containerRid: rids[0], rangeId: '1', to: 1, ...fields });
+  const balance = () => {
+    const next = () => balancingMove(new AccountView(state));
+    for (let command = next(); command !== undefined; command = next()) finish(run(command));
+    return Object.values(state.containers).map((one) =>
+      one.partitions
+        .map((partition) => shardOf(one, partition))
+        .sort()
+        .join(''),
+    );
+  };
+  return { run, begin, finish, balance, rid: rids[0] };
+}
+
+test('the balancer evens out each container and the totals, and then stops', () => {
+  expect(grownAccount([6], 3).balance()).toEqual(['001122']);
+  expect(grownAccount([1, 1, 1], 3).balance().sort()).toEqual(['0', '1', '2']);
+  expect(grownAccount([2, 2], 2).balance()).toEqual(['01', '01']);
+  expect(grownAccount([1], 4).balance()).toEqual(['0']);
+});
+
+test('the balancer leaves pinned ranges and a MongoDB collection where they are', () => {
+  const { begin, finish, balance } = grownAccount([2], 2);
+  for (const rangeId of ['1', '2']) finish(begin({ rangeId, isPinned: true }));
+  expect(balance()).toEqual(['11']);
+  const mongo = grownAccount([2], 2, { model: { api: 'mongo' } });
+  expect(mongo.balance()).toEqual(['00']);
+  expect(mongo.begin).toThrow('stay together');
+});
+
+test('impossible moves are refused with their reason', () => {
+  const { begin, run } = grownAccount([2], 2);
+  expect(() => begin({ to: 0 })).toThrow('already in shard 0');
+  for (const to of [2, -1, 0.5]) expect(() => begin({ to })).toThrow(`no shard ${to}`);
+  expect(() => begin({ rangeId: '0' })).toThrow('does not exist');
+  begin();
+  expect(() => begin({ rangeId: '2' })).toThrow('another move');
+  run({ kind: 'takeOffline', region: 'B' });
+  expect(begin).toThrow("'B' is offline");
+});
+
+test.each([
+  { kind: 'beginSplit', rangeId: '1' },
+  { kind: 'beginMerge', rangeId: '1' },
+  { kind: 'deleteContainer' },
+  { kind: 'addRegion', region: 'C' },
+  { kind: 'renewOrigin', region: 'B' },
+  { kind: 'beginHandover', to: 'B' },
+  { kind: 'inShard', shard: 1, command: { kind: 'takeOffline', region: 'B' } },
+])('$kind aborts a move', (command) => {
+  const { begin, finish, run, rid } = grownAccount([2], 2);
+  const move = begin();
+  run({ rid, containerRid: rid, ...command });
+  expect(() => finish(move)).toThrow('The move has ended');
+});

@@ -1,0 +1,84 @@
+import type { AccountState, Directory, MoveRecord } from '../../account/index.ts';
+import { numbersOf } from '../../engine/index.ts';
+import { RETIRED_VIEWS_MS } from '../../partition/index.ts';
+import type { Cancel } from '../../runtime/index.ts';
+import { Balancer } from './balancer.ts';
+import { type MoveContext, MoveRun } from './move-run.ts';
+
+/** How a shard reaches beyond itself for moves. */
+export interface MoveLinks extends Pick<MoveContext, 'askSource'> {
+  /** The whole account. */
+  readonly account: Directory;
+  /** False while a node, perhaps the coordinator, runs a release without moves. */
+  readonly mayBalance?: (() => boolean) | undefined;
+}
+
+const BALANCE_MS = 1_000;
+
+/** One shard's part in the account's moves. Shard 0 of the first region also runs the balancer. */
+export class ShardMoves {
+  readonly #context: MoveContext & MoveLinks;
+  readonly #cleared: Promise<void>;
+  readonly #cancels = new Set<Cancel>();
+
+  /** `cleared` resolves when the shard has deleted what earlier processes left of other partitions. */
+  constructor(context: MoveContext & MoveLinks, cleared: Promise<void>) {
+    const { runtime, account, directory } = context;
+    this.#context = context;
+    this.#cleared = cleared;
+    this.#join(directory.state);
+    this.#cancels.add(
+      directory.onChange((state, { move }) => {
+        if (state.move?.copy.number === move?.copy.number) return;
+        if (move && move.from === state.shard) this.#attempt(this.#releaseSource(move));
+        this.#join(state);
+      }),
+    );
+    if (directory.state.shard === 0) this.#balance(new Balancer(runtime, account));
+  }
+
+  stop(): void {
+    for (const cancel of this.#cancels) cancel();
+  }
+
+  #join({ move, shard }: AccountState): void {
+    if (move && (move.from === shard || move.to === shard))
+      this.#attempt(this.#cleared.then(() => new MoveRun(this.#context, move).run()));
+  }
+
+  /** After a switch, frees the partition and the ancestors that no other partition descends from. */
+  async #releaseSource({ containerRid, source, copy }: MoveRecord): Promise<void> {
+    const { directory, host, retire } = this.#context;
+    const container = directory.state.containers[containerRid];
+    if (container === undefined) return;
+    const kept = numbersOf(container);
+    if (kept.has(source)) return;
+    await retire(source);
+    const unused = copy.formerLineages?.at(-1)?.filter((number) => !kept.has(number)) ?? [];
+    this.#after(RETIRED_VIEWS_MS, () => host.drop(...unused));
+  }
+
+  #balance(balancer: Balancer): void {
+    const { directory, origin, mayBalance } = this.#context;
+    this.#after(BALANCE_MS, async () => {
+      if (directory.state.regions[0]?.origin === origin && mayBalance?.() !== false) await balancer.tick();
+      this.#balance(balancer);
+    });
+  }
+
+  #after(delayMs: number, work: () => Promise<void>): void {
+    if (this.#context.isStopped()) return;
+    const cancel = this.#context.runtime.after(delayMs, () => {
+      this.#cancels.delete(cancel);
+      this.#attempt(work());
+    });
+    this.#cancels.add(cancel);
+  }
+
+  #attempt(work: Promise<void>): void {
+    const { isStopped, onFailed } = this.#context;
+    work.catch((error: unknown) => {
+      if (!isStopped()) onFailed(error);
+    });
+  }
+}

@@ -1,0 +1,334 @@
+import { expect, test } from 'vitest';
+import { openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
+import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
+import {
+  BackupWriter,
+  loadCluster,
+  openRegion,
+  planRestore,
+  restoreRegion,
+  signBackupRequest,
+} from '../../../src/server/index.ts';
+import { createMemoryStore } from '../../../src/store/index.ts';
+import { ClusterHistory } from '../../kit/cluster-history.ts';
+import { SimulatedDisk } from '../environment/simulated-disk.ts';
+import { DOCS, KEY, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
+
+const { createNodeManagement } = await loadCluster();
+
+const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`);
+/** Large enough for a round of writes to cause checkpoints. */
+const PAD = 'x'.repeat(700);
+const ignore = () => undefined;
+const headerOf = ({ headers }, name) => headers.find((_value, index) => headers[index - 1] === name);
+const valuesOf = (items) => items.map(({ value }) => value);
+
+/** The newest state that any node knows. */
+function account(cluster) {
+  return [...cluster.running.values()]
+    .map(({ node }) => node.account)
+    .filter(Boolean)
+    .sort((a, b) => b.revision - a.revision)[0];
+}
+const container = (cluster) =>
+  Object.values(account(cluster).containers).find(({ definition }) => definition.id === 'c');
+const placement = (cluster) =>
+  container(cluster)
+    .partitions.map((one) => shardOf(container(cluster), one))
+    .join('');
+
+/** Plays a story once each node leads one of two shards. Ranges 0 and 1 begin in shards 0 and 1. */
+function play(level, story: (cluster: SimulatedCluster) => Promise<void>, plan = {}) {
+  const cluster = new SimulatedCluster(1, level, { shards: 2, ...plan });
+  const isSpread = (region) =>
+    new Set([undefined, cluster.leader(region, 0), cluster.leader(region, 1)]).size === 3;
+  return cluster.play(() => cluster.until(() => REGIONS.every(isSpread)).then(() => story(cluster)));
+}
+
+async function order(cluster, action, body) {
+  expect((await cluster.manage('A1', 'POST', `/${action}`, { container: 'c', ...body })).body).toMatchObject({
+    isDone: true,
+  });
+}
+
+async function writeAll(cluster, value, pad = '') {
+  for (const status of await Promise.all(IDS.map((id) => cluster.client('A1').upsert({ id, value, pad }))))
+    expect([200, 201]).toContain(status);
+}
+
+/** Writes the value 0 until range 0's log no longer begins with its first entry. */
+async function writeUntilTrimmed(cluster) {
+  const { partitions } = cluster.running.get(cluster.leader('A')).node.shards.get(0).leased.region;
+  await cluster.until(async () => {
+    await writeAll(cluster, 0, PAD);
+    await cluster.sleep(900);
+    return partitions.get(container(cluster).partitions[0].number).history.base.lsn > 0;
+  });
+}
+
+/** Runs `work` under load in all regions, and checks the history. */
+async function underLoad(cluster, work, gapMs = 100) {
+  const history = new ClusterHistory(() => cluster.runtime.elapsedMs);
+  const { multipleWriteRegions, consistency } = account(cluster);
+  const steps = [];
+  let isOver = false;
+  const working = work().finally(() => {
+    isOver = true;
+  });
+  working.catch(ignore);
+  while (!isOver) {
+    const region = cluster.random.pick(REGIONS);
+    const mayWrite = multipleWriteRegions || region === 'A';
+    const client = cluster.client(region + cluster.random.pick([1, 2]));
+    const scope = consistency.level === 'Strong' ? 'shared' : region;
+    steps.push(history.step(client, region, scope, cluster.random.between(0, mayWrite ? 1 : 0.5)));
+    await cluster.sleep(gapMs);
+  }
+  await Promise.all([working, ...steps]);
+  await cluster.sleep(2_000);
+  history.check(await Promise.all(REGIONS.map((region) => cluster.items(`${region}1`))));
+  return history;
+}
+
+test.each([
+  ['Strong', false],
+  ['BoundedStaleness', true],
+  ['Session', true],
+  ['ConsistentPrefix', false],
+  ['Eventual', true],
+])('at %s, a range moves there and back without a failed request', (level, multipleWriteRegions) =>
+  play(
+    level,
+    async (cluster) => {
+      const { statuses, acknowledged } = await underLoad(
+        cluster,
+        async () => {
+          for (const shard of [1, 0]) await order(cluster, 'move', { range: '0', shard });
+        },
+        3,
+      );
+      expect([...statuses].filter((status) => ![200, 201, 404].includes(status))).toEqual([]);
+      expect(acknowledged.length).toBeGreaterThan(30);
+      expect(Math.max(...acknowledged.map(({ startMs, endMs }) => endMs - startMs))).toBeLessThan(500);
+    },
+    { multipleWriteRegions },
+  ),
+);
+
+test('tokens, continuations and feed positions survive a move, and the source frees its space', () =>
+  play('Session', async (cluster) => {
+    await writeUntilTrimmed(cluster);
+    const range = { 'x-ms-documentdb-partitionkeyrangeid': '0' };
+    const changes = (more) =>
+      cluster.request('B1', 'GET', DOCS, undefined, { ...range, 'a-im': 'Incremental feed', ...more });
+    const query = (more) =>
+      cluster.request(
+        'B1',
+        'POST',
+        DOCS,
+        { query: 'SELECT * FROM c ORDER BY c.id' },
+        { ...range, 'x-ms-documentdb-isquery': 'true', 'content-type': 'application/query+json', ...more },
+      );
+    const [all, page, feed] = [
+      await query({}),
+      await query({ 'x-ms-max-item-count': '3' }),
+      await changes({}),
+    ];
+    const [{ number }] = container(cluster).partitions;
+    const isStored = (region) =>
+      [...cluster.logs[region].streams.values()].some(
+        ({ batches, blobs }) =>
+          batches.some(({ partition }) => partition === number) ||
+          [...blobs.keys()].some((name) => name.startsWith(`${number}-`)),
+      );
+    expect(REGIONS.every(isStored)).toBe(true);
+
+    await order(cluster, 'move', { range: '0', shard: 1 });
+    const rest = await query({
+      'x-ms-continuation': headerOf(page, 'x-ms-continuation'),
+      'x-ms-session-token': headerOf(all, 'x-ms-session-token'),
+    });
+    expect([...page.body.Documents, ...rest.body.Documents]).toEqual(all.body.Documents);
+    expect((await changes({})).body.Documents).toHaveLength(all.body.Documents.length);
+    const [{ id, _rid }] = all.body.Documents;
+    await cluster.client('B1').upsert({ id, value: 1 });
+    expect((await changes({ 'if-none-match': headerOf(feed, 'etag') })).body.Documents).toMatchObject([
+      { id, _rid, value: 1 },
+    ]);
+    await cluster.until(() => !REGIONS.some(isStored));
+  }));
+
+test('reads over all ranges stay complete during moves', () =>
+  play('Session', async (cluster) => {
+    await writeAll(cluster, 1);
+    const { items, resources } = cluster.engine('A1');
+    const path = { database: 'd', container: 'c' };
+    const keys = IDS.map((id) => ({ id, partitionKey: [id] }));
+    const spec = { query: 'SELECT * FROM c ORDER BY c.id', parameters: [] };
+    const count = async (read, continuation?) => {
+      const page = await read({ path, continuation });
+      return page.rows.length + (page.continuation ? await count(read, page.continuation) : 0);
+    };
+    const readers = [
+      () => count((page) => items.readMany({ ...page, keys })),
+      () => count((page) => items.scan({ ...page, order: {}, itemCountMax: 10 })),
+      () => count((page) => items.query({ ...page, spec, mergesRanges: true })),
+      async () => (await cluster.items('A2')).length,
+      async () => (await items.changes({ path, start: { kind: 'beginning' } })).rows.length,
+    ];
+    let isOver = false;
+    const moving = async () => {
+      for (const [range, shard] of [
+        ['0', 1],
+        ['1', 0],
+        ['0', 0],
+        ['1', 1],
+      ])
+        await order(cluster, 'move', { range, shard });
+      isOver = true;
+    };
+    const reading = async (read) => {
+      for (; !isOver; await cluster.sleep(5)) expect(await read(), String(read)).toBe(IDS.length);
+    };
+    await Promise.all([moving(), ...readers.map(reading)]);
+    expect(await resources.usage(path)).toMatchObject({ itemCount: IDS.length });
+  }));
+
+/** A long run tries every actor at every step. */
+const CRASHES = ['copying', 'sealing', 'draining'].flatMap((step, row) =>
+  ['to', 'from', 'coordinator']
+    .filter((_, column) => process.env.ORRERY_CLUSTER_SEEDS || row === column)
+    .map((actor) => ({ step, actor })),
+);
+
+test('a crash of the source, the target or the coordinator completes or aborts the move', () =>
+  play('Strong', async (cluster) => {
+    await underLoad(cluster, async () => {
+      for (const { step, actor } of CRASHES) {
+        for (let waitedMs = 0; account(cluster).move?.step !== step; waitedMs++) {
+          const body = { container: 'c', range: '0', shard: 1 - Number(placement(cluster)[0]) };
+          if (waitedMs % 500 === 0) void cluster.manage('C1', 'POST', '/move', body);
+          await cluster.sleep(1);
+        }
+        const victim = cluster[actor] ?? cluster.leader('A', account(cluster).move[actor]) ?? 'A1';
+        cluster.crash(victim, { losesDisk: actor === 'to' });
+        await cluster.start(victim);
+        await cluster.until(() => !account(cluster).move && cluster.running.get(victim).node.isReady);
+      }
+    });
+  }));
+
+test('a write that a failover cancelled stays cancelled in a shard that never failed over', () =>
+  play('Strong', async (cluster) => {
+    const change = (action) =>
+      cluster.until(
+        async () =>
+          (await cluster.manage('B1', 'POST', `/regions/${action}`, { region: 'A', shard: 0 })).status ===
+          200,
+      );
+    await order(cluster, 'move', { range: '1', shard: 0 });
+    await writeAll(cluster, 1);
+    const heal = cluster.isolate(['A1', 'A2']);
+    await Promise.all(IDS.map((id) => cluster.client('A1').upsert({ id, value: 2 })));
+    await cluster.until(() => cluster.coordinator[0] !== 'A');
+    await change('offline');
+    heal();
+    await change('online');
+    await change('failover');
+    await cluster.sleep(1_000);
+    await order(cluster, 'move', { range: '0', shard: 1 });
+    expect((await cluster.request('C1', 'GET', '/dbs/d/colls/c/conflicts')).body.Conflicts).toHaveLength(
+      IDS.length,
+    );
+    expect(valuesOf(await cluster.items('C1'))).toEqual(IDS.map(() => 1));
+    await writeAll(cluster, 3);
+    expect(valuesOf(await cluster.items('C1'))).toEqual(IDS.map(() => 3));
+  }));
+
+test('the balancer spreads the children of splits, and a merge brings two together again', () =>
+  play('Session', async (cluster) => {
+    await writeUntilTrimmed(cluster);
+    await underLoad(cluster, async () => {
+      for (const range of ['0', '2']) await order(cluster, 'split', { range });
+      await cluster.until(() => placement(cluster) === '0011');
+      await order(cluster, 'split', { range: '3' });
+      await order(cluster, 'merge', { range: '5' });
+      expect(placement(cluster)).toBe('00011');
+    });
+    const items = await cluster.items('C1');
+    expect(items.filter(({ id }) => IDS.includes(id))).toHaveLength(IDS.length);
+    expect(new Set(items.map(({ _rid }) => _rid)).size).toBe(items.length);
+  }));
+
+/** A backup, and the items of its restores. */
+async function openBackup(cluster) {
+  const runtime = cluster.runtime.forRegion('backup');
+  const disk = new SimulatedDisk({ random: cluster.random.split('backup') }).mount(runtime);
+  const blobs = createFileBlobStore(disk, 'backup');
+  const ask = async (request) => {
+    const body = Buffer.from(JSON.stringify(request));
+    const headers = { authorization: signBackupRequest(KEY, body) };
+    const response = await createNodeManagement(cluster.running.get('A1').node)({
+      method: 'POST',
+      target: '/backup',
+      headers,
+      body,
+    });
+    expect(response.status).toBe(200);
+    return Buffer.from(response.body);
+  };
+  const restore = async (atMs) => {
+    const plan = await planRestore(blobs, atMs, ignore);
+    const target = { log: createMemoryLog({ runtime }), blobs: createFileBlobStore(disk, `at-${atMs}`) };
+    await restoreRegion(plan, target, ignore);
+    const region = await openRegion({
+      runtime,
+      log: target.log,
+      region: 'A',
+      network: cluster.network.forRegion(runtime),
+      store: createMemoryStore({ runtime }),
+      storage: { blobs: target.blobs, checkpointBytes: Number.MAX_VALUE },
+      directory: await openEmbeddedDirectory({
+        runtime,
+        log: createMemoryLog({ runtime }),
+        initial: plan.state,
+      }),
+      listenAddresses: { replication: 'backup:1', forwarding: 'backup:2' },
+      addressesOf: ignore,
+      onFailed: (reason) => cluster.fatal.push(reason),
+    });
+    const path = { database: 'd', container: 'c' };
+    const { rows } = await region.engine.items.readMany({
+      path,
+      keys: IDS.map((id) => ({ id, partitionKey: [id] })),
+    });
+    await region.close();
+    return rows.map((row) => JSON.parse(String(row)));
+  };
+  return { blobs, restore, writer: await BackupWriter.open({ blobs, ask, onProgress: ignore }, 'moves') };
+}
+
+test('a running backup continues through moves, and restores the moments before and after', () =>
+  play('Session', async (cluster) => {
+    await writeUntilTrimmed(cluster);
+    const { writer, blobs, restore } = await openBackup(cluster);
+    const moments = [];
+    const changes = {
+      4: ['move', { range: '0', shard: 1 }],
+      5: ['split', { range: '0' }],
+      8: ['move', { range: '3', shard: 0 }],
+    };
+    for (let value = 0; value < 10; value++) {
+      await writeAll(cluster, value, PAD);
+      const changing = changes[value] && order(cluster, ...changes[value]);
+      await cluster.sleep(500);
+      moments.push((await writer.pass()).untilMs);
+      await Promise.all([changing, cluster.sleep(1_000)]);
+    }
+    expect(
+      (await blobs.list()).filter((name) => name.endsWith('.account')),
+      'one chain',
+    ).toHaveLength(1);
+    for (const [value, atMs] of moments.entries())
+      expect(valuesOf(await restore(atMs))).toEqual(IDS.map(() => value));
+  }));
