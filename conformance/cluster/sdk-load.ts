@@ -35,13 +35,18 @@ function itemClient(container: Container): ItemClient {
 /** A client at every node. Requests start at a steady rate, whether or not earlier ones have ended. */
 export class SdkLoad {
   readonly history = new ClusterHistory(() => performance.now());
-  readonly #targets: { region: string; container: Container }[];
+  #targets: { region: string; container: Container }[];
   readonly #isStrong: boolean;
   /** The id of an item in each range. */
   readonly #probes = new Map<string, string>();
 
   constructor(nodes, isStrong: boolean) {
     this.#isStrong = isStrong;
+    this.connectTo(nodes);
+  }
+
+  /** Replaces the clients, and keeps the history. Call it between two runs of `during`. */
+  connectTo(nodes): void {
     this.#targets = nodes.map(({ region, host, ports }) => ({
       region,
       container: clientAt(`http://${host}:${ports.sql}/`).database('d').container('c'),

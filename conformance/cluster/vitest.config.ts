@@ -4,6 +4,7 @@ import { defineConfig } from 'vitest/config';
 export default defineConfig({
   test: {
     include: ['cluster/*.test.ts'],
+    exclude: process.env.CLUSTER_SHORT === '1' ? ['cluster/membership.test.ts'] : [],
     maxWorkers: 1,
     reporters: 'verbose',
     experimental: { fsModuleCache: true },

@@ -36,24 +36,29 @@ export class LocalNodes {
   }
 
   async start(regions: readonly string[], postgres: LocalPostgres): Promise<void> {
+    const { nodes } = this.#workspace.options.flags.values;
+    for (const [site, region] of regions.entries())
+      for (let count = 0; count < nodes; count++) await this.add(region, site, postgres);
+  }
+
+  /** Starts one more node in a region. `site` is the region's index. */
+  async add(region: string, site: number, postgres: LocalPostgres): Promise<LocalNode> {
     const workspace = this.#workspace;
-    const { flags, entry, detour } = workspace.options;
-    for (const [index, region] of regions.entries()) {
-      const { host, launcher } = workspace.site(index);
-      for (let number = 1; number <= flags.values.nodes; number++) {
-        const node = await this.#plan(`${slug(region)}-${number}`, region, host);
-        const { name, address, ports } = node;
-        const argv = [
-          ...[...launcher, process.execPath, entry, 'node', '--json', `--advertise=${address}`],
-          `--cluster=${credentialsPath('credentials', region)}`,
-          `--data=nodes/${name}`,
-          ...Object.entries(ports).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
-        ];
-        // Not a flag: every user can read arguments, and the URL has the password.
-        workspace.run(name, argv, { ORRERY_LOG: postgres.url(await detour?.(name, postgres.addresses)) });
-        this.all.push(node);
-      }
-    }
+    const { entry, detour } = workspace.options;
+    const { host, launcher } = workspace.site(site);
+    const number = this.all.filter((node) => node.region === region).length + 1;
+    const node = await this.#plan(`${slug(region)}-${number}`, region, host);
+    const { name, address, ports } = node;
+    const argv = [
+      ...[...launcher, process.execPath, entry, 'node', '--json', `--advertise=${address}`],
+      `--cluster=${credentialsPath('credentials', region)}`,
+      `--data=nodes/${name}`,
+      ...Object.entries(ports).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
+    ];
+    // Not a flag: every user can read arguments, and the URL has the password.
+    workspace.run(name, argv, { ORRERY_LOG: postgres.url(await detour?.(name, postgres.addresses)) });
+    this.all.push(node);
+    return node;
   }
 
   /** A node of the region for clients: a ready one, or else one that can refuse them properly. */
