@@ -43,6 +43,21 @@ test('a trimmed data directory of b00cc59f opens whole, from a store and from ch
   await expectWritable(ready, clients);
 });
 
+test('a data directory of 9552ff84 with moved ranges opens whole, with and without stores', async () => {
+  const exchanges = unpack(fixture('9552ff84'), own.data);
+  expect(exchanges).toHaveLength(54);
+  expect(readFileSync(`${own.data}/format`, 'utf8')).toBe('3\n');
+  for (const store of ['store', 'shards/1/store'])
+    rmSync(`${own.data}/regions/Two/${store}`, { recursive: true });
+
+  const { ready, clients } = await startAndReplay(exchanges);
+  expect((await manage(ready, 'GET', '/shards')).json).toMatchObject([
+    { ranges: { 'shop/orders': ['1'], 'shop/users': ['0'] } },
+    { ranges: { 'shop/orders': ['2'], 'office/notes': ['0'] } },
+  ]);
+  await expectWritable(ready, clients);
+});
+
 async function expectWritable(ready: Ready, clients: SqlClient[]) {
   const item = `${ORDERS}/docs/o0`;
   const headers = keyHeader('p0');
