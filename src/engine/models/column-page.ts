@@ -3,6 +3,7 @@ import { assert, type JsonObject } from '../../base/index.ts';
 import {
   type Access,
   type CandidateScope,
+  type ColumnTable,
   type Gathered,
   gatherCandidates,
   itemOfRow,
@@ -17,6 +18,10 @@ import type { ScanPage } from './scan-page.ts';
 /** Limits on the whole items that accompany a table. */
 const WHOLE_ITEMS_MAX = 8_192;
 const WHOLE_BYTES_MAX = 8 * 1024 * 1024;
+/** With its whole items, a table must fit in the frame that takes a page to another shard or region. */
+const TABLE_BYTES_MAX = 48 * 1024 * 1024;
+/** A serialized number, or the header of a string. */
+const VALUE_BYTES = 9;
 const LOAD_BATCH_SIZE = 32;
 /** A batch of `mapScanPage` ends after so many rows, or so many conversions. */
 const BATCH_ROWS = 1_024;
@@ -40,9 +45,9 @@ export async function scanColumns(
   if (candidates === undefined) return undefined;
   const { numbers } = candidates;
   const table = await readColumns(scope, paths, numbers);
-  const forced =
-    table && (await gatherCandidates({ ...scope, access: whole, epkRange: undefined }, WHOLE_ITEMS_MAX));
-  if (table === undefined || forced === undefined) return candidates;
+  if (table === undefined || serializedBytes(table) > TABLE_BYTES_MAX) return candidates;
+  const forced = await gatherCandidates({ ...scope, access: whole, epkRange: undefined }, WHOLE_ITEMS_MAX);
+  if (forced === undefined) return candidates;
   const { isOpaque } = table;
   for (const number of forced.numbers) {
     const row = rankOf(numbers, number, 0);
@@ -57,6 +62,16 @@ export async function scanColumns(
   page.table = table;
   page.count = numbers.length;
   return candidates;
+}
+
+/** An upper bound: a string may take two bytes for each character. */
+function serializedBytes({ columns, isOpaque }: ColumnTable): number {
+  let bytes = isOpaque.byteLength;
+  for (const { codes, values } of columns) {
+    bytes += codes.byteLength + values.length * VALUE_BYTES;
+    for (const value of values) if (typeof value === 'string') bytes += 2 * value.length;
+  }
+  return bytes;
 }
 
 /** Undefined if the items are too large together, or time is short. */
