@@ -78,3 +78,14 @@ test('a link calls both ways, and fails only the calls that it cannot deliver', 
   channels[1].close();
   expect([await waiting, await near.call(1)]).toEqual(['none', 'none']);
 });
+
+test('an answer that the channel refuses fails the call, and not the process that answers', async () => {
+  const [near, far] = await ends();
+  far.send = () => {
+    throw new Error('frames are at most 64 MiB');
+  };
+  const closed = new Promise((resolve) => answerCalls(far, async () => 'too long', resolve));
+  const call = new Caller(runtime, near, () => undefined).call('question', 600_000);
+  await expect(call).rejects.toBeInstanceOf(NoResponseError);
+  await closed;
+});

@@ -90,15 +90,23 @@ export function answerCalls(
   answer: (question: unknown) => Promise<unknown>,
   onClosed: () => void = () => undefined,
 ): void {
+  const close = (): void => {
+    channel.close();
+    onClosed();
+  };
+  const reply = (message: Reply): void => {
+    try {
+      channel.send(serialize(message));
+    } catch {
+      // The answer exceeds a frame. Closing fails the call at once.
+      close();
+    }
+  };
   channel.onFrame((frame) => {
     const message = read<Question>(frame);
-    if (message === undefined) {
-      channel.close();
-      onClosed();
-      return;
-    }
+    if (message === undefined) return close();
     const { id, question } = message;
-    void answer(question).then((given) => channel.send(serialize({ id, answer: given } satisfies Reply)));
+    void answer(question).then((given) => reply({ id, answer: given }));
   });
   channel.onClose(onClosed);
 }
