@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { PartitionNode } from '../../../test/kit/partition-node.ts';
 import { HybridClock } from '../../causality/index.ts';
 import { compileIndexingPolicy } from '../../index/index.ts';
@@ -227,6 +227,19 @@ test('without room for the vectors there is no answer, and nothing is kept', asy
   const source = await node.host.openSource(node.partition);
   expect(await node.nearest(source, {})).toBeUndefined();
   expect(node.host.memory().vectorBytes).toBe(0);
+  await source.close();
+});
+
+test('a search is left to a scan while the system refuses WebAssembly memory', async () => {
+  const node = await open('flat');
+  await node.put('i', { v: [1, 2] });
+  const source = await node.host.openSource(node.partition);
+  function refuse() {
+    throw new RangeError('Cannot allocate Wasm memory for new instance');
+  }
+  const instances = vi.spyOn(WebAssembly, 'Instance').mockImplementation(refuse);
+  expect(await node.nearest(source, {}).finally(() => instances.mockRestore())).toBeUndefined();
+  expect(await node.nearest(source, {})).toEqual(['i']);
   await source.close();
 });
 

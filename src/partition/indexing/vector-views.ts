@@ -207,7 +207,12 @@ class VectorView {
   }
 
   async #nearest(source: VectorSource, request: NearestRequest): Promise<Nearest | undefined> {
-    const index = await this.#broughtTo(source);
+    const index = await this.#broughtTo(source).catch((error: unknown) => {
+      // The system refused memory: WebAssembly reserves more address space than `ulimit -v` may allow.
+      if (!(error instanceof RangeError)) throw error;
+      this.#options.memory.forget(this);
+      return undefined;
+    });
     if (index === undefined) return undefined;
     const later = this.#changes.between(source.lsn, this.#position);
     if (later === undefined) return undefined;
