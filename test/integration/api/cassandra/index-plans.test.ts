@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { containerBody } from '../../../../src/resource/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows } from '../../../kit/cql-client.ts';
 import { seeds } from '../../../kit/properties.ts';
@@ -51,6 +52,31 @@ test.each(seeds(4))('a table with indexes answers as one without, seed %i', asyn
       expect(indexed.loaded < 200, query).toBe(!SCANNED.includes(query));
     }
   }
+  await regions.close();
+  expect(regions.failures).toEqual([]);
+});
+
+test('aggregates skip expired cells in a table from before expiries were indexed', async () => {
+  const { regions, endpoint } = await openApiDeployment('cassandra', { regions: ['A'] });
+  const run = (text) => watchScans(endpoint('A'), () => regions.until(cqlRows(endpoint('A'), text)));
+  await run(CREATE_KEYSPACE);
+  await run('CREATE TABLE ks.t (k int PRIMARY KEY, n int, other int)');
+  await run('CREATE INDEX ON ks.t (n)');
+  const { resources } = endpoint('A').engine;
+  const path = { database: 'ks', container: 't' };
+  const body = containerBody(resources.containerOf(path).definition);
+  const indexingPolicy = { ...body.indexingPolicy, includedPaths: [{ path: '/n/*' }] };
+  await regions.until(resources.replaceContainer(path, { ...body, indexingPolicy }));
+  await run(`UPDATE ks.t SET n = 1, other = 1 WHERE k IN (${[...Array(150).keys()]})`);
+  await run('UPDATE ks.t USING TTL 30 SET n = 1000 WHERE k = 7');
+  const expectMax = async (hasTable) => {
+    await regions.run(60_000);
+    const answer = await run('SELECT max(n) FROM ks.t');
+    expect([Object.values(answer.result[0]), answer.hasTable]).toEqual([[1], hasTable]);
+  };
+  await expectMax(false);
+  await run('ALTER TABLE ks.t ADD more int');
+  await expectMax(true);
   await regions.close();
   expect(regions.failures).toEqual([]);
 });
