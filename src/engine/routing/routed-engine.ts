@@ -8,6 +8,7 @@ import { createScriptResources } from '../catalog/script-resources.ts';
 import type { Engine, Items } from '../engine.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
+import { demandShallow } from './message-size.ts';
 import { listConflicts, readMany, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { decodeError } from './wire-error.ts';
@@ -44,7 +45,10 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
     scripts: {
       ...createScriptResources({ ...options, containers }),
-      execute: (execution) => router.call('execute', execution),
+      async execute(execution) {
+        demandShallow(execution.arguments);
+        return router.call('execute', execution);
+      },
     },
     conflicts: {
       list: (path, withDetails) => listConflicts(router, path, withDetails),
@@ -60,9 +64,15 @@ function routedItems(router: ShardRouter): Items {
   return {
     read: (target) => router.call('read', target),
     list: (scope) => router.call('list', scope),
-    query: (request) => router.call('query', request),
+    async query(request) {
+      demandShallow(request.spec.parameters);
+      return router.call('query', request);
+    },
     changes: (request) => router.call('changes', request),
-    scan: (request) => router.call('scan', request),
+    async scan(request) {
+      demandShallow(request.filter);
+      return router.call('scan', request);
+    },
     snapshot: (request) => router.call('snapshot', request),
     readMany: (request) => throughSplits(() => readMany(router, request)),
     create: (write) => router.call('create', write),
