@@ -30,10 +30,12 @@ import type {
   ScanResult,
 } from '../model-operations.ts';
 import type { SnapshotRequest, SnapshotResult } from '../remote/snapshot-protocol.ts';
+import { isRedirect } from '../routing/redirect.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
 import {
   type ChargedResult,
   type Governor,
+  refund,
   settle,
   settleFailure,
   type Ticket,
@@ -237,6 +239,10 @@ export class TimedItems implements Items {
 
   #failed({ meter, startMs, ticket }: Running, error: unknown): void {
     const nowMs = this.#options.runtime.monotonicMs();
+    if (isRedirect(error)) {
+      if (ticket !== undefined) refund(ticket, nowMs);
+      return;
+    }
     meter.failed(nowMs - startMs, error);
     if (ticket !== undefined) settleFailure(ticket, error, nowMs);
   }

@@ -13,3 +13,8 @@ export function redirectTo(shard: number): DatabaseError {
 export function redirectionOf({ message, details }: WireError): number | undefined {
   return message === MESSAGE ? Number(details.additionalInfo) : undefined;
 }
+
+/** Whether the router will send the operation again, so that no client sees the error. */
+export function isRedirect(error: unknown): boolean {
+  return error instanceof DatabaseError && error.message === MESSAGE;
+}

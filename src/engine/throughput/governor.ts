@@ -214,6 +214,11 @@ export function settleFailure(ticket: Ticket, error: unknown, nowMs: number): vo
   count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, charge);
 }
 
+/** Returns the estimate of an operation that another attempt will count and pay for. */
+export function refund(ticket: Ticket, nowMs: number): void {
+  spend(ticket, nowMs, -ticket.estimate);
+}
+
 function spend({ budgets, isLowPriority }: Ticket, nowMs: number, units: number): void {
   for (const budget of budgets) budget.spend(nowMs, units / budgets.length, isLowPriority);
 }

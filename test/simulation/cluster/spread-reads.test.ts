@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { mapScanPage } from '../../../src/engine/index.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
@@ -198,3 +199,65 @@ test('a snapshot can be read from another region, refuses a repeated read, and e
     await cluster.sleep(5_000);
     await expect(ask({ kind: 'count' })).rejects.toThrow('interrupted');
   }));
+
+test('columns are read across shards, and redirects do not count as refusals', () => {
+  const cluster = new SimulatedCluster(SEED, 'Session', { shards: 2, regions: ['A'], nodes: ['A1', 'A2'] });
+  return cluster.play(async () => {
+    await create(cluster, { id: path.container, partitionKey: { paths: ['/id'] } });
+    await cluster.until(() => cluster.isSettled());
+    const engine = cluster.engine('A1');
+    const all = Array.from({ length: 700 }, (_, n) => ({
+      id: `${n}`,
+      n,
+      word: n % 100 === 0 ? [n] : WORDS[n % 5],
+    }));
+    await Promise.all(
+      all.map((item) => engine.items.create({ path, body: Buffer.from(JSON.stringify(item)) })),
+    );
+    await cluster.sleep(3_000);
+    const request = { path, columns: { paths: [['n'], ['word']] } };
+    const first = await engine.items.scan(request);
+    const pages = [first, await engine.items.scan({ ...request, continuation: first.continuation })];
+    const itemsOf = (page) => [...mapScanPage(page, (item) => item)].flat();
+    const textsOf = (items) => items.map(({ n, word }) => JSON.stringify([n, word])).sort();
+    expect(textsOf(pages.flatMap(itemsOf))).toEqual(textsOf(all));
+    // With a plan, the coordinator reads the other shard's indexes itself.
+    for (const metrics of [undefined, 'plan']) {
+      const ask = async (text) => (await query(engine, text, { metrics })).flat();
+      expect(await ask('SELECT VALUE SUM(c.n) FROM c')).toEqual([244_650]);
+      expect(await ask("SELECT VALUE c.n FROM c WHERE c.word LIKE '%w%' ORDER BY c.n")).toEqual(
+        all.filter(({ word }) => word === 'owl').map(({ n }) => n),
+      );
+      expect(
+        await ask("SELECT VALUE MAX(c.n) FROM c WHERE c.word LIKE '%e%' GROUP BY c.word ORDER BY c.word"),
+      ).toEqual([697, 696, 695]);
+    }
+
+    // Writes without a key, and later pages, were redirected. Clients saw no refusal.
+    const { operations, usage } = await cluster.running
+      .get('A1')
+      .node.peers.call(`${cluster.leader('A')}:1`, 'metrics', 0);
+    expect(operations.filter(({ outcomes }) => outcomes.refused > 0)).toEqual([]);
+    expect(
+      usage.containers.flatMap(({ requests }) => requests).filter(({ status }) => status >= 400),
+    ).toEqual([]);
+  });
+});
+
+test('a value that is too deep for a message is refused before it is sent', () => {
+  const cluster = new SimulatedCluster(SEED, 'Session', { shards: 2, regions: ['A'], nodes: ['A1'] });
+  return cluster.play(async () => {
+    const { items, scripts } = cluster.engine('A1');
+    const scope = { path: { ...path, container: 'c' }, partitionKey: ['key'] };
+    const nested = (count) => JSON.parse('{"kind":"and","terms":['.repeat(count) + ']}'.repeat(count));
+    const ask = (value) =>
+      items.query({ ...scope, spec: { query: 'SELECT VALUE @p', parameters: [{ name: '@p', value }] } });
+    expect((await ask(nested(100))).rows.map(parse)).toEqual([nested(100)]);
+    for (const send of [
+      ask,
+      (filter) => items.scan({ ...scope, filter }),
+      (value) => scripts.execute({ ...scope, id: 'p', arguments: [value] }),
+    ])
+      await expect(send(nested(1_500))).rejects.toThrow('nested too deeply');
+  });
+});
