@@ -19,6 +19,7 @@ const { createNodeManagement } = await loadCluster();
 const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`);
 /** Large enough for a round of writes to cause checkpoints. */
 const PAD = 'x'.repeat(700);
+const path = { database: 'd', container: 'c' };
 const ignore = () => undefined;
 const headerOf = ({ headers }, name) => headers.find((_value, index) => headers[index - 1] === name);
 const valuesOf = (items) => items.map(({ value }) => value);
@@ -51,16 +52,16 @@ async function order(cluster, action, body) {
   });
 }
 
-async function writeAll(cluster, value, pad = '') {
-  for (const status of await Promise.all(IDS.map((id) => cluster.client('A1').upsert({ id, value, pad }))))
+async function writeAll(cluster, value, pad = '', ids = IDS) {
+  for (const status of await Promise.all(ids.map((id) => cluster.client('A1').upsert({ id, value, pad }))))
     expect([200, 201]).toContain(status);
 }
 
-/** Writes the value 0 until range 0's log no longer begins with its first entry. */
-async function writeUntilTrimmed(cluster) {
+/** Writes the value 0 until the first range's log no longer begins with its first entry. */
+async function writeUntilTrimmed(cluster, ids = IDS) {
   const { partitions } = cluster.running.get(cluster.leader('A')).node.shards.get(0).leased.region;
   await cluster.until(async () => {
-    await writeAll(cluster, 0, PAD);
+    await writeAll(cluster, 0, PAD, ids);
     await cluster.sleep(900);
     return partitions.get(container(cluster).partitions[0].number).history.base.lsn > 0;
   });
@@ -162,7 +163,6 @@ test('reads over all ranges stay complete during moves', () =>
   play('Session', async (cluster) => {
     await writeAll(cluster, 1);
     const { items, resources } = cluster.engine('A1');
-    const path = { database: 'd', container: 'c' };
     const keys = IDS.map((id) => ({ id, partitionKey: [id] }));
     const spec = { query: 'SELECT * FROM c ORDER BY c.id', parameters: [] };
     const count = async (read, continuation?) => {
@@ -218,24 +218,28 @@ test('a crash of the source, the target or the coordinator completes or aborts t
     });
   }));
 
+/** Region A writes the value 2, a forced failover of shard 0 cancels that, and the shard fails back. */
+async function cancelWrites(cluster) {
+  const change = (action) =>
+    cluster.until(
+      async () =>
+        (await cluster.manage('B1', 'POST', `/regions/${action}`, { region: 'A', shard: 0 })).status === 200,
+    );
+  const heal = cluster.isolate(['A1', 'A2']);
+  await Promise.all(IDS.map((id) => cluster.client('A1').upsert({ id, value: 2 })));
+  await cluster.until(() => cluster.coordinator[0] !== 'A');
+  await change('offline');
+  heal();
+  await change('online');
+  await change('failover');
+  await cluster.sleep(1_000);
+}
+
 test('a write that a failover cancelled stays cancelled in a shard that never failed over', () =>
   play('Strong', async (cluster) => {
-    const change = (action) =>
-      cluster.until(
-        async () =>
-          (await cluster.manage('B1', 'POST', `/regions/${action}`, { region: 'A', shard: 0 })).status ===
-          200,
-      );
     await order(cluster, 'move', { range: '1', shard: 0 });
     await writeAll(cluster, 1);
-    const heal = cluster.isolate(['A1', 'A2']);
-    await Promise.all(IDS.map((id) => cluster.client('A1').upsert({ id, value: 2 })));
-    await cluster.until(() => cluster.coordinator[0] !== 'A');
-    await change('offline');
-    heal();
-    await change('online');
-    await change('failover');
-    await cluster.sleep(1_000);
+    await cancelWrites(cluster);
     await order(cluster, 'move', { range: '0', shard: 1 });
     expect((await cluster.request('C1', 'GET', '/dbs/d/colls/c/conflicts')).body.Conflicts).toHaveLength(
       IDS.length,
@@ -297,9 +301,9 @@ async function openBackup(cluster) {
       addressesOf: ignore,
       onFailed: (reason) => cluster.fatal.push(reason),
     });
-    const path = { database: 'd', container: 'c' };
     const { rows } = await region.engine.items.readMany({
       path,
+      consistency: 'Eventual',
       keys: IDS.map((id) => ({ id, partitionKey: [id] })),
     });
     await region.close();
@@ -331,4 +335,84 @@ test('a running backup continues through moves, and restores the moments before 
     ).toHaveLength(1);
     for (const [value, atMs] of moments.entries())
       expect(valuesOf(await restore(atMs))).toEqual(IDS.map(() => value));
+  }));
+
+test('the fence of an idle range does not keep its busy sibling from being rolled back or restored', () =>
+  play('Strong', async (cluster) => {
+    await order(cluster, 'move', { range: '1', shard: 0 });
+    await order(cluster, 'split', { range: '0' });
+    await cluster.manage('A1', 'PATCH', '/account', { balancing: false });
+    await writeAll(cluster, 0);
+    const { rows } = await cluster.engine('A1').items.list({ path, rangeId: '2' });
+    const busyIds = rows.map((row) => JSON.parse(String(row)).id);
+    await writeUntilTrimmed(cluster, [...busyIds, ...busyIds, ...busyIds]);
+    const { writer, restore } = await openBackup(cluster);
+    const before = await writer.pass();
+    await cancelWrites(cluster);
+    await order(cluster, 'move', { range: '2', shard: 1 });
+    const zeros = IDS.map(() => 0);
+    expect(valuesOf(await cluster.items('A1'))).toEqual(zeros);
+    for (const { untilMs } of [before, await writer.pass()])
+      expect(valuesOf(await restore(untilMs))).toEqual(zeros);
+  }));
+
+test('increments apply once during moves, the feed has each version, and a new region gets the result', () =>
+  play('Strong', async (cluster) => {
+    const { items, resources } = cluster.engine('A1');
+    await resources.replaceContainer(path, {
+      id: 'c',
+      partitionKey: { paths: ['/id'] },
+      changeFeedPolicy: { retentionDuration: 60 },
+    });
+    await writeAll(cluster, 0);
+    const changes = (start) => items.changes({ path, mode: 'all', start, itemCountMax: 10_000 });
+    const { etag } = await changes({ kind: 'now' });
+    const body = Buffer.from(JSON.stringify({ operations: [{ op: 'incr', path: '/value', value: 1 }] }));
+    const increments = [
+      (target) => items.patch(target, body),
+      (target) => items.batch({ ...target, operations: [{ kind: 'patch', id: target.id, body }] }),
+      (target) =>
+        items.modify(target, (item) => {
+          const { id, value } = JSON.parse(String(item?.body ?? '{}'));
+          return { kind: 'put', body: Buffer.from(JSON.stringify({ id, value: value + 1 })) };
+        }),
+    ];
+    const values = Object.fromEntries(IDS.map((id) => [id, [0]]));
+    let isOver = false;
+    const writers = IDS.slice(0, 5).map(async (id) => {
+      for (; !isOver; values[id].push(values[id].length))
+        await cluster.random.pick(increments)({ path, id, partitionKey: [id] });
+    });
+    await order(cluster, 'move', { range: '0', shard: 1 });
+    await order(cluster, 'split', { range: '1' });
+    await order(cluster, 'move', { range: '3', shard: 0 });
+    isOver = true;
+    await Promise.all(writers);
+    const told = Object.fromEntries(IDS.map((id) => [id, [0]]));
+    for (const row of (await changes({ kind: 'etag', etag })).rows) {
+      const { id, value } = JSON.parse(String(row)).current;
+      told[id].push(value);
+    }
+    expect(told).toEqual(values);
+    await cluster.start('D1');
+    expect((await cluster.manage('A1', 'POST', '/regions/add', { region: 'D' })).status).toBe(200);
+    await cluster.until(async () => (await cluster.client('D1').read(IDS[0])).status === 200);
+    expect(await cluster.items('D1')).toEqual(await cluster.items('A1'));
+  }));
+
+test('no range moves while a node of a release without moves is known, even if it is down', () =>
+  play('Session', async (cluster) => {
+    const old = { address: 'C3:1', region: 'C', endpoint: '', apiPorts: {}, leads: [] };
+    for (const { node } of cluster.running.values()) node.members.hear(old);
+    for (const range of ['0', '2']) await order(cluster, 'split', { range });
+    await cluster.sleep(13_000);
+    expect(placement(cluster)).toBe('0001');
+    expect(
+      await cluster.manage('A1', 'POST', '/move', { container: 'c', range: '1', shard: 0 }),
+    ).toMatchObject({
+      status: 409,
+      body: { message: expect.stringContaining('upgraded') },
+    });
+    await cluster.start('C3');
+    await cluster.until(() => placement(cluster) === '0011');
   }));
