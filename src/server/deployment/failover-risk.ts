@@ -90,7 +90,9 @@ function counted(
     const key = keys.find((one) => one in replicated) ?? `${container} ${pkRangeId}`;
     lacking.set(key, Math.max(0, writesOf(report.origin, partition) - (replicated[key] ?? 0)));
   }
-  return { ...exact, writes: [...lacking.values()].reduce((sum, count) => sum + count, 0) };
+  const writes = [...lacking.values()].reduce((sum, count) => sum + count, 0);
+  // A link that lasted under a second was never sampled. If no write is missing, no time is at risk.
+  return { ...exact, writes, windowMs: exact.windowMs ?? (writes === 0 ? 0 : null) };
 }
 
 function writesOf(origin: Origin, { vector }: PartitionStatus): number {

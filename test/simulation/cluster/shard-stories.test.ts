@@ -156,3 +156,14 @@ test.each([1, 2])(
     });
   },
 );
+
+test('a failover in the first second of a link reports a time at risk', () => {
+  const plan = { multipleWriteRegions: false, regions: ['A', 'B'], nodes: ['A1', 'B1'] };
+  const cluster = new SimulatedCluster(5, 'Session', plan);
+  return cluster.play(async () => {
+    await writeAll(cluster, 'A1', 1);
+    await cluster.sleep(100);
+    const { atRisk } = (await cluster.manage('B1', 'POST', '/regions/offline', { region: 'A' })).body;
+    expect(atRisk).toMatchObject({ writes: 0, isExact: true, windowMs: expect.any(Number) });
+  });
+});
