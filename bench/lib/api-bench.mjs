@@ -19,34 +19,32 @@ export async function startOrreryWithApis(options) {
 /** Targets alternate in turns of this length, because the speed of a shared machine drifts. */
 const TURN_MS = 1_000;
 
-/** Calls `next()` from several callers for one turn, and at least `countMin` times. */
-async function runTurn(pid, next, { callers, countMin = 0 }) {
-  const pids = processTree(pid);
-  const before = cpuSeconds(pids);
+/** Calls `next()` from several callers for one turn, and at least `countMin` times. Returns the count. */
+async function runTurn(next, callers, countMin = 0) {
   const endMs = performance.now() + TURN_MS;
   let count = 0;
   const call = async () => {
     for (; performance.now() < endMs || count < countMin; count++) await next();
   };
   await Promise.all(Array.from({ length: callers }, call));
-  return { count, cpuUs: 1e6 * (cpuSeconds(pids) - before) };
+  return count;
 }
 
 /** CPU per operation of each target over `seconds`, after an equally long warm-up. */
 async function measureInTurns(targets, operation, { seconds, callers, countMin }) {
   const sides = targets.map((target) => ({ ...target, sent: 0, count: 0, cpuUs: 0 }));
+  const cpuUsOf = ({ pid }) => 1e6 * cpuSeconds(processTree(pid));
   const turns = Math.ceil((seconds * 1_000) / TURN_MS);
   for (let turn = -turns; turn < turns; turn++) {
     for (const side of sides) {
+      // A server also pays for the flushes and compactions that it runs during another server's turn.
+      const payers = sides.filter((other) => other === side || other.pid !== side.pid);
+      const before = payers.map(cpuUsOf);
       const next = () => operation(side.client, side.sent++);
-      const { count, cpuUs } = await runTurn(
-        side.pid,
-        next,
-        turn === -1 ? { callers, countMin } : { callers },
-      );
+      const count = await runTurn(next, callers, turn === -1 ? countMin : 0);
       if (turn < 0) continue;
       side.count += count;
-      side.cpuUs += cpuUs;
+      for (const [at, payer] of payers.entries()) payer.cpuUs += cpuUsOf(payer) - before[at];
     }
   }
   return sides.map(({ count, cpuUs }) => cpuUs / count);

@@ -13,6 +13,8 @@ export class Connection {
   /** Bytes of the body still to come; -1 for a chunked one; undefined before the head is complete. */
   #rest;
   #status = 0;
+  /** The status line and headers of the latest response. */
+  head = '';
   #onAnswer;
   #resolveReady;
   ready = new Promise((resolve) => {
@@ -49,6 +51,7 @@ export class Connection {
       }
       this.#pending = Buffer.alloc(0);
       const text = head.latin1Slice(0, end);
+      this.head = text;
       this.#status = Number(text.slice(9, 12));
       const length = /\r\ncontent-length: *(\d+)/i.exec(text);
       this.#rest =

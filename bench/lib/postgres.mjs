@@ -18,6 +18,9 @@ const SETTINGS = [
   'shared_buffers=512MB',
   'maintenance_work_mem=1GB',
   'random_page_cost=1.1',
+  'work_mem=64MB',
+  // With JIT, an expensive plan is compiled again on each run.
+  'jit=off',
   // One core for a query, as in Orrery.
   'max_parallel_workers_per_gather=0',
 ];

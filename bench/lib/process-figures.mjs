@@ -17,12 +17,11 @@ export function processTree(pid) {
   return tree;
 }
 
-/** Seconds of CPU, user and system, that the processes have used so far. */
+/** Seconds of CPU, user and system, that the processes and their ended children have used so far. */
 export function cpuSeconds(pids) {
   let ticks = 0;
   for (const pid of pids) {
-    const fields = statFields(pid);
-    if (fields !== undefined) ticks += Number(fields[11]) + Number(fields[12]);
+    for (const field of statFields(pid)?.slice(11, 15) ?? []) ticks += Number(field);
   }
   return ticks / TICKS_PER_SECOND;
 }

@@ -42,7 +42,7 @@ export class SqlClient {
     return body.Documents ?? [body];
   }
 
-  /** Checks the response's status and discards its body. */
+  /** Checks that the response is successful and complete, and discards its body. */
   async send(request) {
     const line = this.#idle.pop() ?? this.#connect();
     const status = await new Promise((resolve, reject) => {
@@ -51,6 +51,8 @@ export class SqlClient {
     });
     this.#idle.push(line);
     if (status >= 300) throw new Error(`${request.method} ${request.target}: ${status}`);
+    if (/^x-ms-continuation:/im.test(line.connection.head))
+      throw new Error(`${request.body}: a partial page`);
   }
 
   #connect() {

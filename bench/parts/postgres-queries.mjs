@@ -9,7 +9,7 @@ import { idOf, variedText } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
-import { INDEXES, workload } from './postgres-workload.mjs';
+import { INDEXES, warmUp, workload } from './postgres-workload.mjs';
 import { PER_GROUP } from './queries.mjs';
 
 export const NO_POSTGRES = 'no PostgreSQL on PATH or in --postgres';
@@ -25,6 +25,8 @@ export async function measurePostgresQueries(items, { seconds, postgres: install
       { name: 'Orrery', pid: server.pid, client: ([request]) => client.send(request) },
       { name: peer, pid: postgres.pid, client: ([, ...statement]) => postgres.query(...statement) },
     ];
+    for (const operation of warmUp(client, items))
+      await Promise.all(targets.map((target) => target.client(operation)));
     const rows = [];
     for (const { callers, operations } of workload(client, items)) {
       const measured = {};

@@ -33,11 +33,7 @@ const POSTGRES_QUERIES = {
  */
 export function workload(client, items) {
   const groups = Math.floor(items / PER_GROUP);
-  const filter = (name, count) => (n) => {
-    const value = scattered(n, count);
-    const request = client.queryRequest(`SELECT * FROM c WHERE c["${name}"] = @p`, value);
-    return [request, 'SELECT doc FROM items WHERE doc @> $1', [`{"${name}": ${value}}`]];
-  };
+  const filter = (name, count) => (n) => equalityFilter(client, name, scattered(n, count));
   const write = (number, text, isUpsert) => [
     client.writeRequest(number, text, isUpsert),
     `${INSERT} ${isUpsert ? 'ON CONFLICT (id) DO UPDATE SET doc = excluded.doc' : ''} RETURNING doc`,
@@ -49,7 +45,7 @@ export function workload(client, items) {
       return [client.readRequest(number), 'SELECT doc FROM items WHERE id = $1', [idOf(number)]];
     },
     'random filter, 50 items': filter('group', groups),
-    'random filter, 500 items': filter('batch', Math.ceil(groups / 10)),
+    'random filter, 500 items': filter('batch', batchesOf(items)),
   };
   const queries = Object.entries(QUERIES).map(([name, sql]) => [
     name,
@@ -67,6 +63,20 @@ export function workload(client, items) {
     { callers: 1, operations: Object.fromEntries(queries) },
     { callers: 32, operations: writes },
   ];
+}
+
+/** Operations that read every item once, to fill the caches of both servers. */
+export function warmUp(client, items) {
+  return Array.from({ length: batchesOf(items) }, (_, batch) => equalityFilter(client, 'batch', batch));
+}
+
+function batchesOf(items) {
+  return Math.ceil(Math.floor(items / PER_GROUP) / 10);
+}
+
+function equalityFilter(client, name, value) {
+  const request = client.queryRequest(`SELECT * FROM c WHERE c["${name}"] = @p`, value);
+  return [request, 'SELECT doc FROM items WHERE doc @> $1', [`{"${name}": ${value}}`]];
 }
 
 /** A uniform number below `count` that depends only on `n`. */
