@@ -11,17 +11,21 @@ import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
 
 /** Top to bottom: imports point downward only. */
 const ORDER = [
-  ...['cli', 'server', 'config', 'api', 'monitor'],
+  ...['cli', 'cluster', 'server', 'backup', 'deployment', 'region', 'config', 'api', 'monitor'],
   ...['engine', 'account', 'replication', 'partition', 'merge', 'sql'],
   ...['scan', 'index', 'script', 'resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
 ];
 
-/**
- * Allowed module dependencies. All may use `errors` and `base`; `server`, the composition root, all below it.
- */
+const below = (module: string): string[] => ORDER.slice(ORDER.indexOf(module) + 1);
+
+/** Allowed module dependencies. All may use `errors` and `base`; those that wire others, all below them. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
-  cli: ['server', 'config'],
-  server: ORDER.slice(ORDER.indexOf('server') + 1),
+  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config'],
+  cluster: below('cluster'),
+  server: below('server'),
+  backup: ['region', 'api', 'account', 'partition', 'log', 'causality', 'runtime'],
+  deployment: below('deployment'),
+  region: below('region'),
   config: ['account'],
   api: [
     'monitor',
@@ -96,10 +100,14 @@ const BANNED: readonly Ban[] = [
     only: ['runtime', ...CLIENTS],
     use: 'the Disk, Network and HTTP interfaces of runtime',
   },
-  { text: /'node:(child_process|cluster)'/, only: ['runtime', 'server', ...CLIENTS], use: 'runtime' },
+  { text: /'node:(child_process|cluster)'/, only: ['runtime', ...CLIENTS], use: 'runtime' },
   { text: /from 'classic-level'/, only: ['store', 'runtime/disk/file-lock.ts'], use: 'Store' },
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
-  { text: /\bprocess\.exit\(/, only: ['cli', 'server'], use: 'an error that reaches the composition root' },
+  {
+    text: /\bprocess\.exit\(/,
+    only: ['cli', 'cluster/setup', 'deployment/region-process.ts'],
+    use: 'an error that reaches the composition root',
+  },
   { text: /\bnew Error\(/, only: ['base', 'errors'], use: 'DatabaseError, assert, or a named class' },
   { text: /(?<![.\w])eval\(|\bnew Function\(|'node:vm'/, only: [], use: 'the sandbox of src/script' },
   { text: /\bconsole\.\w+\(/, only: [], use: "the cli's Terminal, or a log function that is passed in" },

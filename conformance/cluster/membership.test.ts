@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { loadCluster } from '../../src/server/index.ts';
+import { isSettled } from '../../src/cluster/index.ts';
 import { REGIONS, RealCluster, until } from './real-cluster.ts';
 import { SdkLoad } from './sdk-load.ts';
 
@@ -10,7 +10,6 @@ const eventually = (work) => vi.waitFor(work, { timeout: 120_000, interval: 500 
 
 /** Waits until exactly these nodes share the region's shards. Returns what each leads and stores. */
 async function settledShares({ local }: RealCluster, expected) {
-  const { isSettled } = await loadCluster();
   return eventually(async () => {
     const { nodes } = await (await local.manage('GET', '/cluster')).json();
     const members = expected.map(({ address }) => nodes.find((node) => node.address === address));

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { loggerOf } from '../../src/base/index.ts';
+import { LocalCluster } from '../../src/cluster/index.ts';
 import { readClusterFlags, UP_OPTIONS } from '../../src/config/index.ts';
-import { loadCluster } from '../../src/server/index.ts';
 
 export const ENTRY = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 export const REGIONS = ['A', 'B', 'C'];
@@ -34,7 +34,6 @@ export class RealCluster {
   readonly #relays: Server[] = [];
 
   async start(flags: string[]): Promise<void> {
-    const { LocalCluster } = await loadCluster();
     this.local = new LocalCluster({
       flags: readClusterFlags(
         UP_OPTIONS,

@@ -1,4 +1,12 @@
 import {
+  BackupError,
+  type BackupProgress,
+  type BackupSummary,
+  backUpToFolder,
+  restoreFromFolder,
+  signBackupRequest,
+} from '../backup/index.ts';
+import {
   BACKUP_OPTIONS,
   describeOptions,
   environment,
@@ -6,14 +14,6 @@ import {
   RESTORE_OPTIONS,
   readFlags,
 } from '../config/index.ts';
-import {
-  BackupError,
-  type BackupProgress,
-  type BackupSummary,
-  backUpToFolder,
-  restoreFromFolder,
-  signBackupRequest,
-} from '../server/index.ts';
 import { fetchManagement, ManagementError } from './management-client.ts';
 import { megabytes } from './storage-status.ts';
 import { messageOf, printable, refuse, type Terminal } from './terminal.ts';

@@ -1,4 +1,5 @@
 import { fileURLToPath } from 'node:url';
+import { initCluster, LocalCluster, renewCredentials, startNode } from '../cluster/index.ts';
 import {
   type ClusterFlags,
   CREDENTIALS_OPTIONS,
@@ -10,7 +11,7 @@ import {
   readClusterFlags,
   UP_OPTIONS,
 } from '../config/index.ts';
-import { createLogger, loadCluster } from '../server/index.ts';
+import { createLogger } from '../deployment/index.ts';
 import { firstStopSignal } from './start-command.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
 
@@ -64,7 +65,7 @@ export const node = command(
   { table: NODE_OPTIONS, required: ['cluster', 'advertise', 'log'] },
   async (flags, terminal) => {
     const stopped = firstStopSignal();
-    const running = await (await loadCluster()).startNode(flags, terminal.err);
+    const running = await startNode(flags, terminal.err);
     void running.ready.then((ready) => announce(ready, flags.start.json, terminal));
     await stopped;
     await running.close();
@@ -73,7 +74,7 @@ export const node = command(
 
 const up = command({ table: UP_OPTIONS }, async (flags, terminal) => {
   const stopped = firstStopSignal();
-  const local = new (await loadCluster()).LocalCluster({
+  const local = new LocalCluster({
     flags,
     env: environment(),
     entry: fileURLToPath(new URL('main.js', import.meta.url)),
@@ -97,12 +98,12 @@ const init = command(
     } = flags;
     const key = flags.start.given.includes('key') ? values.key : undefined;
     const plan = { ...flags, ...values, folder, key, directory: `${values.directory}` };
-    listFiles(await (await loadCluster()).initCluster(plan), values.json, terminal);
+    listFiles(await initCluster(plan), values.json, terminal);
   },
 );
 
 const credentials = command({ table: CREDENTIALS_OPTIONS, takesFolder: true }, async (flags, terminal) => {
-  const files = await (await loadCluster()).renewCredentials(`${flags.positionals[0]}`, flags.endpoints);
+  const files = await renewCredentials(`${flags.positionals[0]}`, flags.endpoints);
   listFiles(files, flags.values.json, terminal);
 });
 

@@ -99,7 +99,7 @@ async function run(command: string | undefined, argv: readonly string[]): Promis
 const [command, ...argv] = process.argv.slice(2);
 if (command === 'region-process') {
   // Hidden: how `start --isolation process` runs one region. It lives until its parent ends it.
-  const { runRegionProcess } = await import('../server/index.ts');
+  const { runRegionProcess } = await import('../deployment/index.ts');
   await runRegionProcess();
 } else {
   try {

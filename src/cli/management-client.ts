@@ -91,6 +91,6 @@ function reasonOf(error: unknown): string {
 async function send(base: string, path: string, init: Sent): Promise<Response> {
   const file = /^cluster:(.+)/.exec(base)?.[1];
   if (file === undefined) return fetch(base + path, init);
-  const { loadCluster } = await import('../server/index.ts');
-  return (await loadCluster()).askCoordinator(file, path, init);
+  const { askCoordinator } = await import('../cluster/index.ts');
+  return askCoordinator(file, path, init);
 }

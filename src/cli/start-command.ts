@@ -26,7 +26,8 @@ export async function start(
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
-    const { createLogger, startServer } = await import('../server/index.ts');
+    const { startServer } = await import('../server/index.ts');
+    const { createLogger } = await import('../deployment/index.ts');
     const entry = fileURLToPath(new URL('main.js', import.meta.url));
     const logger = createLogger(options, terminal.err);
     const server = await startServer(options, { logger, entry, seed: seederOf(options, logger) });

@@ -7,10 +7,20 @@ import type { BackupEndpoint, ConsoleBackend } from '../api/management/index.ts'
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import type { HostedAccount } from '../api/provider/index.ts';
+import { serveBackup } from '../backup/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
+import {
+  BODY_BYTES_MAX,
+  endpointsFor,
+  LocalDeployment,
+  latencyOf,
+  ProcessDeployment,
+  urlHost,
+} from '../deployment/index.ts';
 import type { Log } from '../log/index.ts';
 import { type Monitor, openMonitor } from '../monitor/index.ts';
+import { AccountAccess, AccountSpace, DataDirectory } from '../region/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -20,25 +30,16 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
-import { serveBackup } from './backup/backup-service.ts';
-import { DataDirectory } from './deployment/data-directory.ts';
-import { latencyOf } from './deployment/latency.ts';
-import { LocalDeployment } from './deployment/local-deployment.ts';
-import { ProcessDeployment } from './deployment/process-deployment.ts';
 import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
 import { readConsoleFile } from './listeners/console-files.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
-import { endpointsFor, urlHost } from './listeners/endpoints.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
-import { BODY_BYTES_MAX } from './listeners/limits.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import type { RunningServer } from './running-server.ts';
-import { AccountAccess } from './service/account-access.ts';
 import { hostAccount, withFirewall } from './service/hosted-account.ts';
 import { openService } from './service/service.ts';
 import { createTenantHost } from './service/tenants.ts';
-import { AccountSpace } from './storage/account-space.ts';
 import {
   applyAllowedRegions,
   checkAllowedRegions,

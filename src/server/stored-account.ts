@@ -10,7 +10,7 @@ import {
   servingRegions,
 } from '../account/index.ts';
 import { flagOf, type StartOptions } from '../config/index.ts';
-import { DataDirectoryError } from './deployment/data-directory.ts';
+import { DataDirectoryError } from '../region/index.ts';
 
 export const ACCOUNT_ID = 'orrery';
 

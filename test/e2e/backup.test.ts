@@ -9,9 +9,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { expect, test } from 'vitest';
+import { restoreFromFolder } from '../../src/backup/index.ts';
 import { loggerOf } from '../../src/base/index.ts';
 import { readOptions } from '../../src/config/index.ts';
-import { restoreFromFolder, startServer } from '../../src/server/index.ts';
+import { startServer } from '../../src/server/index.ts';
 import { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { ownServers } from './kit/own-servers.ts';
 import { manage, pause } from './kit/server-process.ts';

@@ -2,8 +2,8 @@
 import { expect } from 'vitest';
 import type { ApiName, Statement, StatementResult } from '../../src/api/protocol/index.ts';
 import type { Settings } from '../../src/base/index.ts';
+import { API_LOADERS, type Region, RegionApis } from '../../src/region/index.ts';
 import type { HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
-import { API_LOADERS, type Region, RegionApis } from '../../src/server/index.ts';
 import type { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { MemoryConnection } from './memory-connection.ts';
 import { RegionDeployment, type RegionDeploymentOptions } from './region-deployment.ts';

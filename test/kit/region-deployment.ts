@@ -8,8 +8,16 @@ import {
 import type { RegionStatus } from '../../src/api/management/index.ts';
 import { type JsonObject, loggerOf, type Settings } from '../../src/base/index.ts';
 import type { Origin } from '../../src/causality/index.ts';
+import { RegionChanges, type RegionHosts } from '../../src/deployment/index.ts';
 import type { Items } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
+import {
+  type AdmissionOptions,
+  awaitAdmission,
+  needsCatchingUp,
+  openRegion,
+  type Region,
+} from '../../src/region/index.ts';
 import { normalizeContainer } from '../../src/resource/index.ts';
 import { sleep } from '../../src/runtime/index.ts';
 import {
@@ -20,15 +28,6 @@ import {
   type ScriptKind,
   type ScriptRunner,
 } from '../../src/script/index.ts';
-import {
-  type AdmissionOptions,
-  awaitAdmission,
-  needsCatchingUp,
-  openRegion,
-  type Region,
-  RegionChanges,
-  type RegionHosts,
-} from '../../src/server/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 import { reachedFrom } from '../simulation/environment/reached-directory.ts';
 import { SeededRandom } from '../simulation/environment/seeded-random.ts';

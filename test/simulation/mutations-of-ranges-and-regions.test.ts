@@ -137,7 +137,7 @@ describe('in merges', () => {
   });
 
   test('a merge does not wait until all regions have what older tokens name', async () => {
-    vi.doMock('../../src/server/jobs/merges.ts', async (original) => {
+    vi.doMock('../../src/region/jobs/merges.ts', async (original) => {
       const { Merges } = await original<{ Merges: new (options: object) => object }>();
       const { VersionVector } = await import('../../src/causality/index.ts');
       return {
@@ -202,7 +202,7 @@ describe('where regions come and go', () => {
   });
 
   test('one is removed before the others have what it wrote', async () => {
-    vi.doMock('../../src/server/region/catching-up.ts', async (original) => ({
+    vi.doMock('../../src/region/catching-up.ts', async (original) => ({
       ...(await original<object>()),
       hasAllOf: () => true,
     }));

@@ -5,7 +5,7 @@ import { expectFound, expectSoundWithout, uproot } from './faults/planted-faults
 import { storageWorld } from './workloads/storage-worlds.ts';
 import { SCALES, type Swarm } from './workloads/swarm.ts';
 
-const TRIMMER = '../../src/server/storage/trimmer.ts';
+const TRIMMER = '../../src/region/storage/trimmer.ts';
 const CHECKPOINT_FILE = '../../src/partition/checkpoint/checkpoint-file.ts';
 const SEEDS_MAX = 20;
 

@@ -2,17 +2,17 @@
 import { type Directory, findRegion, keysOf } from '../../account/index.ts';
 
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
-import type { RegionListening } from '../deployment/local-deployment.ts';
-import type { ApiAddressOf, RegionApis } from '../region/region-apis.ts';
 import {
   type ApiListeners,
   type ApiListenOptions,
   type ApiPorts,
   listenApis,
   proxyApis,
-} from './api-listeners.ts';
+  type RegionListening,
+  urlHost,
+} from '../../deployment/index.ts';
+import type { ApiAddressOf, RegionApis } from '../../region/index.ts';
 import { type ApiConnections, apiConnections } from './connection-strings.ts';
-import { urlHost } from './endpoints.ts';
 
 /** The SQL endpoints and the management listener take this many ports from `--port` on. */
 const SQL_PORT_COUNT = 10;

@@ -1,4 +1,4 @@
-import type { ApiPorts } from './api-listeners.ts';
+import type { ApiPorts } from '../../deployment/index.ts';
 
 /** What connects an unmodified client to each API that listens. */
 export type ApiConnections = {

@@ -1,8 +1,8 @@
 /** The routes that `az login` and Azure's identity libraries need: discovery and client credentials. */
 import { jsonResponse, urlOf } from '../../api/protocol/index.ts';
 import { refuseReboundPage } from '../../api/sql/index.ts';
+import type { AccountAccess } from '../../region/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
-import type { AccountAccess } from './account-access.ts';
 import { kindOfKey, rightsOfKey } from './sign-in.ts';
 
 const DISCOVERY = /^\/([\w.-]+)(?:\/adfs|\/v2\.0)?\/\.well-known\/openid-configuration$/;

@@ -3,11 +3,11 @@ import type { Deployment } from '../../api/management/index.ts';
 import { firewallMessage } from '../../api/protocol/index.ts';
 import type { HostedAccount } from '../../api/provider/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
+import type { ApiPorts } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { AccountAccess } from '../../region/index.ts';
 import { type HttpHandler, type Runtime, sleep } from '../../runtime/index.ts';
-import type { ApiPorts } from '../listeners/api-listeners.ts';
 import { apiConnections } from '../listeners/connection-strings.ts';
-import type { AccountAccess } from './account-access.ts';
 
 export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' | 'close'> {
   readonly runtime: Runtime;

@@ -1,7 +1,7 @@
 /** The files of the `service` folder: the provider's state and the audit log. */
 import { type Json, type JsonObject, type Logger, SerialQueue } from '../../base/index.ts';
+import { DataDirectoryError } from '../../region/index.ts';
 import type { Disk, DiskFile, Runtime } from '../../runtime/index.ts';
-import { DataDirectoryError } from '../deployment/data-directory.ts';
 
 const STATE = 'provider.json';
 const AUDIT = 'audit.jsonl';

@@ -2,8 +2,8 @@
 import { KEY_KINDS, type KeyKind, sameSecret } from '../../account/index.ts';
 import type { Caller, Right } from '../../api/protocol/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { AccountAccess } from '../../region/index.ts';
 import { type HttpRequest, isLoopback } from '../../runtime/index.ts';
-import type { AccountAccess } from './account-access.ts';
 
 const OWNER: readonly Right[] = ['read', 'readOnlyKeys', 'write', 'administer'];
 const OPERATOR: readonly Right[] = ['read', 'write'];

@@ -1,8 +1,8 @@
 /** A tenant is a deployment of its own inside the server's process, with its own folder, ports and keys. */
 import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
 import type { StartOptions } from '../../config/index.ts';
+import type { AccountAccess } from '../../region/index.ts';
 import type { Disk } from '../../runtime/index.ts';
-import type { AccountAccess } from './account-access.ts';
 
 /** Blocks of ports begin this far above `--port`. */
 const PORTS_OFFSET = 1000;

@@ -7,16 +7,11 @@ import { DATA_ACTIONS } from '../../../src/account/index.ts';
 import { MANAGEMENT_ROUTES } from '../../../src/api/management/index.ts';
 import { accountResourceId, jsonResponse } from '../../../src/api/protocol/index.ts';
 import { PROVIDER_ROUTES } from '../../../src/api/provider/index.ts';
+import { backUpToFolder, restoreFromFolder, signBackupRequest } from '../../../src/backup/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { readOptions, WELL_KNOWN_KEY } from '../../../src/config/index.ts';
 import { listenHttp } from '../../../src/runtime/index.ts';
-import {
-  backUpToFolder,
-  type RunningServer,
-  restoreFromFolder,
-  signBackupRequest,
-  startServer,
-} from '../../../src/server/index.ts';
+import { type RunningServer, startServer } from '../../../src/server/index.ts';
 
 const KEY = Buffer.alloc(64, 7).toString('base64');
 const A = accountResourceId('orrery');

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { loggerOf } from '../../../src/base/index.ts';
-import { AutomaticFailover } from '../../../src/server/deployment/automatic-failover.ts';
+import { AutomaticFailover } from '../../../src/deployment/index.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 
 const STRONG = { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 } as const;

@@ -1,20 +1,13 @@
 import { expect, test } from 'vitest';
 import { openEmbeddedDirectory, shardOf } from '../../../src/account/index.ts';
+import { BackupWriter, planRestore, restoreRegion, signBackupRequest } from '../../../src/backup/index.ts';
+import { createNodeManagement } from '../../../src/cluster/index.ts';
 import { createFileBlobStore, createMemoryLog } from '../../../src/log/index.ts';
-import {
-  BackupWriter,
-  loadCluster,
-  openRegion,
-  planRestore,
-  restoreRegion,
-  signBackupRequest,
-} from '../../../src/server/index.ts';
+import { openRegion } from '../../../src/region/index.ts';
 import { createMemoryStore } from '../../../src/store/index.ts';
 import { ClusterHistory } from '../../kit/cluster-history.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
 import { DOCS, KEY, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
-
-const { createNodeManagement } = await loadCluster();
 
 const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`);
 /** Large enough for a round of writes to cause checkpoints. */

@@ -7,9 +7,15 @@ import {
   logAccount,
 } from '../../../src/account/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
+import {
+  ClusterNode,
+  COORDINATOR_LEASE_MS,
+  createNodeManagement,
+  isSettled,
+  remoteHome,
+} from '../../../src/cluster/index.ts';
 import { createRoutedEngine } from '../../../src/engine/index.ts';
 import { createMemoryLog } from '../../../src/log/index.ts';
-import { loadCluster } from '../../../src/server/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../../src/store/index.ts';
 import type { ItemClient } from '../../kit/cluster-history.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
@@ -18,9 +24,6 @@ import { PERFECT_LINK, SimulatedNetwork } from '../environment/simulated-network
 import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { Trace } from '../environment/trace.ts';
 import { SimulatedEngine } from './simulated-engine.ts';
-
-const { ClusterNode, COORDINATOR_LEASE_MS, createNodeManagement, isSettled, remoteHome } =
-  await loadCluster();
 
 export const REGIONS = ['A', 'B', 'C'];
 /** A node's name begins with its region. */

@@ -7,9 +7,9 @@ import {
   openEmbeddedDirectory,
 } from '../../../src/account/index.ts';
 import { createMemoryLog, type Log } from '../../../src/log/index.ts';
+import { openRegion } from '../../../src/region/index.ts';
 import { normalizeScript } from '../../../src/resource/index.ts';
 import { createInProcessRunner, loadInstance, SCRIPT_LIMITS } from '../../../src/script/index.ts';
-import { openRegion } from '../../../src/server/index.ts';
 import type { Store } from '../../../src/store/index.ts';
 import { cellsOf } from '../checks/cells.ts';
 import { ClientTokens } from '../checks/client-tokens.ts';

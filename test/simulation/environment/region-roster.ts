@@ -2,14 +2,14 @@ import { type Directory, findRegion } from '../../../src/account/index.ts';
 import type { RegionStatus } from '../../../src/api/management/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import type { Origin } from '../../../src/causality/index.ts';
-import { sleep } from '../../../src/runtime/index.ts';
+import { RegionChanges } from '../../../src/deployment/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
   needsCatchingUp,
   type Region,
-  RegionChanges,
-} from '../../../src/server/index.ts';
+} from '../../../src/region/index.ts';
+import { sleep } from '../../../src/runtime/index.ts';
 import type { RegionPower, Succession } from './region-under-test.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';
 

@@ -1,8 +1,8 @@
 import type { ConsistencyLevel, Topology } from '../../../src/account/index.ts';
 import type { Origin, VersionVector } from '../../../src/causality/index.ts';
+import type { RegionChanges } from '../../../src/deployment/index.ts';
 import type { Lsn, PartitionNumber } from '../../../src/log/index.ts';
 import type { Fence, ItemState, StoredPut } from '../../../src/merge/index.ts';
-import type { RegionChanges } from '../../../src/server/index.ts';
 import type { UniqueValues } from '../checks/unique-model.ts';
 import type { PatchShape } from '../workloads/patch-shapes.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';

@@ -1,16 +1,10 @@
 import { type Directory, openEmbeddedDirectory } from '../../../src/account/index.ts';
 import type { BackupRequest } from '../../../src/api/management/index.ts';
+import { BackupWriter, planRestore, restoreRegion, serveBackup } from '../../../src/backup/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
 import { type BlobStore, createMemoryLog, type Log, LogDamagedError } from '../../../src/log/index.ts';
+import type { Region, RegionOptions } from '../../../src/region/index.ts';
 import { sleep } from '../../../src/runtime/index.ts';
-import {
-  BackupWriter,
-  planRestore,
-  type Region,
-  type RegionOptions,
-  restoreRegion,
-  serveBackup,
-} from '../../../src/server/index.ts';
 import { createMemoryStore } from '../../../src/store/index.ts';
 import type { Media } from './media.ts';
 import type { SimulatedMachine } from './simulated-runtime.ts';

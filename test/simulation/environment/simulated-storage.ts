@@ -1,7 +1,7 @@
 import { assert } from '../../../src/base/index.ts';
 import type { Log } from '../../../src/log/index.ts';
 import { type Partition, parseCheckpointName } from '../../../src/partition/index.ts';
-import type { Region, RegionOptions } from '../../../src/server/index.ts';
+import type { Region, RegionOptions } from '../../../src/region/index.ts';
 import { wrapped } from '../../kit/wrapped.ts';
 import type { Swarm } from '../workloads/swarm.ts';
 import type { Media } from './media.ts';

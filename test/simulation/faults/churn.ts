@@ -1,6 +1,6 @@
 import { REGION_NAMES } from '../../../src/account/index.ts';
+import type { RegionChanges } from '../../../src/deployment/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
-import type { RegionChanges } from '../../../src/server/index.ts';
 import type { Violations } from '../checks/violations.ts';
 import type { DeploymentUnderTest, RegionPower } from '../environment/region-under-test.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';

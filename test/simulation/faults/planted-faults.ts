@@ -92,9 +92,9 @@ export function uproot(): void {
   vi.doUnmock('../../../src/replication/pull/reports.ts');
   vi.doUnmock('../../../src/partition/gc/horizon.ts');
   vi.doUnmock('../../../src/engine/change-feed/change-position.ts');
-  vi.doUnmock('../../../src/server/region/catching-up.ts');
+  vi.doUnmock('../../../src/region/catching-up.ts');
   vi.doUnmock('../../../src/account/topology/region-roles.ts');
-  vi.doUnmock('../../../src/server/jobs/merges.ts');
+  vi.doUnmock('../../../src/region/jobs/merges.ts');
   vi.doUnmock('../../../src/causality/merged-token.ts');
   vi.doUnmock('../../../src/scan/joined-source.ts');
 }

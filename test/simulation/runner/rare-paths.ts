@@ -2,8 +2,8 @@ import type { ContainerRecord, Directory } from '../../../src/account/index.ts';
 import { ByteReader } from '../../../src/base/index.ts';
 import { VersionVector } from '../../../src/causality/index.ts';
 import { Partition, peekEntry } from '../../../src/partition/index.ts';
+import type { Region } from '../../../src/region/index.ts';
 import type { ScriptRun } from '../../../src/script/index.ts';
-import type { Region } from '../../../src/server/index.ts';
 import { isMade } from '../environment/container-under-test.ts';
 import type { SimulatedNetwork } from '../environment/simulated-network.ts';
 

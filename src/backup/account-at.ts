@@ -1,0 +1,76 @@
+import {
+  type AccountChange,
+  type AccountHistory,
+  type AccountState,
+  applyCommand,
+  servingRegions,
+  stateAfter,
+  withoutShards,
+} from '../account/index.ts';
+import { assert } from '../base/index.ts';
+import { type BlobStore, readBlocks } from '../log/index.ts';
+import type { Chain } from './backup-catalog.ts';
+
+/** In Unix milliseconds. For a change that an earlier release logged: by its records' timestamps, or 0. */
+export function changeTime({ atMs, databases, containers, offers, scripts }: AccountChange): number {
+  const seconds = [databases, containers, offers, scripts].flatMap(
+    (edits) => edits?.put?.map(({ ts }) => ts) ?? [],
+  );
+  return Math.floor(atMs ?? 1000 * Math.max(0, ...seconds));
+}
+
+/**
+ * The account as it was at `atMs`, with new origins. Partitions and fences are the latest that the chain
+ * knows, since a write from before a split or a failover may have reached the log after it. `deleted` has
+ * the rids of the containers that were deleted later.
+ */
+export async function accountAt(
+  blobs: BlobStore,
+  chain: Chain,
+  atMs: number,
+): Promise<{ readonly state: AccountState; readonly deleted: ReadonlySet<string> }> {
+  const parts: AccountHistory[] = [];
+  for await (const block of readBlocks(blobs, chain.account.name, chain.account.sizeBytes))
+    parts.push(JSON.parse(block.toString()));
+  const start = parts[0]?.start;
+  assert(start !== undefined, 'a chain begins with the whole account');
+  const changes = parts.flatMap((part) => part.changes);
+  const cut = changes.findIndex((change) => changeTime(change) > atMs);
+  const later = cut < 0 ? [] : changes.splice(cut);
+  const sharded = stateAfter(start, changes);
+  const then = withoutShards(sharded);
+  const latest = withoutShards(stateAfter(sharded, later));
+  const containers = { ...then.containers };
+  const fences = { ...then.fencing.fences };
+  for (const change of later) {
+    Object.assign(fences, change.fields?.fencing?.fences);
+    for (const { rid, partitions, splits = [], merges } of change.containers?.put ?? []) {
+      const container = containers[rid];
+      if (container !== undefined)
+        containers[rid] = { ...container, partitions, splits, ...(merges && { merges }) };
+    }
+  }
+  const { epoch, next } = latest;
+  const fencing = { ...latest.fencing, fences: { ...fences, ...latest.fencing.fences }, isDue: false };
+  const deleted = new Set(Object.keys(containers).filter((rid) => !(rid in latest.containers)));
+  return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted };
+}
+
+/** Going back in time must neither lift a geo-fence nor return revoked access. */
+export async function latestPolicies(
+  blobs: BlobStore,
+  chain: Chain,
+): Promise<Pick<AccountState, 'geoFences' | 'security'>> {
+  const { geoFences, security } = (await accountAt(blobs, chain, Number.POSITIVE_INFINITY)).state;
+  return { ...(geoFences && { geoFences }), ...(security && { security }) };
+}
+
+/** Keeps the regions that served, and retires every origin that can have written to the backup. */
+function withNewOrigins(state: AccountState): AccountState {
+  const regions = servingRegions(state);
+  const origins = regions.map(({ origin }) => origin);
+  const used = Array.from({ length: state.next.origin - 1 }, (_, index) => index + 1);
+  const retiredOrigins = used.filter((origin) => !origins.includes(origin));
+  const settled = { ...state, regions, retiredOrigins, handover: null, quorum: { ...state.quorum, origins } };
+  return applyCommand(settled, { kind: 'renewAllOrigins' }).state;
+}

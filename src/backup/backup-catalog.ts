@@ -1,0 +1,89 @@
+/**
+ * A backup is a set of blobs, all made of checksummed blocks:
+ *
+ *   catalog                            what the backup holds; replaced atomically after each pass
+ *   <chain>.account                    the account's state and its changes, as JSON
+ *   <chain>-<partition>-<lsn>.entries  log entries from that LSN on
+ *   ….checkpoint                       copies of checkpoints
+ *
+ * Bytes that the catalog does not count belong to an interrupted pass, and are ignored.
+ */
+import type { ListedCheckpoint } from '../api/management/index.ts';
+import { ByteReader } from '../base/index.ts';
+import type { HybridTime, Origin } from '../causality/index.ts';
+import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock } from '../log/index.ts';
+
+export const BACKUP_FORMAT = 1;
+export const CATALOG = 'catalog';
+
+/** A backup or a restore cannot be done, and trying again will not help. The message is for the operator. */
+export class BackupError extends Error {
+  override name = 'BackupError';
+}
+
+export interface EntriesFile {
+  readonly name: string;
+  readonly firstLsn: Lsn;
+  lastLsn: Lsn;
+  sizeBytes: number;
+  /** The earliest time of its entries. */
+  timeMin: HybridTime;
+}
+
+/** The copy of one partition's own log. */
+export interface LogCopy {
+  readonly head: Lsn;
+  tail: Lsn;
+  /** When the server last listed the log, in Unix milliseconds. */
+  listedMs: number;
+  bytesSinceCheckpoint: number;
+  readonly files: EntriesFile[];
+}
+
+/** An unbroken copy of one region's logs. A gap, or a change of region, begins another chain. */
+export interface Chain {
+  readonly number: number;
+  readonly origin: Origin;
+  /** The Unix milliseconds from and to which the chain can be restored. */
+  fromMs: number;
+  untilMs: number;
+  /** Up to this time the chain has the writes of all regions; later it may lack those of `unreached`. */
+  completeMs: number;
+  unreached: readonly string[];
+  /** Of the last change of the account. */
+  revision: number;
+  readonly account: { readonly name: string; sizeBytes: number };
+  readonly logs: Record<PartitionNumber, LogCopy>;
+  readonly checkpoints: ListedCheckpoint[];
+}
+
+export interface BackupCatalog {
+  readonly format: number;
+  /** Names the backup's hold on the server's log. */
+  readonly id: string;
+  /** Of the account; undefined before the first pass. */
+  readonly fingerprint?: string;
+  /** Oldest first. */
+  readonly chains: readonly Chain[];
+}
+
+/** @throws BlobDamagedError, and BackupError for a newer format. */
+export async function readCatalog(blobs: BlobStore): Promise<BackupCatalog> {
+  const catalog = JSON.parse((await readBlock(blobs, CATALOG, 0)).toString()) as BackupCatalog;
+  if (catalog.format <= BACKUP_FORMAT) return catalog;
+  throw new BackupError(`the backup has format ${catalog.format}; this version reads up to ${BACKUP_FORMAT}`);
+}
+
+export async function writeCatalog(blobs: BlobStore, catalog: BackupCatalog): Promise<void> {
+  const writer = new BlobWriter(blobs, `${CATALOG}.new`);
+  await writer.appendBlock(Buffer.from(JSON.stringify(catalog)));
+  await writer.sync();
+  await blobs.rename(`${CATALOG}.new`, CATALOG);
+}
+
+/** The log entries in one block of an entries file. */
+export function entriesIn(block: Buffer): Buffer[] {
+  const entries: Buffer[] = [];
+  for (const reader = new ByteReader(block); reader.remaining > 0; ) entries.push(reader.bytes());
+  return entries;
+}

@@ -1,0 +1,156 @@
+/** Backups and restores between folders of this machine. */
+import {
+  type AccountState,
+  demandWithinFences,
+  FLAG_FENCE,
+  fenceAgainst,
+  type GeoFence,
+  openEmbeddedDirectory,
+} from '../account/index.ts';
+import { createFileBlobStore, openFileLog } from '../log/index.ts';
+import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.ts';
+import { createNodeDisk, createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
+import { BackupError, CATALOG } from './backup-catalog.ts';
+import { type BackupSummary, BackupWriter, type BackupWriterOptions } from './backup-writer.ts';
+import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
+
+const PASS_EVERY_MS = 1000;
+const PROGRESS_EVERY_MS = 1000;
+/** A trim or a split at the wrong moment can spoil a pass. */
+const ATTEMPTS_MAX = 3;
+const LOCK = 'lock';
+
+export interface BackupProgress {
+  readonly phase: string;
+  readonly doneBytes: number;
+  readonly totalBytes?: number;
+}
+
+export interface FolderBackup extends Pick<BackupWriterOptions, 'ask'> {
+  readonly to: string;
+  /** Asked before each pass: false makes that pass the last. */
+  readonly goesOn: () => boolean;
+  readonly onProgress: (progress: BackupProgress) => void;
+  readonly onPass: (summary: BackupSummary) => void;
+  /** A pass of a continuous backup failed, and will be repeated. */
+  readonly onRetry: (error: unknown) => void;
+}
+
+/** Passes on the first report of each phase, and then one a second. */
+function throttled(report: (progress: BackupProgress) => void): (progress: BackupProgress) => void {
+  const runtime = createNodeRuntime();
+  let last = { phase: '', ms: 0 };
+  return (progress) => {
+    if (progress.phase === last.phase && runtime.monotonicMs() - last.ms < PROGRESS_EVERY_MS) return;
+    last = { phase: progress.phase, ms: runtime.monotonicMs() };
+    report(progress);
+  };
+}
+
+/** @throws BackupError, and whatever fails a first or last pass repeatedly. */
+export async function backUpToFolder({
+  to,
+  ask,
+  goesOn,
+  onProgress,
+  onPass,
+  onRetry,
+}: FolderBackup): Promise<void> {
+  const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
+  const unlock = await lockBackupFolder(disk, to);
+  const report = throttled(onProgress);
+  let writer: BackupWriter | undefined;
+  try {
+    const blobs = createFileBlobStore(disk, to);
+    writer = await BackupWriter.open(
+      { blobs, ask, onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }) },
+      runtime.uuid(),
+    );
+    for (let failures = 0, hasPassed = false; ; await sleep(runtime, PASS_EVERY_MS)) {
+      const isLast = !goesOn();
+      try {
+        onPass(await writer.pass());
+        if (isLast) return;
+        hasPassed = true;
+      } catch (error) {
+        if (error instanceof BackupError) throw error;
+        if (hasPassed && !isLast) onRetry(error);
+        else if (++failures === ATTEMPTS_MAX) throw error;
+      }
+    }
+  } finally {
+    await writer?.release();
+    await unlock();
+  }
+}
+
+async function lockBackupFolder(disk: Disk, path: string): Promise<() => Promise<void>> {
+  const names = await disk.list(path);
+  if (
+    !names.includes(CATALOG) &&
+    names.some((name) => ![LOCK, `${CATALOG}.new`, 'lost+found'].includes(name))
+  )
+    throw new BackupError(`${path} is not empty, and has no catalog of a backup`);
+  await disk.makeDirectory(path, 'owner');
+  const unlock = await disk.lock(`${path}/${LOCK}`);
+  if (unlock === undefined) throw new BackupError(`another backup is writing to ${path}`);
+  return unlock;
+}
+
+export interface FolderRestore {
+  /** A geo-fence in place of those that the backup's regions violate. */
+  readonly allowedRegions?: readonly string[] | undefined;
+  readonly from: string;
+  readonly data: string;
+  /** Unix milliseconds; undefined for the end of the backup. */
+  readonly atMs?: number | undefined;
+  readonly onProgress: (progress: BackupProgress) => void;
+}
+
+/** Makes a new data directory. @throws BackupError, BlobDamagedError, DataDirectoryError */
+export async function restoreFromFolder({
+  from,
+  data,
+  atMs,
+  onProgress,
+  allowedRegions,
+}: FolderRestore): Promise<RestorePlan> {
+  const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
+  const report = throttled(onProgress);
+  const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
+    report({ phase, doneBytes, totalBytes });
+  if (!(await disk.list(from)).includes(CATALOG))
+    throw new BackupError(`${from} holds no backup: the file ${CATALOG} is missing`);
+  await DataDirectory.demandVacant(disk, data);
+  const plan = await planRestore(createFileBlobStore(disk, from), atMs, during('verifying'));
+  const { geoFences, warnings } = restoredFences(plan.state, allowedRegions);
+  await DataDirectory.restore(disk, data, async (directory) => {
+    for (const { name, origin } of plan.state.regions) {
+      const paths = directory.region(name);
+      const log = await openFileLog({ runtime, disk, directory: paths.log });
+      const blobs = createFileBlobStore(disk, checkpointFolder(paths.root));
+      await restoreRegion(plan, { log, blobs }, during(`restoring ${name}`)).finally(() => log.close());
+      await markCaughtUp(disk, paths.root, origin);
+    }
+    const log = await directory.openAccount(runtime);
+    const keySecret = plan.state.keySecret ?? plan.state.tokenSecret;
+    // A new secret makes it a new account: continuations of the old one could skip its changes.
+    const initial = { ...plan.state, geoFences, keySecret, tokenSecret: runtime.uuid() };
+    await openEmbeddedDirectory({ runtime, log, initial }).finally(() => log.close());
+  });
+  return { ...plan, warnings: [...plan.warnings, ...warnings] };
+}
+
+/** @throws DatabaseError `Forbidden` if a region of the account is outside the fences that remain. */
+function restoredFences(
+  state: AccountState,
+  allowed: FolderRestore['allowedRegions'],
+): { geoFences: readonly GeoFence[]; warnings: string[] } {
+  const regions = state.regions.map(({ name }) => name);
+  const stored = state.geoFences ?? [];
+  const lifted = stored.filter((fence) => regions.some((region) => fenceAgainst([fence], region)));
+  const kept = stored.filter((fence) => fence.name !== FLAG_FENCE && !lifted.includes(fence));
+  const geoFences = allowed === undefined ? stored : [{ name: FLAG_FENCE, allowed }, ...kept];
+  demandWithinFences(geoFences, regions);
+  return { geoFences, warnings: lifted.map(({ name }) => `${FLAG_FENCE} lifts the policy '${name}'`) };
+}

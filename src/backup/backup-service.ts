@@ -1,0 +1,106 @@
+/** The server's side of a backup: it picks a region, and adds the account's history to that region's data. */
+
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { type AccountState, lineagesOf, readAccountHistory, servingRegions } from '../account/index.ts';
+import type { BackupListing, BackupRequest, Deployment, RegionListing } from '../api/management/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { Log } from '../log/index.ts';
+import { hasAllOf } from '../region/index.ts';
+import { type Runtime, sleep } from '../runtime/index.ts';
+
+export interface BackupServiceOptions {
+  readonly runtime: Runtime;
+  readonly deployment: Pick<Deployment, 'directory' | 'status' | 'backup'>;
+  /** The log of the account directory. */
+  readonly accountLog: Log;
+}
+
+/** How long a listing waits for the writes of the other regions. */
+const CATCH_UP_MS = 3_000;
+const POLL_MS = 25;
+
+/** @throws DatabaseError `ServiceUnavailable` when the region is down. */
+export async function serveBackup(options: BackupServiceOptions, request: BackupRequest): Promise<Buffer> {
+  if (request.kind !== 'list') return askRegion(options, request);
+  const { runtime, deployment, accountLog } = options;
+  // The present millisecond may yet see more writes.
+  const atMs = Math.floor(runtime.nowMs()) - 1;
+  const { name, origin } = await chooseRegion(options, request);
+  const unreached = await catchUp(options, name);
+  const tails = origin === request.origin ? request.tails : {};
+  const copiedFrom = movedLogs(deployment.directory.state);
+  const held = JSON.parse(
+    (await askRegion(options, { ...request, origin, tails })).toString(),
+  ) as RegionListing;
+  // After the logs, so that the account knows every partition in them.
+  const { revision, tokenSecret } = deployment.directory.state;
+  const account =
+    request.revision === revision ? { changes: [] } : await readAccountHistory(accountLog, request.revision);
+  const { state } = deployment.directory;
+  // A move has ended meanwhile, so the listed copy may be incomplete.
+  if (!isDeepStrictEqual(movedLogs(state), copiedFrom)) return serveBackup(options, request);
+  const unfinished = state.move?.copy.number;
+  const logs = held.logs.filter(({ partition }) => partition !== unfinished);
+  const bases = held.bases.filter((base) => Number.parseInt(base.name, 10) !== unfinished);
+  const fingerprint = createHash('sha256').update(tokenSecret).digest('hex');
+  const listing: BackupListing = {
+    ...held,
+    logs,
+    bases,
+    fingerprint,
+    origin,
+    atMs,
+    unreached,
+    account,
+    ...(state.move !== undefined && { copiedFrom }),
+  };
+  return Buffer.from(JSON.stringify(listing));
+}
+
+/** See `BackupListing.copiedFrom`. */
+function movedLogs({ containers }: AccountState): Record<number, readonly number[]> {
+  const histories = Object.values(containers).flatMap(({ partitions }) => partitions.map(lineagesOf));
+  return Object.fromEntries(
+    histories.flatMap((lineages) => lineages.slice(1).map(([copy], index) => [copy, lineages[index]])),
+  );
+}
+
+async function askRegion({ deployment }: BackupServiceOptions, request: BackupRequest): Promise<Buffer> {
+  const region = deployment.directory.state.regions.find(({ origin }) => origin === request.origin);
+  const answer = region && (await deployment.backup?.(region.name, request));
+  if (answer !== undefined) return answer;
+  throw new DatabaseError('ServiceUnavailable', 'The region that is being backed up is not running.');
+}
+
+/** The region of the last pass if it serves, since any other means a full copy. */
+async function chooseRegion({ deployment }: BackupServiceOptions, request: BackupRequest) {
+  const regions = servingRegions(deployment.directory.state);
+  for (const region of [...regions.filter(({ origin }) => origin === request.origin), ...regions]) {
+    if ((await deployment.status(region.name))?.isServing) return region;
+  }
+  throw new DatabaseError('ServiceUnavailable', 'No region is serving.');
+}
+
+/** Waits until `source` has what the write regions have now; gives those for which it waited in vain. */
+async function catchUp({ runtime, deployment }: BackupServiceOptions, source: string): Promise<string[]> {
+  const { regions, multipleWriteRegions } = deployment.directory.state;
+  const writers = (multipleWriteRegions ? regions : regions.slice(0, 1)).filter(
+    ({ name }) => name !== source,
+  );
+  const goals = await Promise.all(
+    writers.map(async ({ name }) => ({ name, goal: await deployment.status(name) })),
+  );
+  const deadlineMs = runtime.monotonicMs() + CATCH_UP_MS;
+  for (;;) {
+    const own = await deployment.status(source);
+    const { containers } = deployment.directory.state;
+    const lacking = goals.filter(({ goal }) => {
+      const partitions = goal?.partitions.filter(({ container }) => container in containers);
+      return own === undefined || partitions === undefined || !hasAllOf(own, { partitions });
+    });
+    if (lacking.every(({ goal }) => goal === undefined) || runtime.monotonicMs() >= deadlineMs)
+      return lacking.map(({ name }) => name);
+    await sleep(runtime, POLL_MS);
+  }
+}

@@ -1,0 +1,220 @@
+import type { BackupListing, BackupQuery, BackupRequest, ListedCheckpoint } from '../api/management/index.ts';
+import { unixMs } from '../causality/index.ts';
+import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, verifyBlocks } from '../log/index.ts';
+import { Checkpoint, latestTimeIn, peekEntry } from '../partition/index.ts';
+import { copyBlob } from '../region/index.ts';
+import { changeTime } from './account-at.ts';
+import {
+  BACKUP_FORMAT,
+  type BackupCatalog,
+  BackupError,
+  CATALOG,
+  type Chain,
+  entriesIn,
+  type LogCopy,
+  readCatalog,
+  writeCatalog,
+} from './backup-catalog.ts';
+
+export interface BackupWriterOptions {
+  readonly blobs: BlobStore;
+  /** Sends one request to the server. */
+  readonly ask: (request: BackupRequest) => Promise<Buffer>;
+  /** Called with the bytes that the pass has copied so far. */
+  readonly onProgress: (copiedBytes: number) => void;
+}
+
+/** What a backup covers after a pass. */
+export interface BackupSummary extends Pick<Chain, 'fromMs' | 'untilMs' | 'unreached'> {
+  readonly copiedBytes: number;
+}
+
+const FILE_BYTES = 256 << 20;
+/** A later checkpoint only shortens restores: it is copied once the log since the last is so much larger. */
+const LOG_PER_CHECKPOINT = 4;
+
+/** Copies what is new on a server into a backup, pass by pass. */
+export class BackupWriter {
+  readonly #options: BackupWriterOptions;
+  #catalog: BackupCatalog;
+  #origin: number;
+  #copiedBytes = 0;
+
+  /** Continues the backup in `blobs`, or begins one named `uuid`. */
+  static async open(options: BackupWriterOptions, uuid: string): Promise<BackupWriter> {
+    const { blobs } = options;
+    if (!(await blobs.list()).includes(CATALOG))
+      await writeCatalog(blobs, { format: BACKUP_FORMAT, id: uuid.replaceAll('-', ''), chains: [] });
+    return new BackupWriter(options, await readCatalog(blobs));
+  }
+
+  private constructor(options: BackupWriterOptions, catalog: BackupCatalog) {
+    this.#options = options;
+    this.#catalog = catalog;
+    this.#origin = catalog.chains.at(-1)?.origin ?? 0;
+  }
+
+  /** Atomic: after a failure or a crash the backup is what it was, and the pass can be repeated. */
+  async pass(): Promise<BackupSummary> {
+    const { blobs } = this.#options;
+    this.#copiedBytes = 0;
+    let chain = structuredClone(this.#catalog.chains.at(-1));
+    let listing = await this.#list(chain);
+    if (chain === undefined || !continues(chain, listing)) {
+      if (chain !== undefined) listing = await this.#list(undefined);
+      chain = await this.#beginChain(listing);
+    }
+    for (const { partition, head, tail } of listing.logs) {
+      const log = chain.logs[partition] ?? {
+        head,
+        tail: head - 1,
+        listedMs: 0,
+        bytesSinceCheckpoint: 0,
+        files: [],
+      };
+      chain.logs[partition] = log;
+      while (log.tail < tail) await this.#copyEntries(chain, partition, log, tail);
+      log.listedMs = listing.atMs;
+    }
+    for (const checkpoint of listing.newest) {
+      const log = chain.logs[Number.parseInt(checkpoint.name, 10)];
+      if (log === undefined || log.bytesSinceCheckpoint < LOG_PER_CHECKPOINT * checkpoint.sizeBytes) continue;
+      if (await this.#copyCheckpoint(chain, checkpoint)) log.bytesSinceCheckpoint = 0;
+    }
+    await this.#copyAccount(chain, listing);
+    const { atMs, unreached, fingerprint } = listing;
+    chain.untilMs = Math.max(atMs, chain.fromMs);
+    chain.unreached = unreached;
+    if (unreached.length === 0) chain.completeMs = chain.untilMs;
+    const catalog = {
+      ...this.#catalog,
+      fingerprint,
+      chains: [...this.#catalog.chains.slice(0, chain.number - 1), chain],
+    };
+    await writeCatalog(blobs, catalog);
+    this.#catalog = catalog;
+    return { fromMs: chain.fromMs, untilMs: chain.untilMs, unreached, copiedBytes: this.#copiedBytes };
+  }
+
+  /** Lets the server trim without regard to this backup. If the server is not reached, its hold expires. */
+  async release(): Promise<void> {
+    await this.#ask({ kind: 'release' }).catch(() => undefined);
+  }
+
+  #ask(query: BackupQuery): Promise<Buffer> {
+    return this.#options.ask({ ...query, id: this.#catalog.id, origin: this.#origin });
+  }
+
+  async #list(chain: Chain | undefined): Promise<BackupListing> {
+    this.#origin = chain?.origin ?? this.#origin;
+    const tails = Object.fromEntries(
+      Object.entries(chain?.logs ?? {}).map(([number, { tail }]) => [number, tail]),
+    );
+    const answer = await this.#ask({ kind: 'list', tails, revision: chain?.revision ?? -1 });
+    const listing = JSON.parse(answer.toString()) as BackupListing;
+    this.#origin = listing.origin;
+    if ((this.#catalog.fingerprint ?? listing.fingerprint) === listing.fingerprint) return listing;
+    throw new BackupError('the folder holds a backup of another account; choose another folder');
+  }
+
+  async #beginChain({ origin, atMs, account, bases }: BackupListing): Promise<Chain> {
+    const number = this.#catalog.chains.length + 1;
+    const fromMs = account.changes.map(changeTime).find((ms) => ms > 0) ?? atMs;
+    const chain: Chain = {
+      number,
+      origin,
+      fromMs,
+      untilMs: atMs,
+      completeMs: 0,
+      unreached: [],
+      revision: account.start?.revision ?? 0,
+      account: { name: `${number}.account`, sizeBytes: 0 },
+      logs: {},
+      checkpoints: [],
+    };
+    for (const base of bases) {
+      if (!(await this.#copyCheckpoint(chain, base)))
+        throw new RangeError(`${base.name} is damaged or gone on the server`);
+      const checkpoint = await Checkpoint.open(this.#options.blobs, base.name);
+      chain.fromMs = Math.max(chain.fromMs, unixMs(await latestTimeIn(checkpoint)));
+    }
+    return chain;
+  }
+
+  async #copyCheckpoint(chain: Chain, { name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
+    if (chain.checkpoints.some((known) => known.name === name)) return true;
+    const { blobs, onProgress } = this.#options;
+    const read = (offset: number) => this.#ask({ kind: 'checkpoint', name, offset });
+    const isCopied = await copyBlob({
+      blobs,
+      name,
+      sizeBytes,
+      read,
+      onProgress: (bytes) => onProgress(this.#copiedBytes + bytes),
+    });
+    if (!isCopied || (await verifyBlocks(blobs, name, sizeBytes)).damage !== undefined) {
+      await blobs.remove(name);
+      await this.#ask({ kind: 'verify', name });
+      return false;
+    }
+    this.#copiedBytes += sizeBytes;
+    chain.checkpoints.push({ name, sizeBytes });
+    return true;
+  }
+
+  /** Appends to one file, until that is full or has the entry at `tail`. */
+  async #copyEntries(chain: Chain, partition: PartitionNumber, log: LogCopy, tail: Lsn): Promise<void> {
+    let file = log.files.at(-1);
+    if (file === undefined || file.sizeBytes >= FILE_BYTES) {
+      const firstLsn = log.tail + 1;
+      const name = `${chain.number}-${partition}-${firstLsn}.entries`;
+      file = { name, firstLsn, lastLsn: log.tail, sizeBytes: 0, timeMin: Number.MAX_VALUE };
+      log.files.push(file);
+    }
+    const writer = await this.#appendTo(file);
+    while (log.tail < tail && writer.size < FILE_BYTES) {
+      const block = await this.#ask({ kind: 'entries', partition, fromLsn: log.tail + 1, toLsn: tail });
+      if (block.length === 0) throw new RangeError(`the log of partition ${partition} is gone on the server`);
+      for (const entry of entriesIn(block)) {
+        file.timeMin = Math.min(file.timeMin, peekEntry(entry).time);
+        log.tail += 1;
+      }
+      await writer.appendBlock(block);
+      log.bytesSinceCheckpoint += block.length;
+      this.#copiedBytes += block.length;
+      this.#options.onProgress(this.#copiedBytes);
+    }
+    await writer.sync();
+    file.lastLsn = log.tail;
+    file.sizeBytes = writer.size;
+  }
+
+  async #copyAccount(chain: Chain, { account }: BackupListing): Promise<void> {
+    if (account.start === undefined && account.changes.length === 0) return;
+    const writer = await this.#appendTo(chain.account);
+    await writer.appendBlock(Buffer.from(JSON.stringify(account)));
+    await writer.sync();
+    chain.account.sizeBytes = writer.size;
+    chain.revision = account.changes.at(-1)?.revision ?? chain.revision;
+  }
+
+  async #appendTo({ name, sizeBytes }: Chain['account']): Promise<BlobWriter> {
+    const { blobs } = this.#options;
+    if ((await blobs.size(name)) >= sizeBytes) return new BlobWriter(blobs, name, sizeBytes);
+    throw new BackupError(`${name} of the backup is missing or cut short; back up to a new folder`);
+  }
+}
+
+function continues(chain: Chain, { origin, account, logs, copiedFrom }: BackupListing): boolean {
+  if (origin !== chain.origin || account.start !== undefined) return false;
+  const lengthOf = (lineage: readonly number[] = []): number => {
+    const tails = lineage.map(
+      (number) => (logs.find(({ partition }) => partition === number) ?? chain.logs[number])?.tail,
+    );
+    return tails.includes(undefined) ? 0 : tails.reduce((sum: number, tail = 0) => sum + tail, 0);
+  };
+  return logs.every(({ partition, head, tail }) => {
+    const copied = chain.logs[partition]?.tail ?? lengthOf(copiedFrom?.[partition]);
+    return head <= copied + 1 && copied <= tail;
+  });
+}

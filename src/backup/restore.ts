@@ -1,0 +1,244 @@
+import {
+  type AccountState,
+  applyCommand,
+  type ContainerRecord,
+  familyOf,
+  lineagesOf,
+  type PartitionRecord,
+  userContainers,
+} from '../account/index.ts';
+import { type HybridTime, hybridTime, VersionVector } from '../causality/index.ts';
+import { type BlobStore, type Log, type Lsn, readBlocks, verifyBlocks } from '../log/index.ts';
+import {
+  Checkpoint,
+  crossedFences,
+  fencesOver,
+  holds,
+  latestTimeIn,
+  peekEntry,
+  renamedCheckpoint,
+  withoutOthers,
+} from '../partition/index.ts';
+import { copyBlob, PIECE_BYTES } from '../region/index.ts';
+import { accountAt, latestPolicies } from './account-at.ts';
+import { BackupError, type Chain, type EntriesFile, entriesIn, readCatalog } from './backup-catalog.ts';
+
+/** Where one partition's data is in a backup. */
+interface PartitionPlan {
+  readonly record: PartitionRecord;
+  /** Undefined: the log is whole. */
+  readonly checkpoint: Checkpoint | undefined;
+  readonly files: readonly EntriesFile[];
+}
+
+export interface RestorePlan {
+  readonly blobs: BlobStore;
+  readonly state: AccountState;
+  /** Without the consistency prober's hidden container. */
+  readonly containerCount: number;
+  /** The moment that is restored, in Unix milliseconds. */
+  readonly atMs: number;
+  /** Writes from this time on are left out. */
+  readonly before: HybridTime;
+  readonly partitions: readonly PartitionPlan[];
+  readonly warnings: readonly string[];
+}
+
+type OnProgress = (doneBytes: number, totalBytes: number) => void;
+
+const iso = (ms: number) => new Date(ms).toISOString();
+const sizeOf = (blobs: readonly { readonly sizeBytes: number }[]) =>
+  blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+
+/**
+ * Verifies a whole backup, and finds what it takes to restore it to `atMs`, or to its end. Damage to a blob
+ * that is not needed for that is a warning. @throws BackupError, BlobDamagedError
+ */
+export async function planRestore(
+  blobs: BlobStore,
+  atMs: number | undefined,
+  onProgress: OnProgress,
+): Promise<RestorePlan> {
+  const { chains } = await readCatalog(blobs);
+  const chain = chooseChain(chains, atMs);
+  const damages = await findDamage(blobs, chains, onProgress);
+  const refusal = (reason: string) => new BackupError([reason, ...damages.values()].join('; '));
+  if (damages.has(chain.account.name)) throw refusal('the account cannot be restored');
+  const account = await accountAt(blobs, chain, atMs ?? Number.POSITIVE_INFINITY);
+  const before = atMs === undefined ? Number.POSITIVE_INFINITY : hybridTime(atMs + 1);
+  const momentMs = atMs ?? chain.untilMs;
+  const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
+  const partitions: PartitionPlan[] = [];
+  const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
+  let state = { ...account.state, ...(await latestPolicies(blobs, newest)) };
+  for (const container of Object.values(state.containers)) {
+    const name = `${state.databases[container.databaseRid]?.id}/${container.definition.id}`;
+    const copiedMs = account.deleted.has(container.rid) ? copiedUntilMs(chain, container) : momentMs;
+    if (copiedMs === 0) {
+      warnings.push(`the container ${name} is left out: it was deleted before a backup copied it`);
+      state = applyCommand(state, { kind: 'deleteContainer', rid: container.rid }).state;
+      continue;
+    }
+    if (copiedMs < momentMs)
+      warnings.push(
+        `the container ${name} is restored as of ${iso(copiedMs)}: it was deleted before the next backup`,
+      );
+    for (const record of container.partitions) {
+      const plan = await planPartition({ blobs, state, before }, chain, record, damages);
+      if (plan === undefined) throw refusal(`the container ${name} cannot be restored to ${iso(momentMs)}`);
+      partitions.push(plan);
+    }
+  }
+  if (momentMs > chain.completeMs)
+    warnings.push(
+      `the backup may lack the last writes of ${chain.unreached.join(', ')}, which it could not reach`,
+    );
+  const containerCount = userContainers(state).length;
+  return { blobs, state, containerCount, atMs: momentMs, before, partitions, warnings };
+}
+
+function chooseChain(chains: readonly Chain[], atMs: number | undefined): Chain {
+  if (atMs === undefined || chains.length === 0) {
+    const last = chains.at(-1);
+    if (last === undefined) throw new BackupError('no backup into this folder was completed');
+    return last;
+  }
+  const covering = chains.filter(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
+  // The earliest has containers that were deleted before the next began.
+  const chain = covering.find(({ completeMs }) => atMs <= completeMs) ?? covering.at(-1);
+  if (chain !== undefined) return chain;
+  const spans = chains.map(({ fromMs, untilMs }) => `${iso(fromMs)} to ${iso(untilMs)}`);
+  throw new BackupError(`the backup does not cover ${iso(atMs)}; it covers ${spans.join(', and ')}`);
+}
+
+/** What is wrong with each damaged or missing blob, by its name. */
+async function findDamage(
+  blobs: BlobStore,
+  chains: readonly Chain[],
+  onProgress: OnProgress,
+): Promise<Map<string, string>> {
+  const all = chains.flatMap(({ account, checkpoints, logs }) => [
+    account,
+    ...checkpoints,
+    ...Object.values(logs).flatMap(({ files }) => files),
+  ]);
+  const totalBytes = sizeOf(all);
+  const damages = new Map<string, string>();
+  let doneBytes = 0;
+  for (const { name, sizeBytes } of all) {
+    const { damage } = await verifyBlocks(blobs, name, sizeBytes);
+    if (damage !== undefined) damages.set(name, damage.message);
+    doneBytes += sizeBytes;
+    onProgress(doneBytes, totalBytes);
+  }
+  return damages;
+}
+
+/** When a pass last copied the container; 0 for never. */
+function copiedUntilMs({ logs }: Chain, { partitions }: ContainerRecord): number {
+  return Math.max(
+    ...partitions
+      .flatMap(lineagesOf)
+      .flat()
+      .map((number) => logs[number]?.listedMs ?? 0),
+  );
+}
+
+/** The newest usable checkpoint and the log after it; undefined when the chain lacks either. */
+async function planPartition(
+  { blobs, state, before }: Pick<RestorePlan, 'blobs' | 'state' | 'before'>,
+  chain: Chain,
+  record: PartitionRecord,
+  damages: ReadonlyMap<string, string>,
+): Promise<PartitionPlan | undefined> {
+  const lineages = lineagesOf(record);
+  const fences = fencesOver(state.fencing.fences[familyOf(record)] ?? [], record.range);
+  let checkpoint: Checkpoint | undefined;
+  let start: Lsn = 0;
+  for (const { name } of chain.checkpoints) {
+    if (!lineages.flat().includes(Number.parseInt(name, 10)) || damages.has(name)) continue;
+    const candidate = await Checkpoint.open(blobs, name);
+    const { position } = candidate;
+    if (position.lsn <= start || crossedFences(position, fences).length > 0) continue;
+    if ((await latestTimeIn(candidate)) < before) [checkpoint, start] = [candidate, position.lsn];
+  }
+  const files = filesAfter(chain, lineages, start)?.filter(({ timeMin }) => timeMin < before);
+  return files === undefined || files.some(({ name }) => damages.has(name))
+    ? undefined
+    : { record, checkpoint, files };
+}
+
+/** The files with a partition's entries after `start`; undefined if there is a gap. They may overlap. */
+function filesAfter(
+  chain: Chain,
+  lineages: readonly (readonly number[])[],
+  start: Lsn,
+): EntriesFile[] | undefined {
+  let files: EntriesFile[] = [];
+  let reached = start;
+  let isWhole = true;
+  for (const lineage of lineages) {
+    const logs = lineage.flatMap((number) => chain.logs[number] ?? []);
+    if (lineage !== lineages.at(-1) && logs.length < lineage.length) continue;
+    // The logs from before a move are needed only if the copy begins too late.
+    if ((logs[0]?.head ?? 1) <= start + 1) [files, reached] = [[], start];
+    let inherited: Lsn = 0;
+    for (const log of logs) {
+      isWhole = inherited + log.head <= reached + 1;
+      if (!isWhole) break;
+      files.push(...log.files.filter(({ lastLsn }) => inherited + lastLsn > reached));
+      inherited += log.tail;
+      reached = Math.max(reached, inherited);
+    }
+  }
+  return isWhole ? files : undefined;
+}
+
+/** Fills an empty region with the plan's checkpoints and entries. Its store is built when it opens. */
+export async function restoreRegion(
+  { blobs, partitions, before }: RestorePlan,
+  target: { readonly log: Log; readonly blobs: BlobStore },
+  onProgress: OnProgress,
+): Promise<void> {
+  const totalBytes = sizeOf(
+    partitions.flatMap(({ checkpoint, files }) => [checkpoint ?? { sizeBytes: 0 }, ...files]),
+  );
+  let doneBytes = 0;
+  for (const { record, checkpoint, files } of partitions) {
+    if (checkpoint !== undefined) {
+      const { name, sizeBytes, position } = checkpoint;
+      const isCopied = await copyBlob({
+        blobs: target.blobs,
+        name: renamedCheckpoint(name, { partition: record.number }),
+        sizeBytes,
+        read: (offset) => blobs.read(name, offset, PIECE_BYTES),
+        onProgress: (bytes) => onProgress(doneBytes + bytes, totalBytes),
+      });
+      if (!isCopied) throw new BackupError(`${name} changed during the restore`);
+      await target.log.startAt(record.number, position.lsn);
+      doneBytes += sizeBytes;
+    }
+    const vector = checkpoint?.position.vector.clone() ?? new VersionVector();
+    for (const file of files) {
+      for await (const block of readBlocks(blobs, file.name, file.sizeBytes)) {
+        const entries = entriesIn(block)
+          .filter((entry) => admit(entry, vector, before))
+          .map((entry) => withoutOthers(entry, (key) => holds(record.range, key)));
+        await target.log.append(record.number, target.log.tail(record.number), entries);
+        doneBytes += block.length;
+        onProgress(doneBytes, totalBytes);
+      }
+    }
+  }
+}
+
+/**
+ * Adds the entry to `vector` if it is new, early enough, and all that it depends on is there. A log is in
+ * causal order but not in order of time, so a restore cannot simply stop at the first late entry.
+ */
+function admit(entry: Uint8Array, vector: VersionVector, before: HybridTime): boolean {
+  const { dot, context, time } = peekEntry(entry);
+  if (time >= before || vector.covers(dot) || !vector.coversAll(context)) return false;
+  vector.advance(dot.origin, dot.n);
+  return true;
+}

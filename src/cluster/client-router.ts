@@ -1,0 +1,140 @@
+import { regionGone } from '../account/index.ts';
+import { odataError } from '../api/protocol/index.ts';
+import { createRefusal } from '../api/sql/index.ts';
+import type { ApiPorts, ApiTarget } from '../deployment/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import { UNAVAILABLE } from '../region/index.ts';
+import {
+  type Channel,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  type Network,
+  NoResponseError,
+  type Runtime,
+} from '../runtime/index.ts';
+import type { NodeHandlers, Peers } from './peers.ts';
+import type { Shard } from './shard.ts';
+import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
+
+export interface ClientRouterOptions {
+  readonly runtime: Runtime;
+  readonly network: Network;
+  readonly peers: Peers;
+  readonly region: string;
+  readonly apiPorts: ApiPorts;
+  readonly shard: () => Shard | undefined;
+  /** The address of the first shard's leader, if that is another node. */
+  readonly leader: () => string | undefined;
+  /** Whether the region is offline or has left the account. */
+  readonly isGone: () => boolean;
+}
+
+type HttpApiName = 'sql' | 'table';
+
+/** Only a backstop: the leader has its own deadlines, and gossip notices one that hangs. */
+export const RELAY_TIMEOUT_MS = 660_000;
+/** A node that has just handed over its last shard passes a request on once more. */
+const HOPS_MAX = 2;
+const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
+
+/** Serves a client here if this node leads, and otherwise passes it to the leader. */
+export class ClientRouter {
+  readonly #options: ClientRouterOptions;
+  readonly #unavailable: Record<HttpApiName, HttpHandler>;
+  readonly #timedOut: Record<HttpApiName, HttpHandler>;
+  #target: { readonly to: unknown; readonly first: unknown; readonly apis: ApiTarget } | undefined;
+
+  constructor(options: ClientRouterOptions) {
+    const { runtime, region, isGone } = options;
+    this.#options = options;
+    const gone = createRefusal(runtime, regionGone(region));
+    const down = createRefusal(
+      runtime,
+      new DatabaseError('ServiceUnavailable', `No node serves the region '${region}' now.`),
+    );
+    this.#unavailable = { sql: (request) => (isGone() ? gone : down)(request), table: () => UNAVAILABLE };
+    this.#timedOut = {
+      sql: createRefusal(runtime, new DatabaseError('RequestTimeout', INTERRUPTED)),
+      table: () => odataError(500, 'OperationTimedOut', INTERRUPTED),
+    };
+  }
+
+  /** The SQL API. */
+  readonly handle: HttpHandler = (request) => this.#route('sql', request);
+
+  /** The other APIs. The result is another object after a takeover, which ends the old connections. */
+  readonly apis = (): ApiTarget | undefined => {
+    const { runtime, network, shard, leader } = this.#options;
+    const own = shard()?.leased?.apis;
+    const first = leader();
+    const to = own ?? first;
+    if (to === undefined) return undefined;
+    if (this.#target?.to !== to || this.#target.first !== first) {
+      const accept: ApiTarget['accept'] = (api, client) => {
+        // MongoDB's cursors and transactions span connections, so one node of the region holds them all.
+        const host = api === 'mongo' ? (first ?? to) : to;
+        return typeof host === 'string'
+          ? openTunnel(runtime, network.connect(`${host}/${TUNNEL_SERVICE}`), api, client)
+          : host.accept(api, client);
+      };
+      this.#target = {
+        to,
+        first,
+        apis: { accept, handle: (_api, request) => this.#route('table', request) },
+      };
+    }
+    return this.#target.apis;
+  };
+
+  /** A request that another node passes on. */
+  readonly serveRequest: NodeHandlers['request'] = async ({ api, request, hops = HOPS_MAX }) => {
+    const { onSent, ...response } = await this.#route(api, request, hops);
+    // The response is serialized before any other event.
+    if (onSent !== undefined) this.#options.runtime.soon(onSent);
+    return response;
+  };
+
+  /** A connection that another node passes on. */
+  readonly serveConnection = (channel: Channel): void => {
+    const { runtime, shard, apiPorts } = this.#options;
+    serveTunnel(runtime, channel, (api, client) => {
+      // An API recognises its regional endpoint by the port.
+      const port = apiPorts[api] ?? client.port;
+      const handler = shard()?.leased?.apis?.accept(api, { ...client, port });
+      if (handler === undefined) return undefined;
+      return {
+        onData: (data, isText) => (shard()?.leased ? handler.onData(data, isText) : client.close()),
+        onClose: () => handler.onClose(),
+      };
+    });
+  };
+
+  #route(api: HttpApiName, request: HttpRequest, hops = 0): HttpResponse | Promise<HttpResponse> {
+    const { peers, shard, leader } = this.#options;
+    const address = shard()?.leased === undefined && hops < HOPS_MAX ? leader() : undefined;
+    if (address === undefined) return this.#serve(api, request);
+    return peers
+      .call(address, 'request', { api, request, hops: hops + 1 }, RELAY_TIMEOUT_MS)
+      .catch((error) =>
+        error instanceof NoResponseError ? this.#interrupted(api, request) : this.#unavailable[api](request),
+      );
+  }
+
+  #serve(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    const shard = this.#options.shard();
+    const local = shard?.leased;
+    if (local === undefined) return this.#unavailable[api](request);
+    const { region } = local;
+    const answer = api === 'sql' ? local.handle(request) : (local.apis?.handle(api, request) ?? UNAVAILABLE);
+    if (!(answer instanceof Promise)) return answer;
+    return answer.then((response) =>
+      response.status >= 500 && shard?.leased?.region !== region ? this.#interrupted(api, request) : response,
+    );
+  }
+
+  /** Clients repeat a request after 503, so a write that may have been applied must not get one. */
+  #interrupted(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    return (request.method === 'GET' ? this.#unavailable : this.#timedOut)[api](request);
+  }
+}

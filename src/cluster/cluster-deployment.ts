@@ -1,0 +1,225 @@
+import { type Directory, findRegion, shardDirectory, shardNumbers } from '../account/index.ts';
+import type {
+  BackupRequest,
+  Deployment,
+  Faults,
+  RegionMetrics,
+  RegionStatus,
+} from '../api/management/index.ts';
+import type { Logger } from '../base/index.ts';
+import {
+  AutomaticFailover,
+  combineStatus,
+  MetricsSum,
+  RegionChanges,
+  ShardBackup,
+  waitAtMost,
+} from '../deployment/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
+import { type Runtime, sleep } from '../runtime/index.ts';
+import { RELAY_TIMEOUT_MS } from './client-router.ts';
+import { problemReporter, reasonOf } from './cluster-error.ts';
+import { Loop } from './loop.ts';
+import type { Member, Members } from './members.ts';
+import type { Peers } from './peers.ts';
+import { WRITE_FENCE_MS } from './write-lease.ts';
+
+export interface ClusterDeploymentOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly directory: Directory;
+  readonly members: Members;
+  readonly peers: Peers;
+  /** The latest moment at which a node of the region may have been granted the write lease. */
+  readonly grantedAtMs: (region: string) => number;
+  /** Set for the deployment of one shard, whose `directory` is its view of the account in `whole`. */
+  readonly shard?: number;
+  readonly whole?: ClusterDeployment;
+}
+
+const FENCE_POLL_MS = 50;
+const HANDOVER_POLL_MS = 1_000;
+
+/** The regions of a cluster, as the coordinator manages them during one term. */
+export class ClusterDeployment implements Deployment {
+  readonly directory: Directory;
+  readonly changes: RegionChanges;
+  readonly shards: readonly ClusterDeployment[];
+  readonly faults: Faults = { list: () => [], add: refuse, remove: refuse, clear: refuse };
+  readonly kill = refuse;
+  readonly start = refuse;
+  readonly wipe = refuse;
+  readonly collect = refuse;
+  readonly #options: ClusterDeploymentOptions;
+  readonly #failover: AutomaticFailover;
+  readonly #latest = new Map<string, RegionStatus | undefined>();
+  readonly #metrics = new Map<string, MetricsSum>();
+  readonly #backup = new ShardBackup();
+  #handovers: Loop | undefined;
+  #isStopped = false;
+
+  constructor(options: ClusterDeploymentOptions) {
+    this.#options = options;
+    this.directory = options.directory;
+    this.shards = (this.directory.state.shards ?? []).map(
+      (_, shard) =>
+        new ClusterDeployment({
+          ...options,
+          shard,
+          whole: this,
+          directory: shardDirectory(this.directory, shard),
+        }),
+    );
+    const status = (region: string) => this.status(region);
+    this.changes = new RegionChanges({
+      ...options,
+      observer: this,
+      hosts: {
+        status,
+        join: (region) => waitAtMost(options.runtime, this.#admit(region)),
+        fence: (region) => this.#fence(region),
+        // Nodes follow the account: they open new logs for a new origin, and stop when their region is gone.
+        clear: async () => undefined,
+        dismiss: async () => undefined,
+      },
+    });
+    this.#failover = new AutomaticFailover({
+      ...options,
+      status: (region) => this.#anyStatus(region),
+      metrics: (region) => this.metrics(region),
+      replace: (region, isLost) =>
+        this.changes.takeOffline(region, async () => (await isLost()) && this.#isLostAlone(region)),
+    });
+  }
+
+  get regions(): readonly string[] {
+    return this.directory.state.regions.map(({ name }) => name);
+  }
+
+  /** Continues the changes that the previous coordinator left unfinished. */
+  resume(): void {
+    this.#failover.start();
+    const { runtime, logger, whole, shard } = this.#options;
+    for (const one of this.shards) one.resume();
+    if (whole !== undefined) {
+      // Taking a read region offline also moves the shards that had failed over to it.
+      const finish = async () => whole.directory.state.handover ?? this.changes.resumeHandover();
+      this.#handovers = new Loop(
+        runtime,
+        HANDOVER_POLL_MS,
+        finish,
+        problemReporter(logger, `shard ${shard}`),
+      );
+    }
+    const changes = whole === undefined ? [this.changes.resume()] : [];
+    for (const work of [...changes, ...this.regions.map((region) => this.#admit(region))]) {
+      work.catch((error: unknown) => {
+        if (!this.#isStopped) this.#options.logger.warn(`coordinator: ${reasonOf(error)}`);
+      });
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.changes.stop();
+    this.#failover.stop();
+    void this.#handovers?.stop();
+    for (const shard of this.shards) shard.stop();
+  }
+
+  async status(region: string): Promise<RegionStatus | undefined> {
+    const status = combineStatus(await this.#ask(region, 'status'));
+    this.#latest.set(region, status);
+    return status;
+  }
+
+  async metrics(region: string): Promise<RegionMetrics | undefined> {
+    const sum = this.#metrics.get(region) ?? new MetricsSum();
+    this.#metrics.set(region, sum);
+    return sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
+  }
+
+  async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
+    return this.#backup.serve(request, shardNumbers(this.directory.state), async (shard) => {
+      const leader = this.#leaderOf(region, shard);
+      return (
+        leader &&
+        this.#options.peers
+          .call(leader.address, 'backup', { shard, request }, RELAY_TIMEOUT_MS)
+          .catch(() => undefined)
+      );
+    });
+  }
+
+  /** A damaged shard is reported by its node's log. */
+  damage(): undefined {
+    return undefined;
+  }
+
+  #leaderOf(region: string, shard: number): Member | undefined {
+    return this.#options.members.leaderOf(findRegion(this.directory.state, region)?.origin, shard);
+  }
+
+  async #ask<N extends 'status' | 'metrics'>(region: string, name: N) {
+    const { peers, shard: only } = this.#options;
+    const answers = (only === undefined ? shardNumbers(this.directory.state) : [only]).map((shard) => {
+      const leader = this.#leaderOf(region, shard);
+      return leader && peers.call(leader.address, name, shard).catch(() => undefined);
+    });
+    return Promise.all(answers);
+  }
+
+  /** A region is not lost while it serves a shard. */
+  async #anyStatus(region: string): Promise<RegionStatus | undefined> {
+    const { state } = this.directory;
+    const origin = findRegion(state, region)?.origin ?? 0;
+    const all = await this.#ask(region, 'status');
+    return all.find(
+      (status, shard) => status?.isServing && state.shards?.[shard]?.phases[origin] === undefined,
+    );
+  }
+
+  /** A shard leaves it to the account to replace the account's write region, if all of that is lost. */
+  async #isLostAlone(region: string): Promise<boolean> {
+    const { whole } = this.#options;
+    return whole?.regions[0] !== region || (await whole.#failover.lostWriter()) !== region;
+  }
+
+  /** A cluster never wipes a region in place, so a region has caught up unless it is joining. */
+  async #admit(region: string): Promise<void> {
+    const { whole } = this.#options;
+    if (whole !== undefined && findRegion(whole.directory.state, region)?.phase !== undefined) return;
+    const recordOf = (name: string) => findRegion(this.directory.state, name);
+    const admission: AdmissionOptions = {
+      ...this.#options,
+      marks: {
+        get: async (name) => (recordOf(name)?.phase === 'joining' ? undefined : recordOf(name)?.origin),
+        set: async () => undefined,
+      },
+      latest: (name) => {
+        void this.status(name);
+        return this.#latest.get(name);
+      },
+      ask: (name) => this.status(name),
+    };
+    this.#latest.delete(region);
+    return awaitAdmission(admission, region, () => !this.#isStopped && recordOf(region)?.phase === 'joining');
+  }
+
+  /** Waits until the region has logged the current account, or its write lease must have ended. */
+  async #fence(region: string): Promise<void> {
+    const { runtime, grantedAtMs } = this.#options;
+    const { revision } = this.directory.state;
+    // Later grants name this revision or a newer one.
+    const deadlineMs = grantedAtMs(region) + WRITE_FENCE_MS;
+    while (runtime.monotonicMs() < deadlineMs) {
+      if (((await this.status(region))?.revision ?? -1) >= revision) return;
+      await sleep(runtime, FENCE_POLL_MS);
+    }
+  }
+}
+
+function refuse(): Promise<never> {
+  return Promise.reject(new DatabaseError('Forbidden', 'A cluster has no fault interface.'));
+}

@@ -1,0 +1,97 @@
+import { connectDirectory, type Directory, DirectoryReplica, logAccount } from '../account/index.ts';
+import type { Logger } from '../base/index.ts';
+import type { Log } from '../log/index.ts';
+import { type Network, NoResponseError, type Runtime } from '../runtime/index.ts';
+import { ClusterError, problemReporter } from './cluster-error.ts';
+import { Loop } from './loop.ts';
+import type { Member, Members } from './members.ts';
+import type { Peers } from './peers.ts';
+import { WriteLease } from './write-lease.ts';
+
+export const DIRECTORY_SERVICE = 'directory';
+const HEARTBEAT_MS = 500;
+const COMMAND_TIMEOUT_MS = 10_000;
+
+export interface CoordinatorLinkOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly network: Network;
+  readonly peers: Peers;
+  readonly members: Members;
+  readonly self: () => Member;
+  readonly coordinator: () => string | undefined;
+  /** The node's own log, and the copy of the account in it, which a new node lacks. */
+  readonly log: Log;
+  readonly account: DirectoryReplica | undefined;
+}
+
+/** Keeps a node's copy of the account current and its write lease renewed, whichever node coordinates. */
+export class CoordinatorLink {
+  readonly lease: WriteLease;
+  readonly #options: CoordinatorLinkOptions;
+  readonly #loop: Loop;
+  #account: DirectoryReplica | undefined;
+  #connection: { readonly address: string; readonly directory: Directory } | undefined;
+  #grantedRevision = 0;
+
+  constructor(options: CoordinatorLinkOptions) {
+    const { runtime, logger } = options;
+    this.#options = options;
+    this.#account = options.account;
+    this.lease = new WriteLease(runtime);
+    this.#loop = new Loop(runtime, HEARTBEAT_MS, () => this.#beat(), problemReporter(logger, 'coordinator'));
+  }
+
+  /** Undefined until a new node has reached the coordinator. */
+  get account(): Directory | undefined {
+    return this.#account;
+  }
+
+  async close(): Promise<void> {
+    await this.#loop.stop();
+    this.#disconnect();
+    await this.#account?.close();
+  }
+
+  async #beat(): Promise<void> {
+    const { runtime, peers, members, self, coordinator } = this.#options;
+    const address = coordinator();
+    // A channel that has not delivered the revision of the previous heartbeat is probably dead.
+    const isBehind = (this.#connection?.directory.state.revision ?? 0) < this.#grantedRevision;
+    if (this.#connection?.address !== address || isBehind) this.#disconnect();
+    if (address === undefined) return;
+    const askedAtMs = runtime.monotonicMs();
+    const known = this.#account?.state.revision ?? 0;
+    const answer = await peers.call(address, 'heartbeat', self()).catch((error: unknown) => {
+      if (error instanceof NoResponseError) this.#disconnect();
+      throw error;
+    });
+    if (answer.revision < known)
+      throw new ClusterError(`its account is at revision ${answer.revision}, behind this node's ${known}`);
+    this.#grantedRevision = answer.revision;
+    this.lease.grant(answer.revision, askedAtMs);
+    members.discover(answer.members);
+    if (this.#connection === undefined) await this.#connect(address);
+  }
+
+  async #connect(address: string): Promise<void> {
+    const { runtime, network, log } = this.#options;
+    const channel = await network.connect(`${address}/${DIRECTORY_SERVICE}`);
+    const directory = await connectDirectory({ runtime, channel, timeoutMs: COMMAND_TIMEOUT_MS });
+    this.#connection = { address, directory };
+    void directory.closed.then(() => {
+      if (this.#connection?.directory === directory) this.#connection = undefined;
+    });
+    if (this.#account === undefined) {
+      const { state } = directory;
+      await logAccount(log, state);
+      this.#account = new DirectoryReplica(log, state);
+    }
+    await this.#account.follow(directory);
+  }
+
+  #disconnect(): void {
+    void this.#connection?.directory.close();
+    this.#connection = undefined;
+  }
+}

@@ -1,0 +1,12 @@
+/** Regions as independent nodes on PostgreSQL and etcd. `orrery start` never loads this module. */
+
+export { ClusterNode } from './cluster-node.ts';
+export { COORDINATOR_LEASE_MS } from './coordinator.ts';
+export { LocalCluster } from './local/local-cluster.ts';
+export { remoteHome } from './log-home.ts';
+export { createNodeManagement } from './node-management.ts';
+export { askCoordinator } from './setup/admin-client.ts';
+export { renewCredentials } from './setup/credentials.ts';
+export { initCluster } from './setup/init-cluster.ts';
+export { startNode } from './setup/start-node.ts';
+export { isSettled } from './shard-balancer.ts';

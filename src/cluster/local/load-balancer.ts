@@ -1,0 +1,129 @@
+import { WELL_KNOWN_KEY } from '../../config/index.ts';
+import { BODY_BYTES_MAX } from '../../deployment/index.ts';
+import {
+  type HttpHandler,
+  HttpProxy,
+  type HttpRequest,
+  listenHttp,
+  listenTcpProxy,
+  type TcpListener,
+} from '../../runtime/index.ts';
+import { ACCOUNT_ID, type ApiConnections, apiConnections } from '../../server/index.ts';
+import { Loop } from '../loop.ts';
+import { jsonResponse } from '../node-management.ts';
+import { type LocalNode, type LocalNodes, OTHER_APIS } from './local-nodes.ts';
+import { LOOPBACK, type Workspace } from './workspace.ts';
+
+interface Endpoint {
+  readonly endpoint: string;
+  readonly apis: ApiConnections;
+}
+
+/** The addresses in the ready line. */
+export interface Endpoints extends Endpoint {
+  readonly management: string;
+  readonly regions: readonly (Endpoint & { readonly name: string })[];
+}
+
+const HEALTH_CHECK_MS = 500;
+const MANAGEMENT_OFFSET = 9;
+
+/** Stands in for a deployment's load balancers and global DNS name, on the ports that `start` uses. */
+export class LoadBalancer {
+  readonly #workspace: Workspace;
+  readonly #nodes: LocalNodes;
+  readonly #listeners: TcpListener[] = [];
+  readonly #proxy = new HttpProxy();
+  #checks: Loop | undefined;
+  /** The regions that should serve, by failover priority. */
+  regions: readonly string[] = [];
+
+  constructor(workspace: Workspace, nodes: LocalNodes) {
+    this.#workspace = workspace;
+    this.#nodes = nodes;
+  }
+
+  /** `describe` gives the body of `GET /cluster`. */
+  async open(names: readonly string[], describe: () => Promise<object>): Promise<Endpoints> {
+    this.regions = names;
+    this.#checks = new Loop(
+      this.#workspace.runtime,
+      HEALTH_CHECK_MS,
+      () => this.#check(),
+      () => undefined,
+    );
+    const global = await this.#openEndpoint(0, names[0] ?? '', () => this.#foremost());
+    const regions: Endpoints['regions'][number][] = [];
+    for (const [index, name] of names.entries())
+      regions.push({ name, ...(await this.#openEndpoint(1 + index, name, () => this.#nodes.pick(name))) });
+    const handler: HttpHandler = async (request) => {
+      const route = `${request.method} ${request.target}`;
+      if (route === 'GET /cluster') return jsonResponse(200, await describe());
+      if (route === 'GET /apis') return jsonResponse(200, { ...global, regions });
+      return this.#manage(request);
+    };
+    const port = this.#portAt(MANAGEMENT_OFFSET);
+    const management = await listenHttp({ host: LOOPBACK, port, handler, bodyBytesMax: BODY_BYTES_MAX });
+    this.#listeners.push(management);
+    return { ...global, management: `http://${LOOPBACK}:${management.port}/`, regions };
+  }
+
+  async close(): Promise<void> {
+    this.#proxy.close();
+    await Promise.all([this.#checks?.stop(), ...this.#listeners.map((listener) => listener.close())]);
+  }
+
+  readonly #manage = async (request: HttpRequest) => {
+    const port = this.#foremost()?.ports.management;
+    const response =
+      port && (await this.#proxy.forward(request, { host: LOOPBACK, port }).catch(() => undefined));
+    return response || jsonResponse(503, { code: 'ServiceUnavailable', message: 'No node answers.' });
+  };
+
+  async #check(): Promise<void> {
+    await this.#nodes.checkHealth();
+    const node = this.#foremost();
+    const view = node && (await this.#nodes.view(node));
+    if (view?.regions.length) this.regions = view.regions;
+  }
+
+  #foremost(): LocalNode | undefined {
+    const picks = this.regions.flatMap((region) => this.#nodes.pick(region) ?? []);
+    return picks.find(({ health }) => health === 'ready') ?? picks[0];
+  }
+
+  #portAt(offset: number): number {
+    const { port } = this.#workspace.options.flags.start;
+    return port === 0 ? 0 : port + offset;
+  }
+
+  async #openEndpoint(offset: number, region: string, pick: () => LocalNode | undefined): Promise<Endpoint> {
+    let current: LocalNode | undefined;
+    // A change of target drops the connections, so a healthy node of the right region is kept.
+    const target = () => {
+      const best = pick();
+      if (current?.region !== best?.region || !this.#nodes.isReady(current)) current = best;
+      return current;
+    };
+    const listen = async (api: keyof LocalNode['ports'], port: number) => {
+      const listener = await listenTcpProxy({ host: LOOPBACK, port }, () => target()?.ports[api]);
+      this.#listeners.push(listener);
+      return listener.port;
+    };
+    const endpoint = `http://${LOOPBACK}:${await listen('sql', this.#portAt(offset))}/`;
+    const ports: Record<string, number> = {};
+    for (const api of OTHER_APIS) ports[api] = await listen(api, 0);
+    const key = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY ? WELL_KNOWN_KEY : undefined;
+    return {
+      endpoint,
+      apis: apiConnections({
+        host: LOOPBACK,
+        ports,
+        account: ACCOUNT_ID,
+        key,
+        region,
+        isGlobal: offset === 0,
+      }),
+    };
+  }
+}

@@ -1,0 +1,118 @@
+import type { ApiPorts } from '../../deployment/index.ts';
+import { slug } from '../../region/index.ts';
+import type { Member } from '../members.ts';
+import { credentialsPath } from '../setup/credentials.ts';
+import type { LocalPostgres } from './local-postgres.ts';
+import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
+
+export const OTHER_APIS = ['mongo', 'cassandra', 'gremlin', 'table'] as const;
+
+export interface LocalNode {
+  readonly name: string;
+  readonly region: string;
+  readonly host: string;
+  /** For other nodes. */
+  readonly address: string;
+  readonly ports: ApiPorts & { readonly sql: number; readonly management: number };
+  /** At the last health check. */
+  health: 'down' | 'alive' | 'ready';
+}
+
+/** The part of a node's `GET /cluster` that is used here. */
+export interface NodeView {
+  readonly coordinator: string | null;
+  readonly regions: readonly string[];
+  readonly shards: number | null;
+  readonly nodes: readonly (Member & { readonly isLive: boolean })[];
+}
+
+/** The `orrery node` processes. */
+export class LocalNodes {
+  readonly all: LocalNode[] = [];
+  readonly #workspace: Workspace;
+
+  constructor(workspace: Workspace) {
+    this.#workspace = workspace;
+  }
+
+  async start(regions: readonly string[], postgres: LocalPostgres): Promise<void> {
+    const { nodes } = this.#workspace.options.flags.values;
+    for (const [site, region] of regions.entries())
+      for (let count = 0; count < nodes; count++) await this.add(region, site, postgres);
+  }
+
+  /** Starts one more node in a region. `site` is the region's index. */
+  async add(region: string, site: number, postgres: LocalPostgres): Promise<LocalNode> {
+    const workspace = this.#workspace;
+    const { entry, detour } = workspace.options;
+    const { host, launcher } = workspace.site(site);
+    const number = this.all.filter((node) => node.region === region).length + 1;
+    const node = await this.#plan(`${slug(region)}-${number}`, region, host);
+    const { name, address, ports } = node;
+    const argv = [
+      ...[...launcher, process.execPath, entry, 'node', '--json', `--advertise=${address}`],
+      `--cluster=${credentialsPath('credentials', region)}`,
+      `--data=nodes/${name}`,
+      ...Object.entries(ports).map(([api, port]) => `--${api === 'sql' ? '' : `${api}-`}port=${port}`),
+    ];
+    // Not a flag: every user can read arguments, and the URL has the password.
+    workspace.run(name, argv, { ORRERY_LOG: postgres.url(await detour?.(name, postgres.addresses)) });
+    this.all.push(node);
+    return node;
+  }
+
+  /** A node of the region for clients: a ready one, or else one that can refuse them properly. */
+  pick(region: string | undefined): LocalNode | undefined {
+    const own = this.all.filter((node) => node.region === region && this.#pid(node) !== undefined);
+    return own.find(({ health }) => health === 'ready') ?? own.find(({ health }) => health === 'alive');
+  }
+
+  isReady(node: LocalNode | undefined): boolean {
+    return node?.health === 'ready' && this.#pid(node) !== undefined;
+  }
+
+  async checkHealth(): Promise<void> {
+    const checks = this.all.map(async (node) => {
+      const passes = (path: string) => this.#workspace.probe(`${node.host}:${node.ports.sql}`, path);
+      if (await passes('/ready')) node.health = 'ready';
+      else node.health = (await passes('/alive')) ? 'alive' : 'down';
+    });
+    await Promise.all(checks);
+  }
+
+  view({ ports }: LocalNode): Promise<NodeView | undefined> {
+    return this.#workspace.probe(`${LOOPBACK}:${ports.management}`, '/cluster');
+  }
+
+  rows(): Promise<ProcessRow | undefined>[] {
+    return this.all.map(async (node): Promise<ProcessRow | undefined> => {
+      const { name, region, host, ports, address } = node;
+      const view = await this.view(node);
+      const pid = this.#pid(node);
+      if (pid === undefined) return undefined;
+      const shards = view?.nodes[0]?.leads.map(({ shard }) => shard);
+      const role = shards && (shards.length > 0 ? 'leader' : 'standby');
+      const details = {
+        coordinator: view?.coordinator === address,
+        shards,
+        endpoint: `http://${host}:${ports.sql}/`,
+      };
+      return { kind: 'node', name, region, role: role ?? 'unknown', pid, ...details };
+    });
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.all.map(({ name }) => this.#workspace.programs.get(name)?.stop()));
+  }
+
+  #pid({ name }: LocalNode): number | undefined {
+    return this.#workspace.programs.get(name)?.pid;
+  }
+
+  async #plan(name: string, region: string, host: string): Promise<LocalNode> {
+    const port = (use: string) => this.#workspace.port(`${name} ${use}`);
+    const ports = { sql: await port('sql'), management: await port('management') };
+    for (const api of OTHER_APIS) Object.assign(ports, { [api]: await port(api) });
+    return { name, region, host, address: `${host}:${await port('peers')}`, ports, health: 'down' };
+  }
+}

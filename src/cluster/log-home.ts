@@ -1,0 +1,114 @@
+/** Where the log of a shard or of the directory lives, and how a node comes to lead it. */
+import { DIRECTORY_PARTITION } from '../account/index.ts';
+import type { Origin } from '../causality/index.ts';
+import {
+  type BlobStore,
+  createFileBlobStore,
+  type FileLog,
+  type Log,
+  LogCandidate,
+  type LogEngine,
+  openFileLog,
+  StandbyLog,
+} from '../log/index.ts';
+import { checkpointFolder } from '../region/index.ts';
+import { assumedMs } from '../replication/index.ts';
+import type { Disk, Runtime } from '../runtime/index.ts';
+
+/** One term as the leader of a log. Closing the log ends it. */
+export interface Leadership {
+  readonly log: Log & Partial<Pick<FileLog, 'retention' | 'scrub'>>;
+  readonly blobs: BlobStore | undefined;
+  readonly term: number;
+  /** Differs between two logs of the same name. */
+  readonly identity: string;
+  holdsLease(): boolean;
+}
+
+export interface LogHome {
+  /** See LogCandidate.poll. */
+  poll(mayClaim?: (vacantMs: number) => boolean): Promise<Leadership | undefined>;
+  /** The leader's address, as far as it is known. */
+  leader(): string | undefined;
+  /** Absent where only one node can reach the log. */
+  follow?(): StandbyLog;
+  close?(): void;
+}
+
+/** A region that is removed and added again has a new origin, and so new logs. */
+export function streamOf(origin: Origin, shard: number): string {
+  return `origin-${origin}/shard-${shard}`;
+}
+
+/** A stream in PostgreSQL or etcd, for which nodes compete. `owner` is this node's address. */
+export function remoteHome(options: {
+  runtime: Runtime;
+  engine: LogEngine;
+  owner: string;
+  leaseMs: number;
+}): LogHome {
+  const { engine, leaseMs } = options;
+  const candidate = new LogCandidate({ ...options, silenceMs: assumedMs(leaseMs) });
+  return {
+    async poll(mayClaim) {
+      const log = await candidate.poll(mayClaim);
+      if (log === undefined) return undefined;
+      const { term, identity, claim } = log.position;
+      return { log, term, identity, blobs: engine.blobs?.(claim), holdsLease: () => log.holdsLease() };
+    },
+    leader: () => candidate.leader,
+    follow: () => new StandbyLog(engine),
+    close: () => engine.close(),
+  };
+}
+
+/** The file log below `root`. Its lock is the lease. */
+export function fileHome(options: { runtime: Runtime; disk: Disk; owner: string; root: string }): LogHome {
+  const { runtime, disk, owner, root } = options;
+  const identify = async () => {
+    const found = (await disk.list(root)).find((name) => name.startsWith('identity-'));
+    const identity = found ?? `identity-${runtime.uuid()}`;
+    await disk.makeDirectory(`${root}/${identity}`);
+    return identity;
+  };
+  return {
+    async poll(mayClaim) {
+      if (mayClaim?.(Number.POSITIVE_INFINITY) === false) return undefined;
+      const identity = await identify();
+      const log = await openFileLog({ runtime, disk, directory: `${root}/log` });
+      const blobs = createFileBlobStore(disk, checkpointFolder(root));
+      return { log, blobs, identity, term: runtime.nowMs(), holdsLease: () => true };
+    },
+    leader: () => owner,
+  };
+}
+
+/** A log that the node at `address` always leads. */
+export function foreignHome(address: string): LogHome {
+  return { poll: async () => undefined, leader: () => address };
+}
+
+/** The leader's log for a region that may reopen within the term: `close` only waits for appends. */
+export function lend({ log }: Leadership): FileLog {
+  let lastAppend: Promise<unknown> = Promise.resolve();
+  return {
+    failed: log.failed,
+    tail: log.tail.bind(log),
+    head: log.head.bind(log),
+    read: log.read.bind(log),
+    trim: log.trim.bind(log),
+    startAt: log.startAt.bind(log),
+    drop: log.drop.bind(log),
+    // A region drops every log that belongs to no container.
+    partitions: () => log.partitions().filter((number) => number !== DIRECTORY_PARTITION),
+    onDurable: log.onDurable.bind(log),
+    append(partition, expectedTail, entries) {
+      const appended = log.append(partition, expectedTail, entries);
+      if (entries.length > 0) lastAppend = appended;
+      return appended;
+    },
+    retention: () => log.retention?.() ?? { segments: 0, sizeBytes: 0, usedBytes: 0 },
+    scrub: async () => log.scrub?.() ?? [],
+    close: async () => void (await lastAppend.catch(() => undefined)),
+  };
+}

@@ -1,0 +1,174 @@
+import type { Logger } from '../base/index.ts';
+import type { Origin } from '../causality/index.ts';
+import type { ApiPorts } from '../deployment/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+import { problemReporter } from './cluster-error.ts';
+import type { LoggedValue } from './logged-value.ts';
+import { Loop } from './loop.ts';
+import type { Peers } from './peers.ts';
+
+/** The shards that a node stores. */
+export interface Holdings {
+  /** The id of the placement that the node works towards, and whether it has reached its part. */
+  readonly placement: number;
+  readonly isSettled: boolean;
+  readonly held: readonly number[];
+  /** The shards that it leads, or could lead without a long replay. */
+  readonly warm: readonly number[];
+}
+
+/** What a node says about itself. */
+export interface Member {
+  /** `host:port` for other nodes. Identifies the node. */
+  readonly address: string;
+  readonly region: string;
+  /** The URL of the region's SQL API. */
+  readonly endpoint: string;
+  readonly apiPorts: ApiPorts;
+  /** Absent with one shard, and while the node is stopping or cannot reach the log. */
+  readonly holdings?: Holdings | undefined;
+  /** Absent from releases that would look for a moved partition in its first shard. */
+  readonly knowsMoves?: true;
+  readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
+}
+
+export interface MembersOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly peers: Peers;
+  readonly address: string;
+  readonly self: () => Member;
+  /** The nodes known at the last run, so that a restart needs no coordinator. */
+  readonly saved: LoggedValue<readonly Member[]>;
+  readonly onChange: () => void;
+}
+
+interface Contact {
+  member: Member;
+  isLive: boolean;
+  heardAtMs: number;
+  readonly loop: Loop;
+}
+
+const GOSSIP_MS = 1_000;
+const FORGET_MS = 3_600_000;
+
+/**
+ * The other nodes and the shards that they lead. Nodes tell each other directly, so a takeover is noticed
+ * without the directory. This is only a hint for routing: leadership is decided in the log.
+ */
+export class Members {
+  readonly #options: MembersOptions;
+  readonly #contacts = new Map<string, Contact>();
+  /** Every routed request asks for a leader, so the answers are kept until a node changes. */
+  readonly #leaders = new Map<string, Member | undefined>();
+  #isStopped = false;
+
+  constructor(options: MembersOptions) {
+    this.#options = options;
+    for (const member of options.saved.value) this.#contact(member);
+  }
+
+  /** Every known node, this one first. */
+  all(): (Member & { readonly isLive: boolean })[] {
+    const others = [...this.#contacts.values()].map(({ member, isLive }) => ({ ...member, isLive }));
+    return [{ ...this.#options.self(), isLive: true }, ...others];
+  }
+
+  /** False during an upgrade from a release without partition moves. */
+  allKnowMoves(): boolean {
+    return this.all().every(({ knowsMoves }) => knowsMoves);
+  }
+
+  /** This node, and those that answered the last call. */
+  live(): Member[] {
+    const found = [this.#options.self()];
+    for (const { member, isLive } of this.#contacts.values()) if (isLive) found.push(member);
+    return found;
+  }
+
+  /** The live node that reports the highest term for a shard of a region. */
+  leaderOf(origin: Origin | undefined, shard: number): Member | undefined {
+    const key = `${origin}/${shard}`;
+    if (this.#leaders.has(key)) return this.#leaders.get(key);
+    let leader: Member | undefined;
+    let highest = -1;
+    for (const member of this.live()) {
+      const term = member.leads.find((lead) => lead.origin === origin && lead.shard === shard)?.term ?? -1;
+      if (term > highest) [leader, highest] = [member, term];
+    }
+    this.#leaders.set(key, leader);
+    return leader;
+  }
+
+  /** Takes a node's own word. */
+  hear(member: Member): void {
+    const contact = this.#contact(member);
+    if (contact === undefined) return;
+    const isNews = !contact.isLive || JSON.stringify(contact.member) !== JSON.stringify(member);
+    Object.assign(contact, { member, isLive: true, heardAtMs: this.#options.runtime.monotonicMs() });
+    if (isNews) this.#changed();
+  }
+
+  /** Takes the coordinator's list. A node that has long been silent is forgotten if its region has others. */
+  discover(members: readonly Member[]): void {
+    const nowMs = this.#options.runtime.monotonicMs();
+    for (const [address, { member, heardAtMs, loop }] of this.#contacts) {
+      if (nowMs - heardAtMs < FORGET_MS || !members.some(({ region }) => region === member.region)) continue;
+      void loop.stop();
+      this.#contacts.delete(address);
+      this.#changed();
+    }
+    for (const member of members) this.#contact(member);
+  }
+
+  /** Tells every node of a change here at once. */
+  announce(): void {
+    for (const { loop } of this.#contacts.values()) loop.wake();
+    this.#notify();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { loop } of this.#contacts.values()) void loop.stop();
+  }
+
+  #contact(member: Member): Contact | undefined {
+    const { runtime, logger, peers, self } = this.#options;
+    const { address } = member;
+    if (this.#isStopped || address === this.#options.address) return undefined;
+    const known = this.#contacts.get(address);
+    if (known !== undefined) return known;
+    const gossip = async () => {
+      try {
+        this.hear(await peers.call(address, 'gossip', self()));
+      } catch (error) {
+        const wasLive = contact.isLive;
+        contact.isLive = false;
+        if (wasLive) this.#notify();
+        throw error;
+      }
+    };
+    const loop = new Loop(runtime, GOSSIP_MS, gossip, problemReporter(logger, `node ${address}`));
+    const contact: Contact = { member, isLive: false, heardAtMs: runtime.monotonicMs(), loop };
+    this.#contacts.set(address, contact);
+    return contact;
+  }
+
+  #changed(): void {
+    const { saved } = this.#options;
+    const members = [...this.#contacts.values()].map(({ member }) => ({
+      ...member,
+      leads: [],
+      holdings: undefined,
+    }));
+    // The node watches its log for failures.
+    saved.update(() => members).catch(() => undefined);
+    this.#notify();
+  }
+
+  #notify(): void {
+    this.#leaders.clear();
+    this.#options.onChange();
+  }
+}

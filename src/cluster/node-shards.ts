@@ -1,0 +1,75 @@
+import { type AccountState, findRegion } from '../account/index.ts';
+import type { ShardCall, ShardOutcome, ShardTransport } from '../engine/index.ts';
+import { NoResponseError } from '../runtime/index.ts';
+import { RELAY_TIMEOUT_MS } from './client-router.ts';
+import type { Members } from './members.ts';
+import type { Peers } from './peers.ts';
+import type { Shard } from './shard.ts';
+
+export interface NodeShardsOptions {
+  readonly region: string;
+  readonly address: string;
+  readonly members: Members;
+  readonly peers: Peers;
+  readonly shards: ReadonlyMap<number, Shard>;
+  readonly account: () => AccountState | undefined;
+}
+
+/** Where a region's shards are led, as one node sees it. Routes calls there. */
+export class NodeShards implements ShardTransport {
+  readonly #options: NodeShardsOptions;
+  #front = 0;
+
+  constructor(options: NodeShardsOptions) {
+    this.#options = options;
+  }
+
+  isLocal(region: string, shard: number): boolean {
+    return region === this.#options.region && this.#options.shards.get(shard)?.term !== undefined;
+  }
+
+  async send(region: string, call: ShardCall): Promise<ShardOutcome> {
+    if (this.isLocal(region, call.shard)) return this.serve(call);
+    const leader = this.#leaderOf(region, call.shard);
+    if (leader === undefined) return 'unreached';
+    return this.#options.peers
+      .call(leader, 'operate', call, RELAY_TIMEOUT_MS)
+      .catch((error) => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
+  }
+
+  readonly serve = async (call: ShardCall): Promise<ShardOutcome> =>
+    this.#options.shards.get(call.shard)?.term?.shard.serve(call) ?? 'unreached';
+
+  /** The shard whose APIs serve this node's clients. It rarely changes, which keeps their connections. */
+  front(): Shard | undefined {
+    const { shards } = this.#options;
+    if (shards.size === 1) return shards.get(0);
+    const isFit = (number: number) => shards.get(number)?.leased !== undefined && this.#isOnline(number);
+    if (!isFit(this.#front)) this.#front = [...shards.keys()].find(isFit) ?? -1;
+    return shards.get(this.#front);
+  }
+
+  /** The leader of the region's lowest shard that has one, unless that is this node. */
+  firstLeader(): string | undefined {
+    const { shards, region, address } = this.#options;
+    for (const number of shards.keys()) {
+      const leader = this.#isOnline(number) ? this.#leaderOf(region, number) : undefined;
+      if (leader !== undefined) return leader === address ? undefined : leader;
+    }
+    return undefined;
+  }
+
+  #isOnline(shard: number): boolean {
+    const { account, region } = this.#options;
+    return account()?.shards?.[shard]?.phases[this.#originOf(region) ?? 0] === undefined;
+  }
+
+  #leaderOf(region: string, shard: number): string | undefined {
+    return this.#options.members.leaderOf(this.#originOf(region), shard)?.address;
+  }
+
+  #originOf(region: string) {
+    const account = this.#options.account();
+    return account && findRegion(account, region)?.origin;
+  }
+}

@@ -1,0 +1,115 @@
+/** Calls between nodes. */
+
+import type { BackupRequest, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { ShardCall, ShardOutcome } from '../engine/index.ts';
+import {
+  answerCalls,
+  Caller,
+  type Channel,
+  type HttpRequest,
+  type HttpResponse,
+  type Network,
+  type Runtime,
+} from '../runtime/index.ts';
+import { ClusterError, reasonOf } from './cluster-error.ts';
+import type { Member } from './members.ts';
+import type { CollectedHorizon } from './standby.ts';
+
+/** What a node answers. Arguments and results are structured clones. */
+export interface NodeCalls {
+  /** Exchanges the two nodes' own records. */
+  gossip(caller: Member): Member;
+  operate(call: ShardCall): ShardOutcome;
+  status(shard: number): RegionStatus | undefined;
+  metrics(shard: number): RegionMetrics | undefined;
+  backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
+  horizons(shard: number): readonly CollectedHorizon[];
+  /** Whether the shards that the node leads have applied this revision of the account. */
+  hasRevision(revision: number): boolean;
+  /** A client's request, passed on `hops` times so far. */
+  request(call: {
+    readonly api: 'sql' | 'table';
+    readonly request: HttpRequest;
+    readonly hops?: number;
+  }): HttpResponse;
+  /** Coordinator only: renews the write lease, and lists the live nodes. */
+  heartbeat(caller: Member): { readonly revision: number; readonly members: readonly Member[] };
+  /** Coordinator only: records which log holds a shard, and refuses any other. */
+  bind(call: { readonly stream: string; readonly identity: string }): void;
+  /** Coordinator only: a request to the management API. */
+  manage(request: HttpRequest): HttpResponse;
+}
+
+type Name = keyof NodeCalls;
+type Argument<N extends Name> = Parameters<NodeCalls[N]>[0];
+type Result<N extends Name> = ReturnType<NodeCalls[N]>;
+export type NodeHandlers = { [N in Name]: (argument: Argument<N>) => Result<N> | Promise<Result<N>> };
+
+export const CALLS_SERVICE = 'calls';
+const TIMEOUT_MS = 4_000;
+
+/** Answers the calls on a channel. */
+export function serveCalls(channel: Channel, handlers: NodeHandlers): void {
+  answerCalls(channel, async (question) => {
+    try {
+      const [name, argument] = question as [Name, never];
+      return { result: await handlers[name](argument) };
+    } catch (error) {
+      return { refusal: reasonOf(error) };
+    }
+  });
+}
+
+/** One channel to each node that is called. */
+export class Peers {
+  readonly #runtime: Runtime;
+  readonly #network: Network;
+  readonly #callers = new Map<string, Promise<Caller>>();
+
+  constructor(runtime: Runtime, network: Network) {
+    this.#runtime = runtime;
+    this.#network = network;
+  }
+
+  /**
+   * Rejects with NoResponseError if the outcome is unknown. A timeout also fails the other calls to that
+   * node, so client requests do not wait long for one that hangs.
+   */
+  async call<N extends Name>(
+    address: string,
+    name: N,
+    argument: Argument<N>,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<Result<N>> {
+    const connecting = this.#callers.get(address) ?? this.#connect(address);
+    const caller = await connecting;
+    const answer = await caller.call([name, argument], timeoutMs).catch((error: unknown) => {
+      this.#forget(address, connecting);
+      caller.close();
+      throw error;
+    });
+    const { result, refusal } = answer as { result: Result<N>; refusal?: string };
+    if (refusal !== undefined) throw new ClusterError(refusal);
+    return result;
+  }
+
+  close(): void {
+    for (const connecting of this.#callers.values())
+      connecting.then((caller) => caller.close()).catch(() => undefined);
+    this.#callers.clear();
+  }
+
+  #connect(address: string): Promise<Caller> {
+    const forget = (): void => this.#forget(address, connecting);
+    const connecting = this.#network
+      .connect(`${address}/${CALLS_SERVICE}`)
+      .then((channel) => new Caller(this.#runtime, channel, forget));
+    connecting.catch(forget);
+    this.#callers.set(address, connecting);
+    return connecting;
+  }
+
+  #forget(address: string, connecting: Promise<Caller>): void {
+    if (this.#callers.get(address) === connecting) this.#callers.delete(address);
+  }
+}

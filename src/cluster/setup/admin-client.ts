@@ -1,0 +1,35 @@
+import { signBackupRequest } from '../../api/management/index.ts';
+import { WELL_KNOWN_KEY } from '../../config/index.ts';
+import { createNodeDisk, createNodeRuntime, createTlsNetwork } from '../../runtime/index.ts';
+import { RELAY_TIMEOUT_MS } from '../client-router.ts';
+import { ClusterError } from '../cluster-error.ts';
+import { Peers } from '../peers.ts';
+import { ServiceNetwork } from '../service-network.ts';
+import { readCredentials } from './credentials.ts';
+import { directoryHome } from './homes.ts';
+
+/** Finds the coordinator in the directory, and sends it a management request over mutual TLS. */
+export async function askCoordinator(
+  credentialsFile: string,
+  target: string,
+  { method, body = '', headers = {} }: { method: string; body?: string; headers?: Record<string, string> },
+): Promise<Response> {
+  const cluster = await readCredentials(credentialsFile);
+  const runtime = createNodeRuntime();
+  const home = await directoryHome({ runtime, disk: createNodeDisk(), cluster, owner: '', data: '' });
+  await home.poll(() => false).finally(() => home.close?.());
+  const coordinator = home.leader();
+  if (coordinator === undefined) throw new ClusterError('no node is the coordinator');
+  const peers = new Peers(
+    runtime,
+    new ServiceNetwork({ ...cluster, runtime, network: createTlsNetwork(cluster.tls) }),
+  );
+  // The credentials have the account key, so a backup needs no --key.
+  const hasDefaultKey = headers.authorization === signBackupRequest(WELL_KNOWN_KEY, body);
+  const signed = hasDefaultKey ? { authorization: signBackupRequest(cluster.key, body) } : headers;
+  const request = { method, target, headers: signed, body: Buffer.from(body), secure: true };
+  const response = await peers
+    .call(coordinator, 'manage', request, RELAY_TIMEOUT_MS)
+    .finally(() => peers.close());
+  return new Response(response.body, { status: response.status });
+}

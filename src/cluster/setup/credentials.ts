@@ -1,0 +1,122 @@
+/**
+ * The files of `cluster init`:
+ *
+ *   ca.pem, ca.key    the cluster's certificate authority; no node needs the key
+ *   admin.json        Credentials for the command line
+ *   <region>.json     Credentials for the nodes of a region
+ */
+import type { AccountState, RegionEndpoint } from '../../account/index.ts';
+import type { Durability } from '../../log/index.ts';
+import { slug } from '../../region/index.ts';
+import {
+  type CertificateWithKey,
+  createClusterCertificate,
+  createNodeDisk,
+  createNodeRuntime,
+  type MutualTls,
+  NODE_TLS_NAME,
+  replaceFile,
+} from '../../runtime/index.ts';
+import { readText } from '../../server/index.ts';
+import { ClusterError } from '../cluster-error.ts';
+import type { Bindings } from '../coordinator.ts';
+
+const FORMAT = 1;
+export const ADMIN = 'admin';
+
+/** What all nodes of a cluster share. */
+export interface ClusterDescription {
+  readonly clusterId: string;
+  /** The directory's URL. */
+  readonly directory: string;
+  readonly directoryDurability: Durability;
+  readonly leaseMs: number;
+  /** The account key. */
+  readonly key: string;
+  readonly endpoints: readonly RegionEndpoint[];
+  /** The first account state, where a node keeps the directory on its own disk. */
+  readonly account?: AccountState;
+  readonly bindings?: Bindings;
+}
+
+export interface Credentials extends ClusterDescription {
+  readonly format: number;
+  /** Absent in admin.json. */
+  readonly region?: string | undefined;
+  readonly tls: MutualTls;
+}
+
+/** The file of a region, or of `ADMIN`. */
+export function credentialsPath(folder: string, name: string): string {
+  return `${folder}/${slug(name)}.json`;
+}
+
+/** @throws ClusterError, which quotes nothing from the file. */
+export async function readCredentials(path: string): Promise<Credentials> {
+  const text = await readText(createNodeDisk(), path);
+  let found: Partial<Credentials>;
+  try {
+    found = Object(JSON.parse(text));
+  } catch {
+    throw new ClusterError(`${path} is not valid JSON`);
+  }
+  const { format, clusterId, directory, key, tls, endpoints, leaseMs } = found;
+  if (Number(format) > FORMAT) throw new ClusterError(`${path} was written by a newer version of Orrery`);
+  const texts = [clusterId, directory, key, tls?.ca, tls?.cert, tls?.key];
+  if (texts.some((one) => typeof one !== 'string' || one === '') || !Array.isArray(endpoints) || !leaseMs)
+    throw new ClusterError(`${path} is not a credentials file of orrery cluster init`);
+  return found as Credentials;
+}
+
+/** Writes every file with a new certificate, admin.json last. Returns the paths. */
+export async function writeCredentials(
+  folder: string,
+  cluster: ClusterDescription,
+  existing?: CertificateWithKey,
+): Promise<string[]> {
+  if (cluster.endpoints.some(({ name }) => name.toLowerCase() === ADMIN))
+    throw new ClusterError(`a region of a cluster cannot be named '${ADMIN}'`);
+  const disk = createNodeDisk();
+  const nowMs = createNodeRuntime().nowMs();
+  const admin = await createClusterCertificate({
+    hosts: ['admin.orrery.internal'],
+    nowMs,
+    authority: existing,
+  });
+  const { authority } = admin;
+  const files = new Map([
+    [`${folder}/ca.pem`, authority.cert],
+    [`${folder}/ca.key`, authority.key],
+  ]);
+  const add = (region: string | undefined, { cert, key }: CertificateWithKey) => {
+    const credentials: Credentials = {
+      ...cluster,
+      format: FORMAT,
+      region,
+      tls: { ca: authority.cert, cert, key },
+    };
+    files.set(credentialsPath(folder, region ?? ADMIN), `${JSON.stringify(credentials, undefined, 2)}\n`);
+  };
+  for (const { name, endpoint } of cluster.endpoints) {
+    const hosts = [NODE_TLS_NAME, 'localhost', new URL(endpoint).hostname.replace(/^\[|\]$/g, '')];
+    add(name, await createClusterCertificate({ hosts, nowMs, authority }));
+  }
+  add(undefined, admin);
+  await disk.makeDirectory(folder, 'owner');
+  for (const [path, text] of files)
+    await replaceFile(disk, path, text, path.endsWith('.pem') ? 'all' : 'owner');
+  await disk.syncDirectory(folder);
+  return [...files.keys()];
+}
+
+/** Renews all certificates under the same authority, and adds or changes the given regions. */
+export async function renewCredentials(
+  folder: string,
+  changed: readonly RegionEndpoint[],
+  changes: Partial<ClusterDescription> = {},
+): Promise<string[]> {
+  const admin = await readCredentials(credentialsPath(folder, ADMIN));
+  const authority = { cert: admin.tls.ca, key: await readText(createNodeDisk(), `${folder}/ca.key`) };
+  const byName = new Map([...admin.endpoints, ...changed].map((region) => [region.name, region]));
+  return writeCredentials(folder, { ...admin, ...changes, endpoints: [...byName.values()] }, authority);
+}

@@ -1,0 +1,107 @@
+import { type AccountState, logAccount, loggedAccount, shardNumbers } from '../../account/index.ts';
+import { createFileBlobStore, type Durability, type Log, openFileLog } from '../../log/index.ts';
+import {
+  caughtUpOrigin,
+  checkpointFolder,
+  DataDirectory,
+  needsCatchingUp,
+  type RegionPaths,
+  shardPaths,
+  slug,
+} from '../../region/index.ts';
+import { ClusterError } from '../cluster-error.ts';
+import type { Bindings } from '../coordinator.ts';
+import { type Leadership, streamOf } from '../log-home.ts';
+import { fillLog, type HomeContext, logHomes } from './homes.ts';
+
+const COPY_BYTES = 1 << 20;
+
+/** The data directory of a stopped server, locked while it is imported under the same origins. */
+export class ImportSource {
+  readonly account: AccountState;
+  readonly #context: HomeContext;
+  readonly #data: DataDirectory;
+  readonly #accountLog: Log;
+
+  private constructor(context: HomeContext, data: DataDirectory, accountLog: Log, account: AccountState) {
+    this.#context = context;
+    this.#data = data;
+    this.#accountLog = accountLog;
+    this.account = { ...account, tokenSecret: account.tokenSecret ?? context.runtime.uuid() };
+  }
+
+  static async open(context: HomeContext, path: string): Promise<ImportSource> {
+    const empty = new ClusterError(`${path} is not the data directory of a server`);
+    if (!(await context.disk.list(path)).includes('account')) throw empty;
+    const data = await DataDirectory.open(context.disk, path);
+    const log = await data.openAccount(context.runtime);
+    const account = await loggedAccount(log);
+    if (account !== undefined) return new ImportSource(context, data, log, account);
+    await log.close();
+    throw empty;
+  }
+
+  /** `targets`: `[REGION=]URL` each. A `file` target becomes the node's folder `<region>.data`. */
+  async copyLogs(targets: readonly string[], durability: Durability): Promise<Bindings> {
+    const urlOf = (name: string) =>
+      targets.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1) ??
+      targets.find((one) => !/^[^=:]+=/.test(one));
+    for (const { name, origin } of this.account.regions) await this.#check(name, origin, urlOf(name));
+    const bindings: Record<string, string> = {};
+    for (const { name, origin } of this.account.regions) {
+      const context = { ...this.#context, data: `${this.#context.data}/${slug(name)}.data` };
+      const homeOf = await logHomes(context, `${urlOf(name)}`, durability);
+      for (const shard of shardNumbers(this.account)) {
+        const stream = streamOf(origin, shard);
+        await fillLog(homeOf(stream), async (target) => {
+          if (target.log.partitions().length > 0) throw new ClusterError(`${context.data} is not empty`);
+          await this.#copyShard(shardPaths(this.#data.region(name), shard), target);
+          bindings[stream] = target.identity;
+        });
+      }
+    }
+    return bindings;
+  }
+
+  /** A server on the old directory would number its writes like the cluster does. */
+  markMoved(): Promise<void> {
+    return this.#data.markMoved();
+  }
+
+  close(): Promise<void> {
+    return this.#accountLog.close();
+  }
+
+  async #check(name: string, origin: number, url: string | undefined): Promise<void> {
+    const { disk, cluster } = this.#context;
+    if (url === undefined || !cluster.endpoints.some((one) => one.name === name))
+      throw new ClusterError(`the imported region '${name}' needs a --region and a --log`);
+    if (
+      needsCatchingUp(this.account, name) &&
+      (await caughtUpOrigin(disk, this.#data.region(name).root)) !== origin
+    )
+      throw new ClusterError(`the region '${name}' has not caught up; run the server until it is ready`);
+  }
+
+  async #copyShard(paths: RegionPaths, target: Leadership): Promise<void> {
+    const log = await openFileLog({ ...this.#context, directory: paths.log });
+    await copyLog(log, target.log).finally(() => log.close());
+    const blobs = createFileBlobStore(this.#context.disk, checkpointFolder(paths.root));
+    for (const blob of await blobs.list()) {
+      const size = await blobs.size(blob);
+      for (let offset = 0; offset === 0 || offset < size; offset += COPY_BYTES)
+        await target.blobs?.write(blob, offset, await blobs.read(blob, offset, COPY_BYTES));
+      await target.blobs?.sync(blob);
+    }
+    await logAccount(target.log, this.account);
+  }
+}
+
+async function copyLog(from: Log, to: Log): Promise<void> {
+  for (const partition of from.partitions()) {
+    let tail = from.head(partition) - 1;
+    if (tail > 0) await to.startAt(partition, tail);
+    while (tail < from.tail(partition))
+      tail = await to.append(partition, tail, await from.read(partition, tail + 1, COPY_BYTES));
+  }
+}

@@ -1,0 +1,85 @@
+import { createHash } from 'node:crypto';
+import {
+  type AccountState,
+  applyCommand,
+  logAccount,
+  type RegionEndpoint,
+  shardNumbers,
+} from '../../account/index.ts';
+import type { StartOptions } from '../../config/index.ts';
+import type { Durability } from '../../log/index.ts';
+import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
+import { checkSameAccount, newAccount } from '../../server/index.ts';
+import { ClusterError } from '../cluster-error.ts';
+import type { Bindings } from '../coordinator.ts';
+import { LoggedValue } from '../logged-value.ts';
+import { ADMIN, type ClusterDescription, writeCredentials } from './credentials.ts';
+import { directoryHome, fillLog, fixedCoordinator, type HomeContext } from './homes.ts';
+import { ImportSource } from './import-source.ts';
+
+export interface ClusterPlan {
+  readonly folder: string;
+  readonly directory: string;
+  readonly endpoints: readonly RegionEndpoint[];
+  /** The account's settings. */
+  readonly start: StartOptions;
+  readonly key: string | undefined;
+  readonly lease: number;
+  readonly shards?: number;
+  readonly logDurability: Durability;
+  /** A data directory to import, and one line `[REGION=]URL` for each log that receives it. */
+  readonly from?: string | undefined;
+  readonly log?: string | undefined;
+}
+
+/** Creates a cluster and returns the paths of its files. After a failure it can simply be run again. */
+export async function initCluster(plan: ClusterPlan): Promise<string[]> {
+  const { folder, directory, endpoints, from, start } = plan;
+  const runtime = createNodeRuntime();
+  const disk = createNodeDisk();
+  if ((await disk.list(folder)).some((name) => name === `${ADMIN}.json` || name.startsWith('ca.')))
+    throw new ClusterError(`${folder} already holds credentials; see orrery cluster credentials`);
+  const key =
+    plan.key ??
+    createHash('sha512')
+      .update(runtime.uuid() + runtime.uuid())
+      .digest('base64');
+  const cluster: ClusterDescription = {
+    clusterId: runtime.uuid(),
+    directory,
+    directoryDurability: plan.logDurability,
+    leaseMs: plan.lease,
+    key,
+    endpoints,
+  };
+  const context = { runtime, disk, cluster, owner: 'init', data: folder };
+  if (from === undefined) return publish(context, withShards(newAccount(start, runtime.uuid()), plan), {});
+  const source = await ImportSource.open(context, from);
+  try {
+    checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });
+    const bindings = await source.copyLogs(plan.log?.split('\n') ?? [], plan.logDurability);
+    const files = await publish(context, withShards(source.account, plan), bindings);
+    await source.markMoved();
+    return files;
+  } finally {
+    await source.close();
+  }
+}
+
+/** An imported account keeps its shards, and may gain more. */
+function withShards(account: AccountState, { shards: count = 1 }: ClusterPlan): AccountState {
+  return count <= shardNumbers(account).length
+    ? account
+    : applyCommand(account, { kind: 'addShards', count }).state;
+}
+
+async function publish(context: HomeContext, account: AccountState, bindings: Bindings): Promise<string[]> {
+  const { cluster, data: folder } = context;
+  if (fixedCoordinator(cluster) !== undefined)
+    return writeCredentials(folder, { ...cluster, account, bindings });
+  await fillLog(await directoryHome(context), async ({ log }) => {
+    await (await LoggedValue.open<Bindings>(log, {})).update(() => bindings);
+    await logAccount(log, account);
+  });
+  return writeCredentials(folder, cluster);
+}

@@ -1,0 +1,169 @@
+/** The composition root of `orrery node`. */
+import { X509Certificate } from 'node:crypto';
+import { createHttpRefusal } from '../../api/sql/index.ts';
+import type { Logger } from '../../base/index.ts';
+import type { ClusterFlags, NODE_OPTIONS } from '../../config/index.ts';
+import { type ApiListeners, BODY_BYTES_MAX, createLogger, listenApis } from '../../deployment/index.ts';
+import { openFileLog } from '../../log/index.ts';
+import { openRegionStore } from '../../region/index.ts';
+import {
+  createNodeDisk,
+  createNodeRuntime,
+  createTlsNetwork,
+  listenHttp,
+  type Runtime,
+  sleep,
+  unproxied,
+} from '../../runtime/index.ts';
+import { createScriptPool } from '../../script/index.ts';
+import { loadOwnCertificate, withProbes } from '../../server/index.ts';
+import { destroyLevelStore } from '../../store/index.ts';
+import { ClusterError } from '../cluster-error.ts';
+import { ClusterNode, type ClusterNodeOptions } from '../cluster-node.ts';
+import { createNodeManagement } from '../node-management.ts';
+import { type Credentials, readCredentials } from './credentials.ts';
+import { directoryHome, type HomeContext, logHomes } from './homes.ts';
+
+type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
+
+export interface RunningNode {
+  /** Resolves with the fields of the ready line when the node first serves clients. */
+  readonly ready: Promise<{ endpoint: string; management: string; region: string; address: string }>;
+  close(): Promise<void>;
+}
+
+interface NodeContext extends HomeContext {
+  readonly cluster: Credentials;
+  readonly flags: NodeFlags;
+  readonly logger: Logger;
+  readonly region: string;
+  readonly host: string;
+}
+
+const DEFAULT_PEER_PORT = 8071;
+const MANAGEMENT_OFFSET = 9;
+const READY_POLL_MS = 50;
+const DAY_MS = 86_400_000;
+const EXPIRY_WARNING_DAYS = 30;
+
+/** Resolves once the node listens. After a rejection the process must exit. */
+export async function startNode(flags: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
+  const context = await readContext(flags, writeLog);
+  const { runtime, disk, cluster, host, region, owner: address } = context;
+  const { port, managementPort = port && port + MANAGEMENT_OFFSET } = flags.values;
+  const { files } = flags.start.tls;
+  const own = files && (await loadOwnCertificate(disk, files));
+  const tls = own?.certificate ?? { cert: cluster.tls.cert, key: cluster.tls.key };
+  let opened: ClusterNode | undefined;
+  const reserved = [port, managementPort, portOf(address)];
+  const apis = await listenApis({ host, tls, ports: flags.start.apis, reserved }, () =>
+    opened?.router.apis(),
+  );
+  const options = await nodeOptions(context, apis);
+  const node = await ClusterNode.open(options);
+  opened = node;
+  const probes = { trusted: own?.trusted ?? cluster.tls.ca, isReady: () => node.isReady };
+  const handler = withProbes((request) => node.router.handle(unproxied(request)), probes);
+  const http = { tls, bodyBytesMax: BODY_BYTES_MAX };
+  const sql = await listenHttp({ ...http, host, port, handler, refuse: createHttpRefusal(runtime) });
+  const management = await listenHttp({
+    ...http,
+    host: '127.0.0.1',
+    port: managementPort,
+    handler: createNodeManagement(node),
+  });
+  const awaitReady = async () => {
+    while (!node.isReady) await sleep(runtime, READY_POLL_MS);
+    const endpoint = `http://${hostOf(address)}:${sql.port}/`;
+    return {
+      endpoint,
+      management: `http://127.0.0.1:${management.port}/`,
+      region,
+      address,
+      apiPorts: apis.ports,
+    };
+  };
+  return {
+    ready: awaitReady(),
+    async close() {
+      await Promise.all([sql.close(), apis.close(), management.close()]);
+      await node.close();
+      await options.log.close();
+    },
+  };
+}
+
+async function readContext(flags: NodeFlags, writeLog: (line: string) => void): Promise<NodeContext> {
+  const { cluster: path = '', advertise = '', data } = flags.values;
+  const cluster = await readCredentials(path);
+  const { region } = cluster;
+  if (region === undefined) throw new ClusterError(`${path} is not the credentials file of a region`);
+  const runtime = createNodeRuntime();
+  const logger = createLogger({ ...flags.start, key: cluster.key }, writeLog);
+  watchExpiry(runtime, logger, new X509Certificate(cluster.tls.cert).validTo);
+  const owner = /:\d+$/.test(advertise) ? advertise : `${advertise}:${DEFAULT_PEER_PORT}`;
+  const { host = hostOf(owner).replace(/^\[|\]$/g, '') } = flags.values;
+  return { runtime, disk: createNodeDisk(), cluster, flags, logger, region, host, owner, data };
+}
+
+async function nodeOptions(context: NodeContext, apis: ApiListeners): Promise<ClusterNodeOptions> {
+  const { runtime, disk, cluster, logger, region, host, owner: address, data } = context;
+  const { values, start } = context.flags;
+  return {
+    shared: {
+      runtime,
+      disk,
+      logger,
+      region,
+      network: createTlsNetwork(cluster.tls),
+      runner: createScriptPool({ runtime }),
+      keys: { primary: cluster.key },
+      settings: { ...start.settings, rateLimit: values.rateLimit ?? true },
+      operationTimeoutMs: start.operationTimeoutMs,
+    },
+    clusterId: cluster.clusterId,
+    endpoints: cluster.endpoints,
+    address,
+    listenAddress: `${host}:${portOf(address)}`,
+    apiPorts: apis.ports,
+    data,
+    log: await openFileLog({ runtime, disk, directory: await ownFolder(context) }),
+    directoryHome: await directoryHome(context),
+    shardHome: await logHomes(context, `${values.log}`, values.logDurability),
+    bindings: cluster.bindings,
+    seed: (copy) => (values.restoreDirectory ? copy : cluster.account),
+    openStore: (store) =>
+      openRegionStore({ disk, logger, region, paths: { store }, regionsInProcess: () => 1 }),
+    dropStore: destroyLevelStore,
+    onRouteChange: apis.dropStale,
+    onFatal(reason) {
+      logger.error(`stopping: ${reason instanceof Error ? reason.stack : reason}`);
+      process.exit(1);
+    },
+  };
+}
+
+/** The folder of the node's own log. Its name ties the stores beside it to one cluster. */
+async function ownFolder({ disk, data, cluster }: NodeContext): Promise<string> {
+  const own = `node-${cluster.clusterId}`;
+  const names = await disk.list(data);
+  if (names.includes('format'))
+    throw new ClusterError(`${data} belongs to orrery start; see orrery cluster init --from`);
+  if (names.some((name) => /^node-[\da-f-]{36}$/.test(name) && name !== own))
+    throw new ClusterError(`${data} belongs to a node of another cluster`);
+  return `${data}/${own}`;
+}
+
+function watchExpiry(runtime: Runtime, logger: Logger, validTo: string): void {
+  if (Date.parse(validTo) - runtime.nowMs() < EXPIRY_WARNING_DAYS * DAY_MS)
+    logger.warn(`the node's certificate ends on ${validTo}; renew it with orrery cluster credentials`);
+  runtime.after(DAY_MS, () => watchExpiry(runtime, logger, validTo));
+}
+
+function hostOf(address: string): string {
+  return address.slice(0, address.lastIndexOf(':'));
+}
+
+function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1));
+}

@@ -1,0 +1,342 @@
+import { type Directory, DirectoryReplica, findRegion, logAccount, loggedAccount } from '../account/index.ts';
+import { AssertionError } from '../base/index.ts';
+import type { Origin } from '../causality/index.ts';
+import { ShardRegion } from '../deployment/index.ts';
+import type { ShardTransport } from '../engine/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import {
+  type LocalRegion,
+  type LocalRegionOptions,
+  type RegionAddresses,
+  regionDamage,
+} from '../region/index.ts';
+import type { Store } from '../store/index.ts';
+import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
+import { type Leadership, type LogHome, lend } from './log-home.ts';
+import { Loop } from './loop.ts';
+import type { Members } from './members.ts';
+import type { Peers } from './peers.ts';
+import { Standby } from './standby.ts';
+import type { WriteLease } from './write-lease.ts';
+
+/** What all shards of a node pass on to their regions. */
+export type SharedRegionOptions = Omit<
+  LocalRegionOptions,
+  'directory' | 'paths' | 'listenAddresses' | 'addressesOf' | 'onFatal'
+>;
+
+/** A node's decisions about a shard. */
+export interface ShardPolicy {
+  /** Whether the node should keep a store of the shard. */
+  shouldHold(shard: number): boolean;
+  /** How many shards the node holds, and so may have to lead. */
+  heldCount(): number;
+  /** Whether other nodes have taken its place. */
+  mayDrop(shard: number): boolean;
+  /** See LogCandidate.poll. */
+  mayClaim(shard: number, vacantMs: number): boolean;
+}
+
+export interface ShardOptions {
+  readonly shared: SharedRegionOptions;
+  readonly number: number;
+  readonly origin: Origin;
+  /** The node's address. */
+  readonly address: string;
+  /** The shard's folder on this node. */
+  readonly root: string;
+  readonly home: LogHome;
+  /** The node's copy of the account. */
+  readonly account: Directory;
+  readonly writeLease: WriteLease;
+  readonly members: Members;
+  readonly peers: Peers;
+  readonly transport: ShardTransport;
+  /** Registers a new log with the coordinator. */
+  readonly bind: (identity: string) => Promise<void>;
+  readonly openStore: (path: string) => Promise<Store>;
+  /** Deletes a closed store, if it exists. */
+  readonly dropStore: (path: string) => Promise<void>;
+  readonly policy: ShardPolicy;
+  /** An invariant is broken: the process must end. */
+  readonly onFatal: (reason: unknown) => void;
+}
+
+/** An open region over a log that this node leads. */
+export interface ShardTerm {
+  readonly leadership: Leadership;
+  readonly account: Directory;
+  readonly local: LocalRegion;
+  readonly shard: ShardRegion;
+}
+
+const POLL_MS = 250;
+/** After a term has ended, other nodes get this head start: the cause may lie in this node. */
+const YIELD_MS = 1_000;
+
+/** A node's part in one shard of its region: none, standby, or leader until it resigns or the log fails. */
+export class Shard {
+  readonly #options: ShardOptions;
+  readonly #name: string;
+  readonly #loop: Loop;
+  #standby: Standby | undefined;
+  /** The standby's store, until the region takes it. */
+  #warmStore: Store | undefined;
+  #term: ShardTerm | undefined;
+  #endTerm: (failure?: unknown) => void = () => undefined;
+  /** The last term ended in a failure. Until another node leads, the store is as warm as any. */
+  #hasLostTerm = false;
+  /** `unknown`: an earlier run may have left a store. */
+  #storeState: 'unknown' | 'held' | 'dropped' = 'unknown';
+  /** Undefined after a poll has failed. */
+  #reachedSinceMs: number | undefined = Number.NEGATIVE_INFINITY;
+  #yieldUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ShardOptions) {
+    const { runtime, logger, region } = options.shared;
+    this.#options = options;
+    this.#name = `region ${region}, shard ${options.number}`;
+    this.#loop = new Loop(runtime, POLL_MS, () => this.#campaign(), problemReporter(logger, this.#name));
+  }
+
+  get term(): ShardTerm | undefined {
+    return this.#term;
+  }
+
+  /** The region, while no other node can be leading the shard. */
+  get leased(): LocalRegion | undefined {
+    return this.#term?.leadership.holdsLease() ? this.#term.local : undefined;
+  }
+
+  /** Whether this node leads the shard, or could do so at once. */
+  get isWarm(): boolean {
+    const { home, address } = this.#options;
+    if (!this.isHeld || !this.reachesLog) return false;
+    const isLastLeader = this.#hasLostTerm && home.leader() === address;
+    return this.#term !== undefined || isLastLeader || this.#standby?.isWarm === true;
+  }
+
+  /** Whether this node leads or follows the shard. */
+  get isHeld(): boolean {
+    return this.#storeState === 'held';
+  }
+
+  get reachesLog(): boolean {
+    return !this.#loop.isStopped && this.#reachedSinceMs !== undefined;
+  }
+
+  /** Flushes, and releases the log to the other nodes. */
+  resign(): void {
+    this.#endTerm();
+  }
+
+  async close(): Promise<void> {
+    this.resign();
+    await this.#loop.stop();
+    this.#options.home.close?.();
+    await this.#closeStandby();
+  }
+
+  async #campaign(): Promise<void> {
+    const { shared, policy, members, origin, number } = this.#options;
+    const { runtime } = shared;
+    if (policy.shouldHold(number)) this.#storeState = 'held';
+    else if (this.#storeState !== 'dropped' && policy.mayDrop(number)) await this.#drop();
+    // A node connects to the log of a shard that it does not hold only when that shard has no leader.
+    if (!this.isHeld && members.leaderOf(origin, number) !== undefined) return;
+    const leadership = await this.#poll();
+    if (leadership === undefined) {
+      if (this.isHeld) this.#standby ??= this.#createStandby();
+      return;
+    }
+    try {
+      this.#storeState = 'held';
+      this.#hasLostTerm = false;
+      if (!this.#loop.isStopped) await this.#lead(leadership);
+    } catch (error) {
+      this.#judge(error, leadership);
+      throw error;
+    } finally {
+      await leadership.log.close();
+      await this.#takeWarmStore()?.close();
+      this.#yieldUntilMs = runtime.monotonicMs() + YIELD_MS;
+    }
+  }
+
+  async #poll(): Promise<Leadership | undefined> {
+    const { home, shared, policy, number } = this.#options;
+    const mayClaim = (vacantMs: number) => {
+      const nowMs = shared.runtime.monotonicMs();
+      // After an outage of the log, the nodes' head starts begin anew.
+      const reachedMs = nowMs - (this.#reachedSinceMs ?? nowMs);
+      return nowMs >= this.#yieldUntilMs && policy.mayClaim(number, Math.min(vacantMs, reachedMs));
+    };
+    try {
+      const leadership = await home.poll(mayClaim);
+      this.#reachedSinceMs ??= shared.runtime.monotonicMs();
+      return leadership;
+    } catch (error) {
+      this.#reachedSinceMs = undefined;
+      throw error;
+    }
+  }
+
+  async #drop(): Promise<void> {
+    const { shared, root, dropStore } = this.#options;
+    if (this.isHeld) shared.logger.info(`${this.#name}: other nodes hold it now; deleting the store`);
+    this.#storeState = 'unknown';
+    await this.#closeStandby();
+    await dropStore(`${root}/store`);
+    this.#storeState = 'dropped';
+  }
+
+  async #closeStandby(): Promise<void> {
+    const standby = this.#standby;
+    this.#standby = undefined;
+    await (await standby?.stop())?.close();
+  }
+
+  /** A deposed leader may take its successor's writes for damage, so only a lease holder's finding counts. */
+  #judge(error: unknown, leadership: Leadership): void {
+    const { shared, onFatal } = this.#options;
+    if (!leadership.holdsLease()) {
+      if (regionDamage(shared.region, error) !== undefined) throw new ClusterError('the lease has ended');
+      return;
+    }
+    if (error instanceof AssertionError) onFatal(error);
+    if (regionDamage(shared.region, error) === undefined) return;
+    shared.logger.error(`${this.#name} stays down: ${reasonOf(error)}. Remove the region and add it again`);
+    void this.#loop.stop();
+  }
+
+  async #lead(leadership: Leadership): Promise<void> {
+    let endTerm = this.#endTerm;
+    const ended = new Promise<unknown>((resolve) => {
+      endTerm = resolve;
+    });
+    this.#endTerm = endTerm;
+    void leadership.log.failed.then(endTerm);
+    this.#warmStore = await this.#standby?.stop();
+    this.#standby = undefined;
+    await this.#options.shared.disk.makeDirectory(this.#options.root, 'owner');
+    const account = await this.#openAccount(leadership);
+    void account.closed.then(endTerm);
+    try {
+      await account.follow(this.#options.account);
+      const shard = this.#createRegion(leadership, account, endTerm);
+      const { local } = shard;
+      await local.open();
+      this.#begin({ leadership, account: shard.directory, local, shard });
+      const failure = await ended;
+      this.#term = undefined;
+      this.#options.members.announce();
+      this.#hasLostTerm = failure !== undefined;
+      if (failure === undefined) {
+        // The last flush waits for appends, which a failed log never makes durable.
+        const { region } = local;
+        void leadership.log.failed.then(() => region?.abandon());
+        return await shard.close();
+      }
+      await local.kill().catch(() => undefined);
+      throw failure;
+    } finally {
+      await account.close();
+    }
+  }
+
+  #begin(term: ShardTerm): void {
+    const { shared, members } = this.#options;
+    const admitIfServing = () => {
+      if (!term.local.isServing && findRegion(term.account.state, shared.region)?.phase === undefined)
+        term.local.admit();
+    };
+    admitIfServing();
+    term.account.onChange(admitIfServing);
+    this.#term = term;
+    members.announce();
+    shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);
+  }
+
+  async #openAccount({ log, identity }: Leadership): Promise<DirectoryReplica> {
+    let state = await loggedAccount(log);
+    if (state === undefined) {
+      // A second log under the same origin would number its writes from 1 again.
+      await this.#options.bind(identity);
+      state = this.#options.account.state;
+      await logAccount(log, state);
+    }
+    return new DirectoryReplica(log, state);
+  }
+
+  #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {
+    const { shared, number, address, root, members, writeLease, openStore } = this.#options;
+    const paths = { root, log: `${root}/log`, store: `${root}/store` };
+    const mayWrite = () => {
+      const { multipleWriteRegions, regions, revision } = shard.directory.state;
+      return multipleWriteRegions || regions[0]?.name !== shared.region || writeLease.isHeld(revision);
+    };
+    const shard: ShardRegion = new ShardRegion({
+      ...shared,
+      // The shard reports the end of a term in one line.
+      logger: {
+        ...shared.logger,
+        error: (line) => shared.logger[leadership.holdsLease() ? 'error' : 'debug'](line),
+      },
+      shard: number,
+      transport: this.#options.transport,
+      mayBalance: () => members.allKnowMoves(),
+      holdsLease: () => leadership.holdsLease(),
+      directory: account,
+      cacheShares: () => this.#options.policy.heldCount(),
+      paths,
+      onFatal,
+      leases: {
+        demandWrite() {
+          if (!mayWrite())
+            throw new DatabaseError('ServiceUnavailable', 'The write region cannot renew its lease.');
+        },
+        mayVouch: () => leadership.holdsLease() && mayWrite(),
+      },
+      media: {
+        log: lend(leadership),
+        blobs: leadership.blobs,
+        openStore: async () => this.#takeWarmStore() ?? openStore(paths.store),
+      },
+      listenAddresses: shardAddresses(address, number),
+      addressesOf: (region) => {
+        const leader = members.leaderOf(findRegion(account.state, region)?.origin, number);
+        return leader && shardAddresses(leader.address, number);
+      },
+    });
+    return shard;
+  }
+
+  #takeWarmStore(): Store | undefined {
+    const store = this.#warmStore;
+    this.#warmStore = undefined;
+    return store;
+  }
+
+  #createStandby(): Standby | undefined {
+    const { shared, number, origin, root, home, peers, openStore, dropStore } = this.#options;
+    if (home.follow === undefined) return undefined;
+    return new Standby({
+      ...shared,
+      shard: number,
+      origin,
+      follow: home.follow,
+      async openStore(isDamaged) {
+        if (isDamaged) await dropStore(`${root}/store`);
+        return openStore(`${root}/store`);
+      },
+      leaderHorizons: async () => {
+        const leader = home.leader();
+        return leader === undefined ? [] : peers.call(leader, 'horizons', number);
+      },
+    });
+  }
+}
+
+function shardAddresses(node: string, shard: number): RegionAddresses {
+  return { replication: `${node}/replication/${shard}`, forwarding: `${node}/forwarding/${shard}` };
+}

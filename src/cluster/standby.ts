@@ -1,0 +1,208 @@
+import {
+  type AccountState,
+  DIRECTORY_PARTITION,
+  DirectoryReplica,
+  loggedAccount,
+  shardState,
+} from '../account/index.ts';
+import type { Logger } from '../base/index.ts';
+import { HybridClock, type Origin, VersionVector } from '../causality/index.ts';
+import { openPartitions } from '../engine/index.ts';
+import type { Lsn, PartitionNumber, StandbyLog } from '../log/index.ts';
+import {
+  CheckpointCatalog,
+  extendChangeIndex,
+  indexedLsn,
+  type Partition,
+  PartitionHost,
+} from '../partition/index.ts';
+import type { Region } from '../region/index.ts';
+import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
+import { type Store, StoreFailedError } from '../store/index.ts';
+import { problemReporter } from './cluster-error.ts';
+import { Loop } from './loop.ts';
+
+/** How far the leader had garbage-collected a partition when its log ended at `lsn`. */
+export interface CollectedHorizon {
+  readonly partition: PartitionNumber;
+  readonly lsn: Lsn;
+  /** The membership epoch. */
+  readonly epoch: number;
+  readonly vector: readonly (readonly [Origin, number])[];
+}
+
+export interface StandbyOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly origin: Origin;
+  readonly shard: number;
+  readonly follow: () => StandbyLog;
+  /** `isDamaged`: delete it first. */
+  readonly openStore: (isDamaged: boolean) => Promise<Store>;
+  readonly leaderHorizons: () => Promise<readonly CollectedHorizon[]>;
+}
+
+/** The partitions of one revision of the account. */
+interface Views {
+  readonly host: PartitionHost;
+  readonly store: Store;
+  readonly account: AccountState;
+  readonly accountLsn: Lsn;
+}
+
+const FOLLOW_MS = 400;
+const WARM_STEP_MS = 3_000;
+const COLLECT_MS = 5_000;
+const MEMORY = { cacheBytesMax: 16 << 20, dirtyBytesMax: 32 << 20 };
+
+/** Applies a shard's log to this node's store, so that a takeover replays only the last moments. */
+export class Standby {
+  /** Whether the last step applied the log so quickly that little can have been added since. */
+  isWarm = false;
+  readonly #options: StandbyOptions;
+  readonly #log: StandbyLog;
+  readonly #loop: Loop;
+  readonly #horizonLoop: Loop;
+  #store: Store | undefined;
+  #views: Views | undefined;
+  #advancing: PartitionHost | undefined;
+  #failure: unknown;
+  #isStoreDamaged = false;
+  #horizons: readonly CollectedHorizon[] = [];
+
+  constructor(options: StandbyOptions) {
+    const { runtime, logger, leaderHorizons } = options;
+    this.#options = options;
+    this.#log = options.follow();
+    this.#loop = new Loop(runtime, FOLLOW_MS, () => this.#step(), problemReporter(logger, 'standby'));
+    const askLeader = async () => {
+      if (this.#horizons.length === 0) this.#horizons = await leaderHorizons();
+    };
+    this.#horizonLoop = new Loop(runtime, COLLECT_MS, askLeader, () => undefined);
+  }
+
+  /** Hands over the open store, if there is one. */
+  async stop(): Promise<Store | undefined> {
+    void this.#horizonLoop.stop();
+    // Closing the log interrupts a long replay, and abandoning the host the work after it.
+    await Promise.all([this.#loop.stop(), this.#log.close(), this.#advancing?.abandon()]);
+    await this.#closeViews();
+    return this.#store;
+  }
+
+  async #step(): Promise<void> {
+    // The shard reports an unreachable log.
+    await this.#log.refresh().catch(() => undefined);
+    const { runtime } = this.#options;
+    const startMs = runtime.monotonicMs();
+    try {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#views?.accountLsn !== this.#log.tail(DIRECTORY_PARTITION)) await this.#openViews();
+      this.#advancing = this.#views?.host;
+      if (this.#views !== undefined && !this.#loop.isStopped) await this.#advance(this.#views);
+      this.isWarm = this.#views !== undefined && runtime.monotonicMs() - startMs < WARM_STEP_MS;
+    } catch (error) {
+      this.isWarm = false;
+      await this.#closeViews();
+      if (error instanceof StoreFailedError) {
+        await this.#store?.close();
+        this.#store = undefined;
+        this.#isStoreDamaged = true;
+      }
+      throw error;
+    }
+  }
+
+  /** Opens the partitions as a restart would, which covers splits, new policies and rollbacks. */
+  async #openViews(): Promise<void> {
+    const { runtime, origin, openStore } = this.#options;
+    const log = this.#log;
+    await this.#closeViews();
+    const logged = await loggedAccount(log);
+    const account = logged && shardState(logged, this.#options.shard);
+    if (account === undefined) return;
+    this.#store ??= await openStore(this.#isStoreDamaged);
+    this.#isStoreDamaged = false;
+    const blobs = log.blobs('.checkpoint');
+    // The leader reports and replaces a damaged checkpoint.
+    const checkpoints = blobs && new CheckpointCatalog(blobs, () => undefined);
+    await checkpoints?.load();
+    const host = new PartitionHost({
+      ...MEMORY,
+      runtime,
+      log,
+      checkpoints,
+      store: this.#store,
+      clock: new HybridClock(runtime),
+      fencing: () => account.fencing,
+      endsByEntry: () => account.consistency.level === 'Strong',
+      mayExpire: () => false,
+      onFailed: (reason) => {
+        if (this.#views?.host === host) this.#failure = reason;
+      },
+    });
+    this.#views = { host, store: this.#store, account, accountLsn: log.tail(DIRECTORY_PARTITION) };
+    await openPartitions(host, origin, new DirectoryReplica(log, account));
+  }
+
+  async #advance(views: Views): Promise<void> {
+    const { host, store } = views;
+    const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
+    for (const partition of partitions) await partition.recover(async () => host.backpressure());
+    await this.#collect(views);
+    const unindexed = partitions.filter(({ number, applied }) => indexedLsn(store, number) < applied.lsn);
+    if (unindexed.length === 0) return;
+    // Without `drain` the flush would get only idle time, of which a node that relays clients has little.
+    await Promise.all([...unindexed.map((partition) => host.flush(partition)), host.drain()]);
+    for (const partition of unindexed) await this.#index(store, partition);
+  }
+
+  /** A store whose change index ends before the trimmed log begins would have to be loaded anew. */
+  async #index(store: Store, partition: Partition): Promise<void> {
+    const { runtime, origin } = this.#options;
+    const stable = partition.horizon.knownOf(origin) ?? new VersionVector();
+    const turn = new CooperativeScheduler(runtime).begin();
+    const snapshot = store.snapshot();
+    await extendChangeIndex({
+      store,
+      partition,
+      snapshot,
+      stable,
+      turn,
+      last: partition.flushed.lsn,
+    }).finally(() => snapshot.close());
+  }
+
+  async #collect({ host, account }: Views): Promise<void> {
+    const horizons = this.#horizons.filter(({ epoch }) => epoch === account.epoch);
+    if (horizons.some(({ partition, lsn }) => (host.get(partition)?.tail() ?? lsn) < lsn)) return;
+    this.#horizons = [];
+    if (horizons.length === 0) return;
+    const vectors = new Map(horizons.map(({ partition, vector }) => [partition, vector]));
+    const stableIn = ({ number }: Partition) => new VersionVector(vectors.get(number));
+    await host.collect(
+      stableIn,
+      () => false,
+      () => account.regions.map(({ origin }) => origin),
+    );
+  }
+
+  async #closeViews(): Promise<void> {
+    const host = this.#views?.host;
+    this.#views = undefined;
+    this.#advancing = undefined;
+    this.#failure = undefined;
+    await host?.abandon();
+  }
+}
+
+/** What a leader tells its standbys, because garbage collection is not logged. */
+export function collectedHorizons({ partitions, engine }: Region): CollectedHorizon[] {
+  const { epoch, regions } = engine.account;
+  return [...partitions.numbers()].flatMap((number) => {
+    const partition = partitions.get(number);
+    const known = regions.map(({ origin }) => partition?.knownOf(origin));
+    if (partition === undefined || known[0] === undefined || known.includes(undefined)) return [];
+    return [{ partition: number, lsn: partition.tail(), epoch, vector: [...known[0].entries()] }];
+  });
+}

@@ -1,0 +1,147 @@
+/** One endpoint, global or regional, of the APIs besides SQL: a listener for each. */
+import { type ApiName, odataError } from '../api/protocol/index.ts';
+import type { ApiPort } from '../config/index.ts';
+import { type RegionApis, UNAVAILABLE } from '../region/index.ts';
+import {
+  type Connection,
+  type ConnectionHandler,
+  type HttpRefusal,
+  type HttpResponse,
+  listenConnections,
+  listenHttp,
+  listenTcpProxy,
+  type TcpListener,
+  type TcpProxy,
+} from '../runtime/index.ts';
+import { BODY_BYTES_MAX } from './limits.ts';
+
+export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
+
+/** Plain data: a region's process receives it as JSON. */
+export interface ApiListenOptions {
+  readonly host: string;
+  readonly tls: { readonly key: string; readonly cert: string };
+  readonly ports: readonly ApiPort[];
+  /** Ports that other listeners of the server need, now or later. */
+  readonly reserved: readonly number[];
+}
+
+export interface ApiListeners {
+  readonly ports: ApiPorts;
+  /** Drops the connections to a region that this endpoint no longer leads to. */
+  dropStale(): void;
+  close(): Promise<void>;
+}
+
+/** What serves the clients of an endpoint. */
+export type ApiTarget = Pick<RegionApis, 'accept' | 'handle'>;
+
+const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
+
+/** Serves the region in this process that `target` returns; undefined while that region is down. */
+export async function listenApis(
+  options: ApiListenOptions,
+  target: () => ApiTarget | undefined,
+): Promise<ApiListeners> {
+  const { host, tls } = options;
+  const bound = new Map<Connection, ApiTarget | undefined>();
+  const accept = (api: ApiName, connection: Connection): ConnectionHandler => {
+    const region = target();
+    const handler = region?.accept(api, connection);
+    bound.set(connection, region);
+    return {
+      onData(data, isText) {
+        if (handler !== undefined && target() === region) handler.onData(data, isText);
+        else connection.close();
+      },
+      onClose() {
+        bound.delete(connection);
+        handler?.onClose();
+      },
+    };
+  };
+  const listeners = await listenEach(options, (api, port) => {
+    const transport = TRANSPORTS[api];
+    if (transport !== 'http')
+      return listenConnections({ host, port, tls, transport, accept: (client) => accept(api, client) });
+    return listenHttp({
+      host,
+      port,
+      tls,
+      bodyBytesMax: BODY_BYTES_MAX,
+      handler: (request) => target()?.handle(api, request) ?? UNAVAILABLE,
+      refuse,
+    });
+  });
+  const dropStale = () => {
+    for (const [connection, region] of bound) if (region !== target()) connection.close();
+  };
+  return { ...listeners, dropStale };
+}
+
+/** The extra port of a region's process by which Cassandra recognizes clients of the global port. */
+export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
+  const ports = options.ports.filter(({ api }) => api === 'cassandra');
+  return { ...options, ports: ports.map(({ api }) => ({ api, port: 0, isRequired: false })) };
+}
+
+/** Forwards to the region in another process whose ports `target` returns. */
+export async function proxyApis(
+  options: ApiListenOptions,
+  target: (clientAddress: string) => ApiPorts | undefined,
+): Promise<ApiListeners> {
+  const proxies: TcpProxy[] = [];
+  const listeners = await listenEach(options, async (api, port) => {
+    const proxy = await listenTcpProxy({ host: options.host, port }, (peer) => target(peer)?.[api]);
+    proxies.push(proxy);
+    return proxy;
+  });
+  const dropStale = () => {
+    for (const proxy of proxies) proxy.dropStale();
+  };
+  return { ...listeners, dropStale };
+}
+
+type Listen = (api: ApiName, port: number) => Promise<TcpListener>;
+
+async function listenEach(
+  options: ApiListenOptions,
+  listen: Listen,
+): Promise<Omit<ApiListeners, 'dropStale'>> {
+  const listeners: TcpListener[] = [];
+  const ports: Partial<Record<ApiName, number>> = {};
+  const close = async () => {
+    await Promise.all(listeners.map((listener) => listener.close()));
+  };
+  try {
+    for (const wanted of options.ports) {
+      const listener = await listenOrFallBack(wanted, options.reserved, listen);
+      listeners.push(listener);
+      ports[wanted.api] = listener.port;
+    }
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { ports, close };
+}
+
+async function listenOrFallBack(
+  wanted: ApiPort,
+  reserved: readonly number[],
+  listen: Listen,
+): Promise<TcpListener> {
+  const { api, port, isRequired } = wanted;
+  if (isRequired) return listen(api, port);
+  let listener = await listen(api, reserved.includes(port) ? 0 : port).catch(() => listen(api, 0));
+  while (reserved.includes(listener.port)) {
+    await listener.close();
+    listener = await listen(api, 0);
+  }
+  return listener;
+}
+
+function refuse(status: HttpRefusal): HttpResponse {
+  if (status === 413) return odataError(status, 'RequestBodyTooLarge', 'The request body exceeds 4 MiB.');
+  return odataError(status, 'InvalidInput', 'The HTTP request is malformed, incomplete or too large.');
+}

@@ -1,0 +1,102 @@
+/** Measures what a forced failover put at risk, and keeps the report in the account. */
+import { type AccountState, type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
+import type { Deployment, PartitionStatus, RegionStatus } from '../api/management/index.ts';
+import type { Logger } from '../base/index.ts';
+import { type Origin, VersionVector } from '../causality/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+
+export interface FailoverRiskOptions {
+  readonly runtime: Runtime;
+  readonly logger: Logger;
+  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  /** Absent: no reports are made. */
+  readonly observer?: Pick<Deployment, 'status' | 'metrics'>;
+  readonly shard?: number | undefined;
+}
+
+/** Call it once `region` can write no more. */
+export async function reportRisk(options: FailoverRiskOptions, region: string): Promise<void> {
+  const { runtime, logger, directory, observer, shard } = options;
+  if (observer === undefined) return;
+  const { regions, revision: id, consistency } = directory.state;
+  const origin = regions.find(({ name }) => name === region)?.origin ?? 0;
+  const successor = regions[0]?.name ?? '';
+  let report: FailoverReport = {
+    id,
+    atMs: runtime.nowMs(),
+    region,
+    origin,
+    successor,
+    shard,
+    writes: 0,
+    windowMs: 0,
+  };
+  // At Strong a successor has every acknowledged write.
+  if (consistency.level !== 'Strong') {
+    const [lost, heir, ...metrics] = await Promise.all([
+      observer.status(region),
+      observer.status(successor),
+      ...servingRegions(directory.state).map(({ name }) => observer.metrics(name)),
+    ]);
+    // A successor without a link of its own to the lost region got its writes through a neighbour.
+    const exposure = metrics
+      .map((one) => one?.exposure?.filter((peer) => peer.region === region) ?? [])
+      .find(({ length }) => length > 0);
+    const writes = exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
+    const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
+    const positions = heir?.partitions.map((one) => [
+      `${one.container} ${one.pkRangeId}`,
+      writesOf(origin, one),
+    ]);
+    const replicated = Object.fromEntries(positions ?? []);
+    report = counted({ ...report, writes, windowMs, replicated }, lost, directory.state);
+  }
+  logger.warn(describe(report));
+  await directory.execute({ kind: 'reportFailover', report });
+}
+
+/** Makes the reports exact whose lost region answers again, and has not written since. */
+export async function completeReports(options: FailoverRiskOptions): Promise<void> {
+  const { logger, directory, observer, shard } = options;
+  const own = (directory.state.failovers ?? []).filter((report) => report.shard === shard);
+  for (const { origin, name, phase } of directory.state.regions) {
+    const open = own.findLast((report) => report.origin === origin);
+    if (open?.replicated === undefined || phase === undefined) continue;
+    const report = counted(open, await observer?.status(name), directory.state);
+    if (report === open) continue;
+    logger.info(describe(report));
+    await directory.execute({ kind: 'reportFailover', report });
+  }
+}
+
+function counted(
+  report: FailoverReport,
+  lost: RegionStatus | undefined,
+  state: AccountState,
+): FailoverReport {
+  const { replicated = {}, ...exact } = report;
+  if (lost?.origin !== report.origin || !lost.isSettled || lost.role !== 'read') return report;
+  // The children of a later split share their parent's writes, which count once.
+  const lacking = new Map<string, number>();
+  for (const partition of lost.partitions) {
+    const { container, pkRangeId } = partition;
+    const parents = state.containers[container]?.partitions.find(({ id }) => id === pkRangeId)?.parents ?? [];
+    const keys = [pkRangeId, ...parents].map((id) => `${container} ${id}`);
+    const key = keys.find((one) => one in replicated) ?? `${container} ${pkRangeId}`;
+    lacking.set(key, Math.max(0, writesOf(report.origin, partition) - (replicated[key] ?? 0)));
+  }
+  const writes = [...lacking.values()].reduce((sum, count) => sum + count, 0);
+  // A link that lasted under a second was never sampled. If no write is missing, no time is at risk.
+  return { ...exact, writes, windowMs: exact.windowMs ?? (writes === 0 ? 0 : null) };
+}
+
+function writesOf(origin: Origin, { vector }: PartitionStatus): number {
+  return new VersionVector(vector).get(origin);
+}
+
+function describe({ region, shard, writes, windowMs, replicated }: FailoverReport): string {
+  const subject = shard === undefined ? region : `${region}, shard ${shard}`;
+  const count = replicated === undefined ? writes : `${writes} known`;
+  const window = windowMs === null ? 'an unknown time' : `${windowMs} ms`;
+  return `forced failover of ${subject}: ${count} writes and ${window} at risk`;
+}

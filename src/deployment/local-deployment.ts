@@ -1,0 +1,254 @@
+/** All regions in this process: one local network between them, one set of link conditions. */
+
+import { type Directory, servingRegions } from '../account/index.ts';
+import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import {
+  type AdmissionOptions,
+  awaitAdmission,
+  damageReport,
+  LocalRegion,
+  type LocalRegionOptions,
+  marksOn,
+  openUndamaged,
+} from '../region/index.ts';
+import { LinkConditions } from '../replication/index.ts';
+import {
+  type AdjustableClocks,
+  createAdjustableClocks,
+  createLocalNetwork,
+  type HttpHandler,
+  type Network,
+  SpareTime,
+} from '../runtime/index.ts';
+import { createScriptPool, type ScriptRunner } from '../script/index.ts';
+import { AutomaticFailover } from './automatic-failover.ts';
+import { FaultRegistry } from './fault-registry.ts';
+import { RegionChanges, type RegionHosts } from './region-changes.ts';
+import { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
+
+export interface LocalDeploymentOptions
+  extends Omit<
+    LocalRegionOptions,
+    'region' | 'network' | 'paths' | 'listenAddresses' | 'addressesOf' | 'regionsInProcess' | 'runner'
+  > {
+  readonly pathsOf: (region: string) => LocalRegionOptions['paths'];
+  /** One-way, in milliseconds. @throws DatabaseError `BadRequest` when it cannot be told for a region. */
+  readonly latencyMs: (from: string, to: string) => number;
+  /** See RegionChangesOptions. */
+  readonly placesMax?: number | undefined;
+  /** Where clients reach the regions that come and go; they are opened and retired with them. */
+  readonly listeners?: RegionListening;
+}
+
+export interface RegionListening {
+  open(region: string, answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis'>): Promise<void>;
+  /** From here on its clients are told to turn to others. */
+  retire(region: string): void;
+}
+
+export class LocalDeployment implements Deployment {
+  readonly directory: Directory;
+  readonly faults: FaultRegistry;
+  readonly changes: RegionChanges;
+  readonly #failover: AutomaticFailover;
+  readonly #options: LocalDeploymentOptions;
+  readonly #network: Network;
+  readonly #admission: AdmissionOptions;
+  readonly #links: LinkConditions;
+  readonly #members = new Map<string, LocalRegion>();
+  readonly #clocks = new Map<string, AdjustableClocks>();
+  readonly #runner: ScriptRunner;
+  readonly #spareTime: SpareTime;
+
+  constructor(options: LocalDeploymentOptions) {
+    const { runtime, latencyMs, disk, directory } = options;
+    this.#options = options;
+    this.directory = directory;
+    this.#runner = createScriptPool({ runtime });
+    this.#spareTime = new SpareTime(runtime);
+    const latest = (region: string) => this.#members.get(region)?.status();
+    this.#admission = {
+      runtime,
+      directory,
+      marks: marksOn(disk, (region) => options.pathsOf(region).root),
+      latest,
+      ask: async (region) => latest(region),
+    };
+    this.#links = new LinkConditions({ runtime, latencyMs });
+    this.#network = createLocalNetwork(runtime);
+    for (const region of this.regions) this.#found(region);
+    this.changes = new RegionChanges({ ...options, hosts: this.#hosts(), observer: this });
+    this.#failover = new AutomaticFailover({
+      ...options,
+      status: (region) => this.status(region),
+      metrics: (region) => this.metrics(region),
+      replace: (region, isLost) => this.changes.takeOffline(region, isLost),
+    });
+    this.faults = new FaultRegistry({
+      addLinkFault: async (fault, id) => void this.#links.add(fault, id),
+      removeLinkFault: async (id) => void this.#links.remove(id),
+      pause: (region) => this.#member(region).pause(),
+      resume: (region) => this.#member(region).resume(),
+      setClock: async (region, error) => this.#clocks.get(region)?.adjust(error),
+    });
+  }
+
+  get regions(): readonly string[] {
+    return this.directory.state.regions.map(({ name }) => name);
+  }
+
+  #hosts(): RegionHosts {
+    const { disk, pathsOf, latencyMs, listeners } = this.#options;
+    return {
+      status: (region) => this.status(region),
+      clear: async (region) => {
+        latencyMs(region, region);
+        await disk.removeTree(pathsOf(region).root);
+      },
+      join: async (region) => {
+        const member = this.#members.get(region) ?? this.#found(region);
+        if (member.region === undefined) await member.open();
+        await listeners?.open(region, member);
+        await waitAtMost(this.#admission.runtime, this.#admit(region));
+      },
+      // One process, one account: whoever asks knows its state.
+      fence: async () => undefined,
+      dismiss: async (region) => {
+        const member = this.#member(region);
+        listeners?.retire(region);
+        this.#members.delete(region);
+        this.#clocks.delete(region);
+        await member.close();
+        await this.faults.forget(region);
+        await disk.removeTree(pathsOf(region).root);
+      },
+    };
+  }
+
+  #found(region: string): LocalRegion {
+    const options = this.#options;
+    const clocks = createAdjustableClocks(options.runtime);
+    const place = {
+      ...this.#placeOf(region, this.#network),
+      runtime: clocks.runtime,
+      spareTime: this.#spareTime,
+      runner: this.#runner,
+    };
+    const member = new LocalRegion({ ...options, ...place, paths: options.pathsOf(region) });
+    this.#clocks.set(region, clocks);
+    this.#members.set(region, member);
+    return member;
+  }
+
+  #placeOf(region: string, base: Network) {
+    const addressesOf = (name: string) => ({
+      replication: `${name} replication`,
+      forwarding: `${name} forwarding`,
+    });
+    const regionAt = (address: string) => address.replace(/ (replication|forwarding)$/, '');
+    return {
+      region,
+      network: this.#links.network(region, base, regionAt),
+      listenAddresses: addressesOf(region),
+      addressesOf,
+      regionsInProcess: () => this.#members.size,
+    };
+  }
+
+  /** @throws RegionDamagedError when no region can be used; one of several stays down without the others. */
+  async open(): Promise<void> {
+    const damages = await openUndamaged(this.regions, (region) => this.#member(region).open());
+    for (const [region, { finding }] of damages) this.#options.logger.error(damageReport(region, finding));
+    const up = this.directory.state.regions.filter(({ name }) => !damages.has(name));
+    const admissions = up.map(({ name, phase }) => {
+      const admission = this.#admitAmong(damages, name);
+      if (phase === undefined) return admission;
+      // Nobody waits for a region that does not do its part yet, or any more.
+      admission.catch(() => undefined);
+      return undefined;
+    });
+    await Promise.all(admissions);
+    await this.changes.resume();
+    this.#failover.start();
+  }
+
+  /** Whoever has to learn from a region that is damaged would keep all others from serving. */
+  #admitAmong(damages: ReadonlyMap<string, unknown>, region: string): Promise<void> {
+    const admission = this.#admit(region);
+    return waitAtMost(this.#admission.runtime, admission, damages.size === 0 ? SERVER_TIMEOUT_MS : undefined);
+  }
+
+  async #admit(region: string): Promise<void> {
+    const member = this.#member(region);
+    const { life } = member;
+    await awaitAdmission(this.#admission, region, () => member.life === life);
+    if (member.life !== life) return;
+    member.admit();
+    // Whoever was paused when it went down is paused when it is up again.
+    if (this.faults.isPaused(region)) member.pause();
+  }
+
+  /** Answers as one region. */
+  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis'> {
+    return this.#member(region);
+  }
+
+  /** Answers as the first region that runs, by failover priority. */
+  readonly handleGlobal: HttpHandler = (request) => this.foremost().handle(request);
+
+  /** The region behind the global endpoints. */
+  foremost(): LocalRegion {
+    const serving = servingRegions(this.directory.state);
+    for (const { name } of serving) if (this.#member(name).isServing) return this.#member(name);
+    return this.#member(this.regions[0] ?? '');
+  }
+
+  async kill(region: string): Promise<void> {
+    await this.#member(region).kill();
+  }
+
+  async start(region: string): Promise<void> {
+    await this.#member(region).open();
+    await waitAtMost(this.#admission.runtime, this.#admit(region));
+  }
+
+  async wipe(region: string): Promise<void> {
+    await this.#member(region).wipe(() => this.directory.execute({ kind: 'renewOrigin', region }));
+  }
+
+  async collect(region: string): Promise<void> {
+    const node = this.#member(region).region;
+    if (node === undefined) throw new DatabaseError('Conflict', `The region '${region}' is not running.`);
+    await node.collect();
+  }
+
+  async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {
+    return this.#member(region).region?.storage?.backup(request);
+  }
+
+  async status(region: string): Promise<RegionStatus | undefined> {
+    return this.#member(region).status();
+  }
+
+  damage(region: string): string | undefined {
+    return this.#member(region).damage;
+  }
+
+  async metrics(region: string): Promise<RegionMetrics | undefined> {
+    return this.#member(region).metrics();
+  }
+
+  async close(): Promise<void> {
+    this.changes.stop();
+    this.#failover.stop();
+    await Promise.all([...this.#members.values()].map((member) => member.close()));
+    this.#runner.close();
+  }
+
+  #member(region: string): LocalRegion {
+    const member = this.#members.get(region);
+    if (member === undefined) throw new DatabaseError('BadRequest', `There is no region '${region}'.`);
+    return member;
+  }
+}

@@ -1,0 +1,375 @@
+/**
+ * What an account's regions go through while it runs. Every step is a command to the directory, which
+ * decides; here is only waited for what a step needs: that one region has what another one wrote, or that a
+ * region that was given up does nothing any more. After a restart `resume` goes on wherever the account was
+ * left.
+ */
+
+import {
+  type Directory,
+  displayedRegionName,
+  findRegion,
+  foldedRegionName,
+  hasAllAnswered,
+  type RegionRecord,
+  regionNameProblem,
+  servingRegions,
+} from '../account/index.ts';
+import type { RegionStatus } from '../api/management/index.ts';
+import { type Logger, SerialQueue } from '../base/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import { hasAllOf, lacksRangesOf } from '../region/index.ts';
+import { type Runtime, sleep } from '../runtime/index.ts';
+import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+
+/** How things are done to regions, wherever they run. */
+export interface RegionHosts {
+  /** Undefined for a region that is down or does not answer. */
+  status(region: string): Promise<RegionStatus | undefined>;
+  /** Deletes what an earlier region of that name has left. */
+  clear(region: string): Promise<void>;
+  /**
+   * Starts the region unless it runs, and has it admitted once it has caught up. Resolves at the latest when
+   * that takes long.
+   */
+  join(region: string): Promise<void>;
+  /** Resolves when the region goes by the account's present state, or can do nothing any more. */
+  fence(region: string): Promise<void>;
+  /** Ends the region and deletes what it has; its clients are told to turn to others. */
+  dismiss(region: string): Promise<void>;
+}
+
+export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observer' | 'shard'> {
+  readonly runtime: Runtime;
+  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  readonly hosts: RegionHosts;
+  /** How many regions there is room for; no limit without it. */
+  readonly placesMax?: number | undefined;
+  /** For the person who runs the server. */
+  readonly logger: Logger;
+}
+
+const POLL_MS = 20;
+/** For so long nobody takes writes while the write region moves, at the most. */
+const HANDOVER_MS = 5_000;
+/** For so long a successor may take beforehand to come near enough. */
+const APPROACH_MS = 30_000;
+/** How long a new write region asks the others for what they have of a lost one. */
+const INHERIT_MS = 2_000;
+const REMOVAL_MS = 30_000;
+
+export class RegionChanges {
+  readonly #options: RegionChangesOptions;
+  /** One change at a time. */
+  readonly #turns = new SerialQueue();
+  #isStopped = false;
+
+  constructor(options: RegionChangesOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when the region serves, or when it runs and needs long to catch up. Gives its name. */
+  add(region: string): Promise<string> {
+    const { directory, hosts, placesMax } = this.#options;
+    return this.#turns.take(async () => {
+      const room = placesMax === undefined ? {} : { placesMax };
+      const name = displayedRegionName(region);
+      // The directory refuses what is no new name, but only afterwards: the folder of `..` holds everything,
+      // and on some disks that of `a` is that of `A`.
+      const taken = directory.state.regions.map((one) => foldedRegionName(one.name));
+      const isNew = regionNameProblem(name) === undefined && !taken.includes(foldedRegionName(name));
+      // Under its new origin it has an empty disk: what an earlier one left goes first.
+      if (isNew) await hosts.clear(name);
+      await directory.execute({ kind: 'addRegion', region: name, ...room });
+      try {
+        await hosts.join(name);
+      } catch (error) {
+        await this.#dismiss(name);
+        throw error;
+      }
+      return name;
+    });
+  }
+
+  /**
+   * Resolves when the region is gone; `isDrained`: the others have all that it wrote. `isForced`: it goes
+   * also when they have not.
+   */
+  remove(region: string, { isForced }: { readonly isForced: boolean }): Promise<{ isDrained: boolean }> {
+    return this.#turns.take(() => this.#remove(region, isForced));
+  }
+
+  async #remove(region: string, isForced: boolean): Promise<{ isDrained: boolean }> {
+    const { directory, hosts } = this.#options;
+    const isThere = (await hosts.status(region)) !== undefined;
+    const before = findRegion(directory.state, region);
+    if (!isThere && !isForced && before !== undefined) {
+      throw new DatabaseError(
+        'Conflict',
+        `The region '${region}' does not answer. Start it, or remove it by force and lose what only it has.`,
+      );
+    }
+    if (!isForced && before !== undefined) await this.#demandWayBack(before);
+    await directory.execute({ kind: 'beginRemoval', region });
+    const others = () => servingRegions(directory.state).map(({ name }) => name);
+    const isDrained = isThere && (await this.#isDrained(region, others, REMOVAL_MS));
+    if (!isDrained && !isForced) {
+      // Clients must not be sent to a region that was given up only because it cannot be removed.
+      // If it was leaving already, as after a restart, only the mark tells whether it had served.
+      const wasOffline =
+        before?.phase === 'offline' || (before?.phase === 'leaving' && !before.isInterrupted);
+      await directory.execute({ kind: wasOffline ? 'takeOffline' : 'bringOnline', region });
+      if (!wasOffline) await hosts.join(region);
+      throw new DatabaseError(
+        'ServiceUnavailable',
+        `The region '${region}' stays: no other region came to have all of its writes in good time.`,
+      );
+    }
+    await this.#dismiss(region);
+    return { isDrained };
+  }
+
+  /** A removal can fail, and only the write region lets a region into the quorum set again. */
+  async #demandWayBack({ name, origin }: RegionRecord): Promise<void> {
+    const { directory, hosts } = this.#options;
+    const { consistency, quorum, regions } = directory.state;
+    if (consistency.level !== 'Strong' || !quorum.origins.includes(origin)) return;
+    if ((await hosts.status(regions[0]?.name ?? ''))?.isServing === true) return;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `The region '${name}' stays: the write region does not serve, and it may have to take over.`,
+    );
+  }
+
+  async #dismiss(region: string): Promise<void> {
+    const { directory, hosts } = this.#options;
+    if (findRegion(directory.state, region)?.phase !== 'leaving') {
+      await directory.execute({ kind: 'beginRemoval', region });
+    }
+    await directory.execute({ kind: 'completeRemoval', region });
+    await hosts.dismiss(region);
+  }
+
+  /** Moves the write region of a single-write account, and loses nothing. */
+  failOver(to: string): Promise<void> {
+    return this.#turns.take(async () => {
+      if (await this.#handOver(to)) return;
+      // Too far behind to be waited for while nobody writes.
+      if ((await this.#comesNear(to)) && (await this.#handOver(to))) return;
+      throw new DatabaseError(
+        'ServiceUnavailable',
+        `The write region stays: '${to}' does not come to have all writes in good time.`,
+      );
+    });
+  }
+
+  /** Whether the region comes to have what the write region has at this moment, before time is up. */
+  async #comesNear(to: string): Promise<boolean> {
+    const { directory, hosts } = this.#options;
+    const from = directory.state.regions[0]?.name ?? '';
+    let goal = await hosts.status(from);
+    if (goal === undefined) return false;
+    const goals = async () => {
+      const own = await hosts.status(to);
+      if (own !== undefined && goal !== undefined && lacksRangesOf(own, goal))
+        goal = (await hosts.status(from)) ?? goal;
+      return goal === undefined ? [] : [goal];
+    };
+    return this.#hasAllOf(to, goals, APPROACH_MS);
+  }
+
+  async #handOver(to: string): Promise<boolean> {
+    const { directory } = this.#options;
+    const { from } = await directory.execute({ kind: 'beginHandover', to });
+    let isPassed = false;
+    try {
+      if (await this.#isDrained(from, () => [to], HANDOVER_MS)) {
+        const drained = (await this.#options.hosts.status(to))?.partitions ?? [];
+        await directory.execute({ kind: 'passHandover', drained });
+        isPassed = true;
+      }
+    } finally {
+      if (!isPassed) await directory.execute({ kind: 'cancelHandover' });
+    }
+    if (isPassed) await this.#open();
+    return isPassed;
+  }
+
+  /** The new write region begins to write. */
+  async #open(): Promise<void> {
+    const { directory, hosts } = this.#options;
+    const { handover } = directory.state;
+    if (handover === null) return;
+    // Two regions that write at once would each promise what only one can keep.
+    await hosts.fence(handover.from);
+    await directory.execute({ kind: 'completeHandover' });
+  }
+
+  /**
+   * Gives the region up. If it was the only one to write, the next healthy one by priority does so
+   * instead. `isMeant` is asked once other changes are through, which can take a while.
+   */
+  takeOffline(region: string, isMeant: () => Promise<boolean> = async () => true): Promise<void> {
+    const { directory, hosts } = this.#options;
+    return this.#turns.take(async () => {
+      if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is well again.`);
+      const { multipleWriteRegions, regions } = directory.state;
+      const isWriter = !multipleWriteRegions && regions[0]?.name === region;
+      const successor = isWriter ? await this.#successorOf(region) : undefined;
+      await directory.execute({ kind: 'takeOffline', region, successor });
+      if (successor === undefined) {
+        await hosts.fence(region);
+        if (multipleWriteRegions) await reportRisk(this.#options, region);
+        return;
+      }
+      await this.#takeOver(successor);
+    });
+  }
+
+  /** What others still have of the old write region's the new one should know before it writes. */
+  async #takeOver(successor: string): Promise<void> {
+    const { regions, handover } = this.#options.directory.state;
+    const others = regions.map(({ name }) => name).filter((name) => name !== successor);
+    await this.#hasAllOf(successor, () => this.#ask(others), INHERIT_MS);
+    await this.#open();
+    const lost = regions.find(({ name, phase }) => name === handover?.from && phase === 'offline');
+    if (lost !== undefined) await reportRisk(this.#options, lost.name);
+  }
+
+  async #successorOf(region: string): Promise<string> {
+    const { directory, hosts } = this.#options;
+    const { state } = directory;
+    const fit = new Map<string, RegionStatus>();
+    for (const record of servingRegions(state)) {
+      const { name } = record;
+      const status = name !== region && hasAllAnswered(state, record) ? await hosts.status(name) : undefined;
+      if (status?.isServing !== true) continue;
+      if (state.consistency.level !== 'BoundedStaleness') return name;
+      fit.set(name, status);
+    }
+    // A write region reads without a lease: one that is cut off would show what is older than the bound.
+    for (const name of fit.keys()) {
+      if (await this.#hasAllOf(name, async () => [...fit.values()], INHERIT_MS)) return name;
+    }
+    const [first] = fit.keys();
+    if (first !== undefined) return first;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `No region is well enough to write in the place of '${region}'.`,
+    );
+  }
+
+  /** Writes pause until each future write region has the writes of each present one. */
+  changeWriteMode(isMultiple: boolean): Promise<void> {
+    const { directory, hosts } = this.#options;
+    return this.#turns.take(async () => {
+      if (directory.state.multipleWriteRegions === isMultiple) return;
+      await directory.execute({ kind: 'beginWriteModeChange', isMultiple });
+      try {
+        const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
+        const drain = (from: string, to: string) => this.#isDrained(from, () => [to], HANDOVER_MS);
+        const drained = others.map((other) => (isMultiple ? drain(first, other) : drain(other, first)));
+        if ((await Promise.all(drained)).includes(false))
+          throw new DatabaseError('ServiceUnavailable', 'The write mode stays: a region is down or lags.');
+        await directory.execute({ kind: 'changeWriteMode', isMultiple });
+        // Readers must know whose leases they need before a new write region begins.
+        await Promise.all([first, ...others].map((region) => hosts.fence(region)));
+      } finally {
+        await directory.execute({ kind: 'cancelHandover' });
+      }
+    });
+  }
+
+  completeReports(): Promise<void> {
+    return completeReports(this.#options);
+  }
+
+  bringOnline(region: string): Promise<void> {
+    const { directory, hosts } = this.#options;
+    return this.#turns.take(async () => {
+      if (directory.state.failovers !== undefined) await this.completeReports();
+      await directory.execute({ kind: 'bringOnline', region });
+      await hosts.join(region);
+    });
+  }
+
+  /** Goes on with what was under way when the account's server ended. Call it once the regions are open. */
+  async resume(): Promise<void> {
+    const { directory, logger } = this.#options;
+    await this.resumeHandover();
+    const leaving = directory.state.regions.filter(({ phase }) => phase === 'leaving');
+    for (const { name } of leaving) {
+      const removal = this.remove(name, { isForced: false });
+      removal.catch((error: unknown) => {
+        if (!this.#isStopped)
+          logger.warn(`region ${name}: ${error instanceof Error ? error.message : String(error)}`);
+      });
+    }
+  }
+
+  /** Cancels or completes a handover that no change in progress is driving. */
+  resumeHandover(): Promise<void> {
+    const { directory } = this.#options;
+    return this.#turns.take(async () => {
+      const { handover, regions } = directory.state;
+      if (handover === null) return;
+      if (regions[0]?.name === handover.from) await directory.execute({ kind: 'cancelHandover' });
+      else await this.#takeOver(handover.to);
+    });
+  }
+
+  /** What waits gives up; nothing more is changed. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /**
+   * Whether all of `into` come to have what `region` wrote, which must have heard that it writes no more;
+   * when time is up one of them is enough.
+   */
+  async #isDrained(region: string, into: () => readonly string[], timeoutMs: number): Promise<boolean> {
+    const { runtime, directory, hosts } = this.#options;
+    const { revision } = directory.state;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
+    for (;;) {
+      const source = await hosts.status(region);
+      const isOver = runtime.monotonicMs() >= deadlineMs;
+      // A write region with an empty disk does not know yet what it wrote.
+      const isWhole = source?.isServing === true || region !== directory.state.regions[0]?.name;
+      if (source !== undefined && source.revision >= revision && source.isSettled && isWhole) {
+        const heirs = into().filter((name) => name !== region);
+        const whole = (await this.#ask(heirs)).filter((heir) => hasAllOf(heir, source));
+        if (whole.length > 0 && (isOver || whole.length === heirs.length)) return true;
+      }
+      if (isOver) return false;
+      await this.#pause();
+    }
+  }
+
+  /** Whether the region comes to have all that others tell to have, before time is up. */
+  async #hasAllOf(
+    region: string,
+    others: () => Promise<readonly RegionStatus[]>,
+    timeoutMs: number,
+  ): Promise<boolean> {
+    const { runtime, hosts } = this.#options;
+    const deadlineMs = runtime.monotonicMs() + timeoutMs;
+    for (;;) {
+      const goals = await others();
+      const own = await hosts.status(region);
+      if (own !== undefined && goals.every((goal) => hasAllOf(own, goal))) return true;
+      if (runtime.monotonicMs() >= deadlineMs) return false;
+      await this.#pause();
+    }
+  }
+
+  async #ask(regions: readonly string[]): Promise<RegionStatus[]> {
+    const answers = await Promise.all(regions.map((name) => this.#options.hosts.status(name)));
+    return answers.filter((answer) => answer !== undefined);
+  }
+
+  async #pause(): Promise<void> {
+    await sleep(this.#options.runtime, POLL_MS);
+    if (this.#isStopped) throw new DatabaseError('ServiceUnavailable', 'The server is stopping.');
+  }
+}

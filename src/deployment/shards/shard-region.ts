@@ -1,0 +1,89 @@
+import { type Directory, shardDirectory } from '../../account/index.ts';
+import {
+  createRoutedEngine,
+  type ShardCall,
+  type ShardOutcome,
+  ShardServer,
+  type ShardTransport,
+} from '../../engine/index.ts';
+import {
+  type CopyRequest,
+  type CopyResponse,
+  LocalRegion,
+  type LocalRegionOptions,
+  type MoveLinks,
+} from '../../region/index.ts';
+
+export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 'mayBalance'> {
+  readonly shard: number;
+  readonly transport: ShardTransport;
+  /** Whether no other process can be leading the shard. */
+  readonly holdsLease: () => boolean;
+}
+
+/**
+ * One shard of a region: a LocalRegion that stores the shard's containers, and whose APIs reach those of all
+ * shards. In an account with one shard it is a plain LocalRegion.
+ */
+export class ShardRegion {
+  readonly local: LocalRegion;
+  /** The account as this shard sees it. */
+  readonly directory: Directory;
+  #server: ShardServer | undefined;
+
+  constructor(options: ShardRegionOptions) {
+    const directory = shardDirectory(options.directory, options.shard);
+    const route: LocalRegionOptions['route'] = (region, onFault) => {
+      const { runtime, engine } = region;
+      const isServing = () => this.local.region === region && this.local.isServing && options.holdsLease();
+      const copy = (_path: unknown, partition: number, request: CopyRequest) =>
+        region.storage?.serveCopy(partition, request);
+      this.#server = new ShardServer({ copy, runtime, directory, engine, isServing, onFault });
+      return createRoutedEngine({ ...options, runtime });
+    };
+    this.directory = directory;
+    this.local = new LocalRegion(
+      directory === options.directory
+        ? options
+        : {
+            ...options,
+            directory,
+            route,
+            moves: moveLinks(options),
+            otherShards: createRoutedEngine(options).items,
+          },
+    );
+  }
+
+  serve(call: ShardCall): Promise<ShardOutcome> {
+    return this.#server?.serve(call) ?? Promise.resolve('unreached');
+  }
+
+  /** Finishes the calls in flight, then flushes and closes. Later calls wait for the next leader. */
+  async close(): Promise<void> {
+    await this.#server?.drain();
+    await this.local.close();
+  }
+}
+
+function moveLinks({ directory: account, transport, region, mayBalance }: ShardRegionOptions): MoveLinks {
+  return {
+    account,
+    mayBalance,
+    async askSource({ containerRid, from, source }, request) {
+      const { containers, revision } = account.state;
+      const path = { database: containers[containerRid]?.databaseRid ?? '', container: containerRid };
+      const outcome = await transport.send(region, {
+        shard: from,
+        name: 'copy',
+        request: { path },
+        rest: [source, request],
+        elapsedMs: 0,
+        revision,
+      });
+      return typeof outcome === 'object' && 'result' in outcome
+        ? (outcome.result as CopyResponse)
+        : undefined;
+    },
+  };
+}

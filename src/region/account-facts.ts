@@ -1,0 +1,59 @@
+/** What the account's state means for one region. */
+import {
+  type AccountState,
+  sealedPartition,
+  servingRegions,
+  takesWrites,
+  topologyEdges,
+} from '../account/index.ts';
+import { assert } from '../base/index.ts';
+import type { Origin } from '../causality/index.ts';
+import type { LevelDemand } from '../replication/index.ts';
+
+/** Those that this region replicates with directly. */
+export function neighboursOf(state: AccountState, region: string): ReadonlySet<string> {
+  const names = new Set<string>();
+  for (const [one, other] of topologyEdges(state)) {
+    if (one === region) names.add(other);
+    if (other === region) names.add(one);
+  }
+  return names;
+}
+
+/** What the account demands of each region for its consistency level. */
+export function levelDemand(state: AccountState): LevelDemand {
+  const { level, stalenessOperations, stalenessSeconds } = state.consistency;
+  const members = servingRegions(state).map(({ origin }) => origin);
+  // These may have writes that nobody else has: until they are gone, reads need their leases.
+  const interrupted = state.regions.filter((one) => one.isInterrupted).map(({ origin }) => origin);
+  return {
+    kind: level === 'Strong' ? 'strong' : level === 'BoundedStaleness' ? 'bounded' : 'none',
+    operationsMax: stalenessOperations,
+    lagMsMax: stalenessSeconds * 1000,
+    members,
+    everybody: state.regions.map(({ origin }) => origin),
+    offline: state.regions.filter(({ phase }) => phase === 'offline').map(({ origin }) => origin),
+    retired: state.retiredOrigins,
+    writers: state.multipleWriteRegions ? [...members, ...interrupted] : members.slice(0, 1),
+    quorum: state.quorum,
+    isFenceDue: state.fencing.isDue,
+  };
+}
+
+/**
+ * Whether it is on the region to take away items whose time is up, or whose unique values are lost, when
+ * `origin` wrote them last: on their home, and where that cannot or must not write, on the first region.
+ */
+export function endsItemsOf(state: AccountState, region: string, origin: Origin): boolean {
+  if (!takesWrites(state, region) || sealedPartition(state) !== undefined) return false;
+  const home = state.regions.find((candidate) => candidate.origin === origin)?.name;
+  const isHomeFit = home !== undefined && takesWrites(state, home);
+  return region === (isHomeFit ? home : state.regions[0]?.name);
+}
+
+/** Under which the region writes now. */
+export function originOf(state: AccountState, region: string): Origin {
+  const record = state.regions.find((candidate) => candidate.name === region);
+  assert(record !== undefined, 'a region is opened only while it is a member');
+  return record.origin;
+}

@@ -1,0 +1,100 @@
+import type { AcceptConnection, Connection, ConnectionHandler } from '../runtime/index.ts';
+
+export interface Gate {
+  /** The API; a promise while it loads or the region is paused; undefined if the region does not serve. */
+  enter(): AcceptConnection | Promise<unknown> | undefined;
+  onFault(error: unknown): void;
+  onClose(connection: GatedConnection): void;
+}
+
+/** Sits between a client connection and its API, and holds input back while the API cannot take it. */
+export class GatedConnection implements ConnectionHandler {
+  readonly #connection: Connection;
+  readonly #gate: Gate;
+  #handler: ConnectionHandler | undefined;
+  #held: [data: Buffer, isText: boolean][] | undefined;
+  #isPausedByApi = false;
+  #isClosed = false;
+
+  constructor(connection: Connection, gate: Gate) {
+    this.#connection = connection;
+    this.#gate = gate;
+  }
+
+  onData(data: Buffer, isText: boolean): void {
+    if (this.#isClosed) return;
+    if (this.#held !== undefined) {
+      this.#held.push([data, isText]);
+      return;
+    }
+    const accept = this.#gate.enter();
+    if (accept === undefined) this.close();
+    else if (accept instanceof Promise) {
+      this.#held = [[data, isText]];
+      this.#connection.pause();
+      accept.then(() => this.#release()).catch((error: unknown) => this.#fail(error));
+    } else {
+      try {
+        this.#handler ??= accept(this.#forApi());
+        this.#handler.onData(data, isText);
+      } catch (error) {
+        this.#fail(error);
+      }
+    }
+  }
+
+  onClose(): void {
+    const handler = this.#handler;
+    this.#isClosed = true;
+    this.#handler = undefined;
+    this.#gate.onClose(this);
+    try {
+      handler?.onClose();
+    } catch (error) {
+      this.#gate.onFault(error);
+    }
+  }
+
+  close(): void {
+    this.#connection.close();
+    this.onClose();
+  }
+
+  #fail(error: unknown): void {
+    this.close();
+    this.#gate.onFault(error);
+  }
+
+  #release(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    if (!this.#isPausedByApi) this.#connection.resume();
+    for (const [data, isText] of held) this.onData(data, isText);
+  }
+
+  /** The connection reads only while neither the API nor the gate has paused it. */
+  #forApi(): Connection {
+    const connection = this.#connection;
+    const { secure, host, port, peer } = connection;
+    return {
+      secure,
+      host,
+      port,
+      peer,
+      write: (data) => connection.write(data),
+      drained: () => connection.drained(),
+      close: () => {
+        this.#isClosed = true;
+        connection.close();
+      },
+      pause: () => {
+        this.#isPausedByApi = true;
+        connection.pause();
+      },
+      resume: () => {
+        this.#isPausedByApi = false;
+        if (this.#held === undefined) connection.resume();
+      },
+    };
+  }
+}

@@ -1,0 +1,24 @@
+/** One shard of one region: opens it, wires its modules, and runs its storage and background jobs. */
+
+export { AccountAccess } from './access/account-access.ts';
+export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
+export { hasAllOf, lacksRangesOf, needsCatchingUp } from './catching-up.ts';
+export { LocalRegion, type LocalRegionOptions } from './local-region.ts';
+export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
+export type { MoveLinks } from './moves/shard-moves.ts';
+export { API_LOADERS } from './protocols.ts';
+export { openRegion } from './region.ts';
+export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
+export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';
+export { checkpointFolder, openRegionStore } from './region-disk.ts';
+export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
+export type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
+export { AccountSpace } from './storage/account-space.ts';
+export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';
+export {
+  DataDirectory,
+  DataDirectoryError,
+  type RegionPaths,
+  shardPaths,
+  slug,
+} from './storage/data-directory.ts';

@@ -1,0 +1,492 @@
+/**
+ * One region inside this process, with its durable state: opened, killed, wiped and opened again while its
+ * listener's port stays the same.
+ */
+
+import {
+  type AccountState,
+  type Directory,
+  isGone,
+  type RegionEndpoint,
+  regionGone,
+} from '../account/index.ts';
+import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import {
+  type AccountKeys,
+  type ClientOrigin,
+  createRefusal,
+  createSqlApi,
+  type SqlApi,
+} from '../api/sql/index.ts';
+import { AssertionError, type Logger, SerialQueue, Slots } from '../base/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { LogDamagedError } from '../log/index.ts';
+import { ViewsForgetfulError } from '../partition/index.ts';
+import type {
+  Disk,
+  HttpHandler,
+  HttpRefusal,
+  HttpRequest,
+  HttpResponse,
+  Network,
+  Runtime,
+  SpareTime,
+} from '../runtime/index.ts';
+import { isDiskFull } from '../runtime/index.ts';
+import type { ScriptRunner } from '../script/index.ts';
+import {
+  destroyLevelStore,
+  type Store,
+  StoreDamagedError,
+  StoreFailedError,
+  scrubTables,
+} from '../store/index.ts';
+import { AccountAccess } from './access/account-access.ts';
+import { LogScrub } from './jobs/log-scrub.ts';
+import { openRegion } from './region.ts';
+import { type ApiAddressOf, RegionApis } from './region-apis.ts';
+import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
+import { openRegionDisk, openRegionStore, type RegionDisk, type RegionMedia } from './region-disk.ts';
+import { wipeRegion } from './region-files.ts';
+import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
+import { type MemoryShares, regionMemory } from './region-memory.ts';
+import { SeedsReadyError } from './storage/seeder.ts';
+
+export interface LocalRegionOptions
+  extends MemoryShares,
+    Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'moves'> {
+  readonly media?: RegionMedia;
+  /** The engine for the APIs, where the region's own has only one of several shards. */
+  readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
+  readonly runtime: Runtime;
+  /** Of regions that share a process. */
+  readonly spareTime?: SpareTime;
+  readonly disk: Disk;
+  readonly network: Network;
+  readonly directory: Directory;
+  readonly region: string;
+  /** What runs the scripts of users; others may use it too. */
+  readonly runner: ScriptRunner;
+  readonly paths: {
+    readonly root: string;
+    readonly log: string;
+    readonly store: string;
+    readonly data?: string;
+  };
+  readonly listenAddresses: RegionAddresses;
+  readonly addressesOf: (region: string) => RegionAddresses | undefined;
+  readonly keys: AccountKeys;
+  readonly apiAddressOf?: ApiAddressOf;
+  readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
+  /** Upper bound of every operation on items, in milliseconds. */
+  readonly operationTimeoutMs: number;
+  readonly logger: Logger;
+  /**
+   * After a failed fsync or a broken invariant nothing this process says of its data can be trusted: it
+   * must end. So it must where a region that is alone in it finds its disk damaged.
+   */
+  readonly onFatal: (reason: unknown) => void;
+}
+
+interface Open extends RegionDisk {
+  readonly region: Region;
+  readonly store: Store;
+  readonly api: SqlApi;
+  readonly apis: RegionApis;
+  readonly scrub: LogScrub;
+  readonly stopTableScrub: () => void;
+  hasStoreFailed?: boolean;
+  /** Requests that wait for their answer: how to answer each of them when the region is killed. */
+  readonly waiting: Slots<() => void>;
+}
+
+/** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
+const AGAIN_MS = 60_000;
+
+export class LocalRegion {
+  readonly name: string;
+  readonly #options: LocalRegionOptions;
+  readonly #turns = new SerialQueue();
+  #open: Open | undefined;
+  /** The other regions know these, so the region listens there again when it reopens. */
+  #addresses: RegionAddresses | undefined;
+  #life = 0;
+  #damage: string | undefined;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #turnAway: HttpHandler;
+  #seen: { readonly state: AccountState | undefined; readonly isGone: boolean } = {
+    state: undefined,
+    isGone: false,
+  };
+  /** Not while it lacks what the others knew when it began its storage life. */
+  #isAdmitted = false;
+  #paused: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
+
+  constructor(options: LocalRegionOptions) {
+    this.name = options.region;
+    this.#options = options;
+    this.#turnAway = createRefusal(options.runtime, regionGone(options.region));
+  }
+
+  get isServing(): boolean {
+    return this.#open !== undefined && this.#isAdmitted && this.#paused === undefined;
+  }
+
+  get apis(): RegionApis | undefined {
+    return this.#open?.apis;
+  }
+
+  get region(): Region | undefined {
+    return this.#open?.region;
+  }
+
+  /** Changes when the region is killed, closed or goes down; not when it recovers by itself. */
+  get life(): number {
+    return this.#life;
+  }
+
+  /** What was found on the disk of a region that is down because of it. */
+  get damage(): string | undefined {
+    return this.#damage;
+  }
+
+  /**
+   * Takes part in replication from here on; clients are answered after `admit`.
+   * @throws RegionDamagedError, and what the person who runs the server must know. DatabaseError `Conflict`
+   * when it is open already.
+   */
+  open(): Promise<void> {
+    return this.#turns.take(async () => {
+      if (this.#open !== undefined)
+        throw new DatabaseError('Conflict', `The region '${this.name}' is running already.`);
+      this.#isAdmitted = false;
+      this.#damage = undefined;
+      try {
+        this.#open = await this.#begin();
+      } catch (error) {
+        const damage = regionDamage(this.name, error);
+        this.#damage = damage?.finding;
+        throw damage ?? error;
+      }
+    });
+  }
+
+  admit(): void {
+    this.#isAdmitted = true;
+    this.#open?.region.admit();
+  }
+
+  async #begin(rebuild = false): Promise<Open> {
+    const { paths } = this.#options;
+    const files = await openRegionDisk(this.#options);
+    try {
+      if (rebuild) await destroyLevelStore(paths.store);
+      try {
+        return await this.#beginOver(files, await openRegionStore(this.#options));
+      } catch (error) {
+        if (!(error instanceof StoreFailedError)) throw error;
+        this.#options.logger.warn(
+          `region ${this.name}: the store is damaged (${error.message}); building it anew from the log`,
+        );
+        await destroyLevelStore(paths.store);
+        return await this.#beginOver(files, await openRegionStore(this.#options));
+      }
+    } catch (error) {
+      // Left open, its lock would be in the way of the next attempt.
+      files.storage.space.stop();
+      await files.log.close();
+      throw error;
+    }
+  }
+
+  /** Closes `store` when it fails. */
+  async #beginOver({ log, storage }: RegionDisk, store: Store): Promise<Open> {
+    let open: Open | undefined;
+    let failure: unknown;
+    // What still fails in the objects of a region that was killed concerns nobody.
+    const isOver = () => open !== undefined && this.#open !== open;
+    const fail = (reason: unknown) => {
+      if (open === undefined) failure ??= reason;
+      else if (!isOver()) this.#failed(open, reason);
+    };
+    try {
+      const region = await openRegion({
+        ...this.#options,
+        log,
+        store,
+        storage,
+        listenAddresses: this.#addresses ?? this.#options.listenAddresses,
+        memory: regionMemory(this.#options),
+        // One that was admitted before and opens anew by itself has forgotten nothing.
+        awaitsAdmission: !this.#isAdmitted,
+        warn: (line) => this.#options.logger.warn(line, { region: this.name }),
+        onFailed: fail,
+      });
+      if (failure !== undefined) {
+        await region.abandon();
+        throw failure;
+      }
+      const { api, apis } = this.#createApis(region, fail, isOver);
+      const { runtime, disk, paths } = this.#options;
+      const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
+      const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
+      this.#addresses = region.addresses;
+      open = { region, storage, log, store, api, apis, scrub, stopTableScrub, waiting: new Slots() };
+      return open;
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+  }
+
+  /** What nobody has asked for yet is no reason to refuse what is asked for. */
+  #warnOfRot({ message }: LogDamagedError): void {
+    this.#options.logger.warn(
+      `region ${this.name}: ${message}. It serves, but can bring no other region up to date from there: ` +
+        'wipe and start it while the others have what it held',
+    );
+  }
+
+  #createApis(region: Region, fail: (reason: unknown) => void, isOver: () => boolean) {
+    const access = new AccountAccess(this.#options);
+    const { endpoints, apiAddressOf } = this.#options;
+    const shared = {
+      engine: region.engine,
+      runtime: region.runtime,
+      access,
+      keys: access.keys,
+      isKeyPublic: access.isKeyPublic,
+      endpoints,
+      settings: this.#options.settings,
+      onFault: (error: unknown) => {
+        if (isOver()) return;
+        if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);
+        else this.#options.logger.error(`region ${this.name}: ${describe(error)}`);
+      },
+    };
+    shared.engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
+    const admits = () => this.#paused?.ended ?? (this.#isAdmitted && !this.#isGone);
+    const apis = new RegionApis({ ...shared, apiAddressOf, admits });
+    apis.watchTtlIndexes();
+    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
+  }
+
+  /** Closes and opens the region: a failed store recovers so, a failed log cannot. */
+  #failed(open: Open, reason: unknown): void {
+    const damage = this.#damageAmongOthers(reason);
+    if (damage !== undefined) {
+      this.#goDown(open, damage);
+      return;
+    }
+    const isFull = reason instanceof StoreFailedError && isDiskFull(reason);
+    if (isFull || reason instanceof SeedsReadyError) {
+      // Until there is room, the region serves reads from the store as it is.
+      const room = isFull ? open.storage.space.markFull() : undefined;
+      void Promise.resolve(room).then(() => this.#reopen(open, () => false));
+      return;
+    }
+    const needsRebuild = reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError;
+    this.#options.logger.error(
+      needsRebuild
+        ? `region ${this.name}: ${reason.message}; building the store anew from the log`
+        : `region ${this.name} failed: ${describe(reason)}`,
+    );
+    if (!(reason instanceof StoreFailedError) && !needsRebuild) {
+      this.#options.onFatal(reason);
+      return;
+    }
+    this.#reopen(open, () => {
+      const nowMs = this.#options.runtime.monotonicMs();
+      const isAgain = nowMs - this.#failedAtMs < AGAIN_MS;
+      this.#failedAtMs = nowMs;
+      return isAgain || needsRebuild;
+    });
+  }
+
+  #reopen(open: Open, mustRebuild: () => boolean): void {
+    open.hasStoreFailed = true;
+    const recovery = this.#turns.take(async () => {
+      // A failure is often told more than once.
+      if (this.#open !== open) return;
+      await this.#abandon(open);
+      this.#open = await this.#begin(mustRebuild());
+      // The word may have come while there was no region to hear it.
+      if (this.#isAdmitted) this.#open.region.admit();
+    });
+    recovery.catch((error: unknown) => {
+      const damage = this.#damageAmongOthers(error);
+      if (damage === undefined) this.#options.onFatal(error);
+      else this.#noteDamage(damage);
+    });
+  }
+
+  /** Damage that takes this region down while others in the process go on. */
+  #damageAmongOthers(reason: unknown): RegionDamagedError | undefined {
+    return this.#options.regionsInProcess() > 1 ? regionDamage(this.name, reason) : undefined;
+  }
+
+  #goDown(open: Open, damage: RegionDamagedError): void {
+    // A failure is often told more than once.
+    if (this.#damage !== undefined) return;
+    // At once: not one more answer comes from a disk that is not what it was.
+    this.#noteDamage(damage);
+    const downfall = this.#turns.take(async () => {
+      if (this.#open === open) await this.#abandon(open);
+    });
+    downfall.catch((error: unknown) => this.#options.onFatal(error));
+  }
+
+  #noteDamage({ finding }: RegionDamagedError): void {
+    this.#isAdmitted = false;
+    this.#life += 1;
+    this.#damage = finding;
+    this.#options.logger.error(damageReport(this.name, finding));
+  }
+
+  readonly handle: HttpHandler = (request) => {
+    if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
+    const open = this.#isAdmitted ? this.#open : undefined;
+    if (this.#isGone) return this.#seeOff(request, open);
+    if (open === undefined) return unavailable(this.name);
+    const answer = open.api.handler(request);
+    return answer instanceof Promise ? this.#unlessKilled(open, answer) : this.#retryable(open, answer);
+  };
+
+  /** A request that met a failed store gets 503, which clients retry, in place of 500. */
+  #retryable(open: Open, response: HttpResponse): HttpResponse {
+    return response.status === 500 && open.hasStoreFailed ? unavailable(this.name) : response;
+  }
+
+  /**
+   * A region that has left still serves the account document, by which clients find the other regions. It
+   * refuses everything else, and closes the connection.
+   */
+  async #seeOff(request: HttpRequest, open: Open | undefined): Promise<HttpResponse> {
+    const isForAccount = request.method === 'GET' && request.target === '/';
+    const handle = isForAccount && open !== undefined ? open.api.handler : this.#turnAway;
+    return { ...(await handle(request)), isLast: true };
+  }
+
+  /** A killed region answers no more, whatever its objects are still busy with. */
+  #unlessKilled(open: Open, answer: Promise<HttpResponse>): Promise<HttpResponse> {
+    const { waiting } = open;
+    return new Promise((resolve) => {
+      const slot = waiting.add(() => resolve(unavailable(this.name)));
+      void answer.then((response) => {
+        waiting.remove(slot);
+        resolve(this.#retryable(open, response));
+      });
+    });
+  }
+
+  /** States are immutable, and every request asks. */
+  get #isGone(): boolean {
+    const { state } = this.#options.directory;
+    if (state !== this.#seen.state) this.#seen = { state, isGone: isGone(state, this.name) };
+    return this.#seen.isGone;
+  }
+
+  readonly refuse = (status: HttpRefusal): HttpResponse =>
+    this.#open?.api.refuse(status) ?? unavailable(this.name);
+
+  status(): RegionStatus | undefined {
+    if (this.#paused !== undefined || this.#open === undefined) return undefined;
+    return { ...this.#open.region.status(), isServing: this.isServing };
+  }
+
+  metrics(): RegionMetrics | undefined {
+    if (this.#paused !== undefined || this.#open === undefined) return undefined;
+    const { region, log, scrub } = this.#open;
+    const { rss, heapUsed } = process.memoryUsage();
+    return {
+      ...region.metrics(),
+      log: { sizeBytes: log.retention().sizeBytes, damagedSegments: scrub.damagedSegments },
+      process: { id: process.pid, residentBytes: rss, heapBytes: heapUsed },
+    };
+  }
+
+  pause(): void {
+    if (this.#paused !== undefined || this.#open === undefined) return;
+    let end: () => void = () => undefined;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#paused = { ended, end };
+    this.#open.region.pause();
+  }
+
+  resume(): void {
+    this.#paused?.end();
+    this.#paused = undefined;
+    this.#open?.region.resume();
+  }
+
+  /** Drops the region's objects without flush or goodbye; what its log had made durable is what is left. */
+  kill(): Promise<void> {
+    return this.#turns.take(async () => {
+      const open = this.#open;
+      if (open === undefined)
+        throw new DatabaseError('Conflict', `The region '${this.name}' is not running.`);
+      this.#life += 1;
+      await this.#abandon(open);
+    });
+  }
+
+  async #abandon({ region, storage, log, store, apis, waiting, scrub, stopTableScrub }: Open): Promise<void> {
+    this.#open = undefined;
+    apis.close();
+    scrub.stop();
+    storage.space.stop();
+    stopTableScrub();
+    // What was paused is gone, and whoever waited for it with it.
+    this.#paused?.end();
+    this.#paused = undefined;
+    for (const giveUp of waiting.drain()) giveUp();
+    await region.abandon();
+    await log.close();
+    await store.close();
+  }
+
+  close(): Promise<void> {
+    this.resume();
+    return this.#turns.take(async () => {
+      const open = this.#open;
+      if (open === undefined) return;
+      this.#life += 1;
+      this.#open = undefined;
+      open.apis.close();
+      open.scrub.stop();
+      open.storage.space.stop();
+      open.stopTableScrub();
+      await open.region.close();
+      await open.log.close();
+      await open.store.close();
+    });
+  }
+
+  /** Deletes the region's durable state; only while it is down. `renew`: gives the region a new origin. */
+  wipe(renew: () => Promise<unknown>): Promise<void> {
+    return this.#turns.take(async () => {
+      if (this.#open !== undefined) {
+        throw new DatabaseError(
+          'Conflict',
+          `The region '${this.name}' is running; kill it before you wipe it.`,
+        );
+      }
+      await wipeRegion(this.#options.disk, this.#options.paths.root, renew);
+      this.#damage = undefined;
+    });
+  }
+}
+
+function describe(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}
+
+function unavailable(region: string): HttpResponse {
+  const body = JSON.stringify({
+    code: 'ServiceUnavailable',
+    message: `The region '${region}' is not running.`,
+  });
+  return { status: 503, headers: ['content-type', 'application/json'], body };
+}

@@ -1,0 +1,35 @@
+import type { AccountState } from '../account/index.ts';
+import type { PartitionStatus } from '../api/management/index.ts';
+import { servingPartition } from '../engine/index.ts';
+import type { PartitionHost } from '../partition/index.ts';
+import type { Replication } from '../replication/index.ts';
+
+/** The status of every range that the region has open. */
+export function partitionStatuses(
+  state: AccountState,
+  host: PartitionHost,
+  replication: Replication | undefined,
+  lease: PartitionStatus['lease'],
+): PartitionStatus[] {
+  return Object.values(state.containers).flatMap((container) =>
+    container.partitions.flatMap((range) => {
+      const partition = servingPartition(host, range);
+      if (partition === undefined) return [];
+      const { siblings, tombstones, conflicts } = partition.unsettled.counts;
+      return {
+        container: container.rid,
+        pkRangeId: range.id,
+        vector: [...partition.vector.entries()],
+        lsn: partition.durableLsn,
+        applied: partition.flushed.lsn,
+        trimmed: partition.history.log.head() - 1,
+        bytes: partition.applied.itemBytes,
+        siblings,
+        tombstones,
+        conflicts,
+        lag: Object.fromEntries(replication?.lag(partition.number) ?? []),
+        lease,
+      };
+    }),
+  );
+}

@@ -1,0 +1,30 @@
+/** Work that a region has yet to finish, for its status. */
+import { type AccountState, hubOf } from '../account/index.ts';
+import type { Origin } from '../causality/index.ts';
+import { servingPartition } from '../engine/index.ts';
+import type { PartitionHost } from '../partition/index.ts';
+
+/**
+ * Whether conflicts wait for this region's merge procedures. Right after it has become the hub it may not
+ * decide them yet; it will before long, unless that takes a region that is offline.
+ */
+export function owesDecisions(state: AccountState, region: string, host: PartitionHost): boolean {
+  if (hubOf(state).region !== region || state.regions.some(({ phase }) => phase === 'offline')) return false;
+  const merged = Object.values(state.containers).filter(
+    ({ definition }) => definition.conflictResolutionPolicy.conflictResolutionProcedure !== '',
+  );
+  return merged.some(({ partitions }) =>
+    partitions.some((range) => {
+      const partition = servingPartition(host, range);
+      return partition !== undefined && partition.unsettled.counts.undecided > 0;
+    }),
+  );
+}
+
+/** Whether something that this region decided is on its way into the log yet. */
+export function isWriting(host: PartitionHost, origin: Origin): boolean {
+  return [...host.numbers()].some((number) => {
+    const partition = host.get(number);
+    return partition !== undefined && partition.applied.vector.get(origin) > partition.vector.get(origin);
+  });
+}

@@ -1,0 +1,175 @@
+/** The MongoDB, Cassandra, Gremlin and Table APIs of one open region, each created at its first use. */
+import { servingRegions } from '../account/index.ts';
+import {
+  type AccessControl,
+  type Api,
+  type ApiContext,
+  type ApiKey,
+  type ApiName,
+  firewallMessage,
+  odataError,
+  type Statement,
+  type StatementResult,
+} from '../api/protocol/index.ts';
+import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
+import { assert, type Settings, Slots } from '../base/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { Cancel, Connection, ConnectionHandler, HttpRequest, HttpResponse } from '../runtime/index.ts';
+import { GatedConnection } from './gated-connection.ts';
+import { API_LOADERS } from './protocols.ts';
+
+/** Where an API listens in a region. Without `host`, clients use the host by which they came. */
+export type ApiAddressOf = (
+  api: ApiName,
+  region: string,
+) => { readonly host?: string; readonly port: number | undefined } | undefined;
+
+export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault'> {
+  readonly keys: () => AccountKeys;
+  readonly access?: AccessControl;
+  readonly isKeyPublic?: boolean | undefined;
+  readonly settings?: Settings | undefined;
+  readonly apiAddressOf?: ApiAddressOf | undefined;
+  /** Replaces the table of protocols: the simulator loads the code beforehand. */
+  readonly loaders?: typeof API_LOADERS;
+  /** Whether the region serves clients; while it is paused, a promise of the end of the pause. */
+  readonly admits: () => boolean | Promise<void>;
+}
+
+/** The Table API's response when no region can take the request. */
+export const UNAVAILABLE = odataError(503, 'ServerBusy', 'The region is not serving requests.');
+
+const TTL_CHECK_MS = 5000;
+
+export class RegionApis {
+  readonly #options: RegionApisOptions;
+  readonly #apis = new Map<ApiName, Api | Promise<void>>();
+  readonly #connections = new Set<GatedConnection>();
+  readonly #requests = new Slots<(response: HttpResponse) => void>();
+  #keys: { readonly source: AccountKeys; readonly list: readonly ApiKey[] } | undefined;
+  #isClosed = false;
+  #cancelTtlCheck: Cancel | undefined;
+
+  constructor(options: RegionApisOptions) {
+    this.#options = options;
+  }
+
+  accept(name: ApiName, connection: Connection): ConnectionHandler {
+    const address = connection.peer.replace(/:\d+$/, '');
+    const gated = new GatedConnection(connection, {
+      enter: () => {
+        if (this.#options.access?.admits(address) === false) return undefined;
+        const api = this.#enter(name);
+        if (api === undefined || api instanceof Promise) return api;
+        assert('accept' in api, 'only an API over connections gets connections');
+        return (accepted) => api.accept(accepted);
+      },
+      onFault: this.#options.onFault,
+      onClose: (closed) => this.#connections.delete(closed),
+    });
+    this.#connections.add(gated);
+    return gated;
+  }
+
+  handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    if (this.#options.access?.admits(request.peer) === false)
+      return odataError(403, 'AuthorizationFailure', firewallMessage(request.peer));
+    const api = this.#enter(name);
+    if (api === undefined) return UNAVAILABLE;
+    if (api instanceof Promise) return this.#untilClosed(api.then(() => this.handle(name, request)));
+    assert('handle' in api, 'only an API over HTTP gets requests');
+    try {
+      if (this.#options.isKeyPublic) refuseReboundPage(request);
+    } catch (error) {
+      return odataError(403, 'AuthorizationFailure', (error as DatabaseError).message);
+    }
+    const response = api.handle(request);
+    return response instanceof Promise ? this.#untilClosed(response) : response;
+  }
+
+  readonly runStatement = async (name: string, statement: Statement): Promise<StatementResult> => {
+    if (!Object.hasOwn(API_LOADERS, name)) throw new DatabaseError('NotFound', `There is no API '${name}'.`);
+    const api = this.#enter(name as ApiName);
+    if (api === undefined) throw new DatabaseError('ServiceUnavailable', 'The region is not running.');
+    return api instanceof Promise
+      ? api.then(() => this.runStatement(name, statement))
+      : api.runStatement(statement);
+  };
+
+  /** Loads the MongoDB API, which sweeps TTL indexes, once a collection has one. */
+  watchTtlIndexes(): void {
+    const { engine, runtime, onFault } = this.#options;
+    this.#cancelTtlCheck = runtime.after(TTL_CHECK_MS, () => {
+      if (this.#apis.has('mongo')) return;
+      const isNeeded = Object.values(engine.account.containers).some(
+        ({ definition: { model } }) => model?.api === 'mongo' && model.schema?.hasTtlIndex === true,
+      );
+      if (isNeeded && this.#options.admits() === true) this.#load('mongo')?.catch(onFault);
+      else this.watchTtlIndexes();
+    });
+  }
+
+  /** Drops every connection and pending request. */
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelTtlCheck?.();
+    for (const connection of this.#connections) connection.close();
+    for (const respond of this.#requests.drain()) respond(UNAVAILABLE);
+    for (const api of this.#apis.values()) if (!(api instanceof Promise)) api.close();
+    this.#apis.clear();
+  }
+
+  #untilClosed(pending: Promise<HttpResponse>): Promise<HttpResponse> {
+    return new Promise((resolve) => {
+      const slot = this.#requests.add(resolve);
+      const respond = (response: HttpResponse) => {
+        this.#requests.remove(slot);
+        resolve(response);
+      };
+      pending.then(respond, (error: unknown) => {
+        respond(UNAVAILABLE);
+        this.#options.onFault(error);
+      });
+    });
+  }
+
+  /** A promise means: ask again when it resolves. */
+  #enter(name: ApiName): Api | Promise<void> | undefined {
+    const admission = !this.#isClosed && this.#options.admits();
+    if (admission === false) return undefined;
+    return admission === true ? (this.#apis.get(name) ?? this.#load(name)) : admission;
+  }
+
+  #load(name: ApiName): Promise<void> | undefined {
+    const loading = (this.#options.loaders ?? API_LOADERS)[name]?.().then((create) => {
+      if (!this.#isClosed) this.#apis.set(name, create(this.#contextOf(name)));
+    });
+    if (loading !== undefined) this.#apis.set(name, loading);
+    return loading;
+  }
+
+  #contextOf(api: ApiName): ApiContext {
+    const { engine, runtime, settings, onFault, apiAddressOf } = this.#options;
+    const strict = settings?.strict ?? false;
+    const addresses: ApiContext['addresses'] = (client) =>
+      servingRegions(engine.account).flatMap(({ name }) => {
+        const { host = client.host, port } = apiAddressOf?.(api, name) ?? {};
+        return port === undefined ? [] : [{ name, host, port }];
+      });
+    return { engine, runtime, strict, onFault, addresses, keys: () => this.#currentKeys() };
+  }
+
+  #currentKeys(): readonly ApiKey[] {
+    const source = this.#options.keys();
+    if (this.#keys?.source !== source) {
+      const list = [
+        { key: source.primary, isReadOnly: false },
+        { key: source.secondary, isReadOnly: false },
+        { key: source.primaryReadOnly, isReadOnly: true },
+        { key: source.secondaryReadOnly, isReadOnly: true },
+      ].filter((entry): entry is ApiKey => entry.key !== undefined);
+      this.#keys = { source, list: this.#options.access?.security.disableLocalAuth ? [] : list };
+    }
+    return this.#keys.list;
+  }
+}

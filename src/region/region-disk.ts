@@ -1,0 +1,86 @@
+/** Opens what a region keeps in its folder: its log, its store and its checkpoints. */
+import { type BlobStore, createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
+import { STORE_FORMAT } from '../partition/index.ts';
+import { retryWhenFull } from '../runtime/index.ts';
+import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
+import type { LocalRegionOptions } from './local-region.ts';
+import { allowTrimming } from './storage/data-directory.ts';
+import { DiskSpace } from './storage/disk-space.ts';
+import type { StorageOptions } from './storage/storage-options.ts';
+
+const CHECKPOINT_BYTES = 16 << 20;
+/** Trimming frees whole segments, and two are allocated ahead. */
+const SEGMENT_BYTES_MAX = 64 << 20;
+/** With a larger write buffer a store rewrites its first level less often; below the least it stalls. */
+const WRITE_BUFFER_BYTES = 48 << 20;
+const WRITE_BUFFER_BYTES_MIN = 16 << 20;
+
+/** Replaces the files of a region's folder, for the leader of a shard. */
+export interface RegionMedia {
+  readonly log: FileLog;
+  readonly blobs: BlobStore | undefined;
+  openStore(): Promise<Store>;
+}
+
+export interface RegionDisk {
+  readonly log: FileLog;
+  /** Stop `space` before closing the log, whose writes may be waiting for room. */
+  readonly storage: StorageOptions & { readonly space: DiskSpace };
+}
+
+/** The folder of a region's checkpoints. */
+export function checkpointFolder(root: string): string {
+  return `${root}/checkpoints`;
+}
+
+/** @throws as `openFileLog`. */
+export async function openRegionDisk(options: LocalRegionOptions): Promise<RegionDisk> {
+  const { runtime, disk, paths, settings } = options;
+  const checkpointBytes = settings?.checkpointBytes ?? CHECKPOINT_BYTES;
+  const space = new DiskSpace({ ...options, directory: paths.root });
+  const log =
+    options.media?.log ??
+    (await openFileLog({
+      runtime,
+      disk: retryWhenFull(disk, () => space.markFull()),
+      directory: paths.log,
+      segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
+    }));
+  await space.watch();
+  const storage = {
+    blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
+    checkpointBytes,
+    initialLogBytes: log.retention().usedBytes,
+    beforeTrim: async () => {
+      if (paths.data !== undefined) await allowTrimming(disk, paths.data, runtime.uuid());
+    },
+    space,
+  };
+  return { log, storage };
+}
+
+/** The store is only a view: one that cannot be opened is deleted, and rebuilt when its partitions open. */
+export async function openRegionStore(
+  options: Pick<LocalRegionOptions, 'disk' | 'logger' | 'region' | 'regionsInProcess' | 'media'> & {
+    readonly paths: { readonly store: string };
+  },
+): Promise<Store> {
+  if (options.media !== undefined) return options.media.openStore();
+  const { disk, paths, logger, region } = options;
+  const share = Math.floor(WRITE_BUFFER_BYTES / options.regionsInProcess());
+  const writeBufferBytes = Math.max(WRITE_BUFFER_BYTES_MIN, share);
+  const open = async () => {
+    await disk.makeDirectory(paths.store, 'owner');
+    return openLevelStore({ directory: paths.store, formatVersion: STORE_FORMAT, writeBufferBytes });
+  };
+  try {
+    return await open();
+  } catch (error) {
+    if (!(error instanceof StoreFailedError)) throw error;
+    logger.warn(
+      `region ${region}: the store cannot be opened (${error.message}); building it anew from the log`,
+    );
+    await destroyLevelStore(paths.store);
+    return open();
+  }
+}

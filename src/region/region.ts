@@ -1,0 +1,490 @@
+/**
+ * One region's node: its partitions over one log and one store, its engine, its replication. Everything that
+ * touches the world is handed in, so the simulator opens exactly this.
+ */
+
+import {
+  type AccountChange,
+  type AccountState,
+  type ContainerRecord,
+  demandWriteRole,
+  hubOf,
+  sealedPartition,
+  takesWrites,
+} from '../account/index.ts';
+import { assert } from '../base/index.ts';
+import { HybridClock, type Origin } from '../causality/index.ts';
+import {
+  createEngine,
+  createForwarder,
+  type Engine,
+  type EngineParts,
+  type Forwarder,
+  type Peer,
+  rangeGone,
+  serveForwarding,
+} from '../engine/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import { type Partition, PartitionHost, type PartitionTable } from '../partition/index.ts';
+import { Levels, type Replication, startReplication } from '../replication/index.ts';
+import type { NetworkListener, Runtime } from '../runtime/index.ts';
+import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { dropForgotten } from './forgotten-partitions.ts';
+import { ExpiryRounds } from './jobs/expiry-rounds.ts';
+import { Merges } from './jobs/merges.ts';
+import { RANGE_BYTES_MAX, Splits } from './jobs/splits.ts';
+import { partitionStatuses } from './partition-status.ts';
+import { PeerExposure } from './peer-exposure.ts';
+import { isWriting, owesDecisions } from './pending-work.ts';
+import { RegionClock } from './region-clock.ts';
+import type {
+  NodeMetrics,
+  NodeStatus,
+  Region,
+  RegionAddresses,
+  RegionMemory,
+  RegionOptions,
+} from './region-interface.ts';
+import { StabilityTable } from './stability-table.ts';
+import { RegionStorage } from './storage/region-storage.ts';
+import { Takeover } from './takeover.ts';
+
+const MEMORY_DEFAULT: RegionMemory = { cacheBytesMax: 64 << 20, dirtyBytesMax: 48 << 20 };
+const COLLECT_EVERY_MS = 1000;
+const SESSION_TIMEOUT_MS = 1000;
+/** Share of the operation timeout after which a session wait ends, so that 404/1002 comes before 408. */
+const SESSION_DEADLINE_SHARE = 0.98;
+const FORWARD_TIMEOUT_MS = 2000;
+const BACKPRESSURE_TIMEOUT_MS = 5000;
+const OPERATION_TIMEOUT_MS = 5000;
+/** Long enough for a round trip round the globe. */
+const BOUND_RETRY_MS = 250;
+
+/** Resolves when its partitions are open and replication has begun, not when it has caught up. */
+export async function openRegion(options: RegionOptions): Promise<Region> {
+  // Before the node reads the account: it must miss no change between then and `open`.
+  const storage = options.storage && (await new RegionStorage(options, options.storage).load());
+  const node = new RegionNode(options, storage);
+  await node.open();
+  return node;
+}
+
+class RegionNode implements Region {
+  readonly name: string;
+  readonly origin: Origin;
+  readonly storage: RegionStorage | undefined;
+  readonly #options: RegionOptions;
+  readonly #host: PartitionHost;
+  readonly #parts: EngineParts;
+  readonly #forwarder: Forwarder;
+  readonly #splits: Splits;
+  readonly #merges: Merges;
+  readonly #expiryRounds: ExpiryRounds;
+  readonly #book: StabilityTable;
+  readonly #levels: Levels;
+  readonly #takeover: Takeover;
+  readonly #clock: RegionClock;
+  readonly #exposure: PeerExposure;
+  readonly #hybridClock: HybridClock;
+  readonly runtime: Runtime;
+  readonly #removals: (() => void)[] = [];
+  #neighbours: ReadonlySet<string>;
+  #replication: Replication | undefined;
+  #forwardListener: NetworkListener | undefined;
+  #cancelCollection: () => void = () => undefined;
+  /** The round of collection under way. */
+  #collecting: Promise<void> | undefined;
+  #isAdmitted: boolean;
+  #isPaused = false;
+  #isStopped = false;
+
+  constructor(options: RegionOptions, storage: RegionStorage | undefined) {
+    const { log, directory, region, onFailed } = options;
+    this.#options = options;
+    this.#isAdmitted = options.awaitsAdmission !== true;
+    this.#clock = new RegionClock(options.runtime);
+    this.runtime = this.#clock.runtime;
+    const { runtime } = this;
+    this.#hybridClock = new HybridClock(runtime);
+    this.#exposure = new PeerExposure(runtime);
+    this.name = region;
+    this.origin = originOf(directory.state, region);
+    this.storage = storage;
+    this.#host = this.#createHost();
+    const isAdmitted = () => this.#isAdmitted && this.#replication !== undefined;
+    this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
+    this.#levels = this.#createLevels();
+    void log.failed.then((reason) => {
+      if (!this.#isStopped) onFailed(reason);
+    });
+    this.#forwarder = createForwarder({
+      runtime,
+      network: options.network,
+      addressOf: (name) => options.addressesOf(name)?.forwarding,
+      timeoutMs: FORWARD_TIMEOUT_MS,
+    });
+    this.#parts = createEngine({
+      ...options,
+      runtime,
+      region,
+      origin: this.origin,
+      directory,
+      host: this.#host,
+      forwarder: this.#forwarder,
+      gate: this.#levels,
+      operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
+      decidesConflicts: (partition) => this.#decidesConflicts(partition),
+      peersOf: (partition) => this.#peersOf(partition),
+      onFailed: (reason) => {
+        if (!this.#isStopped) onFailed(reason);
+      },
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      sessionDeadlineMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * SESSION_DEADLINE_SHARE,
+      rolledBack: () => (this.#takeover.isRollingBack ? this.#takeover.advance() : undefined),
+      readyToWrite: () => this.#takeover.advance()?.then(() => this.#clock.checking) ?? this.#clock.checking,
+      backpressureTimeoutMs: BACKPRESSURE_TIMEOUT_MS,
+    });
+    this.#expiryRounds = new ExpiryRounds({
+      ...options,
+      host: this.#host,
+      isAdmitted: () => isAdmitted() && this.#takeover.allowsWrites,
+      isClockConfirmed: () => this.#clock.peers.isConfirmed,
+    });
+    this.#splits = this.#createSplits();
+    const vectorOf = (number: number) => this.#host.get(number)?.vector;
+    this.#merges = new Merges({ directory, origin: this.origin, vectorOf });
+    this.#book = new StabilityTable(this.origin, directory.state);
+    this.#neighbours = neighboursOf(directory.state, region);
+  }
+
+  #createHost(): PartitionHost {
+    const { log, store, directory, spareTime, onFailed, memory = MEMORY_DEFAULT } = this.#options;
+    return new PartitionHost({
+      runtime: this.runtime,
+      spareTime,
+      log,
+      store,
+      clock: this.#hybridClock,
+      expiryMs: () => this.#clock.peers.earliestMs(),
+      endsByEntry: () => directory.state.consistency.level === 'Strong',
+      mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
+      ...memory,
+      ...this.storage?.hostOptions,
+      fencing: () => directory.state.fencing,
+      admitWrite: (partition, head) => this.#admitWrite(partition, head),
+      onFailed,
+    });
+  }
+
+  #createLevels(): Levels {
+    const { directory, awaitsAdmission = false } = this.#options;
+    return new Levels({
+      runtime: this.runtime,
+      self: this.origin,
+      table: this.#host,
+      demand: () => levelDemand(directory.state),
+      revision: () => directory.state.revision,
+      mayVouch: this.#options.leases?.mayVouch,
+      awaitsBeginning: awaitsAdmission,
+      isRollingBack: () => this.#takeover.isRollingBack,
+      heardBefore: (partition, origin, writer) =>
+        this.#host.get(partition)?.horizon.heardOf(origin)?.get(writer) ?? 0,
+      changeQuorum: (expectedEpoch, origins) =>
+        directory.execute({ kind: 'changeQuorum', expectedEpoch, origins }),
+    });
+  }
+
+  #createSplits(): Splits {
+    const { directory, region, rangeBytesMax, onFailed } = this.#options;
+    return new Splits({
+      settings: this.#options.settings,
+      runtime: this.runtime,
+      directory,
+      region,
+      origin: this.origin,
+      prepare: (container) => this.#parts.prepareSplits(container),
+      bytesOf: (number) => this.#host.get(number)?.applied.itemBytes,
+      hasItems: (number, range) => this.#host.hasItems(number, range),
+      silenceMs: (name) => this.#silenceMs(name),
+      rangeBytesMax: rangeBytesMax ?? RANGE_BYTES_MAX,
+      onFailed,
+    });
+  }
+
+  get engine(): Engine {
+    return this.#parts.engine;
+  }
+
+  get partitions(): PartitionTable {
+    return this.#host;
+  }
+
+  get addresses(): RegionAddresses {
+    assert(this.#replication !== undefined && this.#forwardListener !== undefined, 'the region is open');
+    return { replication: this.#replication.address, forwarding: this.#forwardListener.address };
+  }
+
+  async open(): Promise<void> {
+    const { directory, network, listenAddresses } = this.#options;
+    try {
+      const { runtime, origin } = this;
+      const replication = () => this.#replication;
+      this.storage?.open({ runtime, origin, host: this.#host, stableIn: this.#stableIn, replication });
+      // First, so that no container is missed that comes or goes while the others are opened.
+      this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
+      // Until then others report their positions in it.
+      this.#removals.push(this.#host.onDropped((number) => this.#book.forget(number)));
+      const cleared = dropForgotten(this.#host, directory.state);
+      this.storage?.joinMoves(this.#parts, cleared);
+      await cleared;
+      for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
+      if (directory.state.regions.length > 1) this.#clock.beginCheck();
+      this.#replication = await this.#startReplication();
+      // Last: who asks is answered by what the account's level promises, which replication keeps count of.
+      this.#forwardListener = await serveForwarding(
+        network,
+        listenAddresses.forwarding,
+        this.#parts.localItems,
+      );
+    } catch (error) {
+      await this.abandon();
+      throw error;
+    }
+    this.#scheduleCollection();
+    this.#expiryRounds.look();
+    void this.#takeover.advance();
+  }
+
+  #startReplication(): Promise<Replication> {
+    const { runtime, network, directory, region, listenAddresses, addressesOf, onFailed } = this.#options;
+    return startReplication({
+      runtime,
+      network,
+      account: directory.state.id,
+      epoch: () => directory.state.epoch,
+      self: { region, origin: this.origin },
+      listenAddress: listenAddresses.replication,
+      members: () => {
+        // A region whose address is not known yet is as good as unreachable; membersChanged() tells when it
+        // is.
+        const reachable = directory.state.regions.map((other) => ({
+          region: other.name,
+          origin: other.origin,
+          address: addressesOf(other.name)?.replication ?? '',
+        }));
+        return reachable.filter((member) => member.address !== '');
+      },
+      neighbours: () => this.#neighbours,
+      retired: () => directory.state.retiredOrigins,
+      table: this.#host,
+      levels: this.#levels,
+      clocks: this.#clock.peers,
+      onReport: (partition, origin, vector) =>
+        this.#book.observe(partition, origin, directory.state.epoch, vector.clone()),
+      seeding: this.storage,
+      onFailure: this.storage?.onFailure ?? onFailed,
+    });
+  }
+
+  #accountChanged(state: AccountState, previous: AccountState, change: AccountChange): void {
+    const areRegionsChanged = state.regions !== previous.regions || state.epoch !== previous.epoch;
+    if (state.consistency !== previous.consistency || state.quorum !== previous.quorum || areRegionsChanged) {
+      if (this.#levels.configure()) this.#replication?.restart('the consistency level changed');
+      this.#expiryRounds.look();
+    }
+    if (
+      state.topology !== previous.topology ||
+      state.consistency !== previous.consistency ||
+      areRegionsChanged
+    ) {
+      this.#neighbours = neighboursOf(state, this.name);
+      this.#replication?.membersChanged();
+    }
+    if (state.epoch !== previous.epoch) {
+      this.#book.membershipChanged(state);
+      this.#replication?.membersChanged();
+    }
+    void this.#takeover.advance();
+    for (const record of change.containers?.put ?? []) void this.#attempt(this.#openContainer(record));
+    for (const rid of change.containers?.removed ?? []) {
+      const record = previous.containers[rid];
+      if (record !== undefined) void this.#attempt(this.#parts.drop(record));
+    }
+  }
+
+  async #openContainer(record: ContainerRecord): Promise<void> {
+    await this.#parts.open(record);
+    await Promise.all([this.#splits.look(), this.#merges.look()]);
+  }
+
+  async #attempt(work: Promise<void>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
+      if (!this.#isStopped) this.#options.onFailed(error);
+    }
+  }
+
+  /**
+   * In the step in which a write is decided: once the account says so, no region writes any more that is not
+   * to. @throws DatabaseError `StalenessBoundReached`, and as `demandWriteRole`.
+   */
+  #admitWrite(partition: number, head: number): void {
+    demandWriteRole(this.#options.directory.state, this.name);
+    if (partition === sealedPartition(this.#options.directory.state)) throw rangeGone();
+    this.#options.storage?.space?.demandRoom();
+    this.#options.leases?.demandWrite();
+    if (!this.#takeover.allowsWrites)
+      throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
+    if (this.#levels.kind !== 'bounded') return;
+    const backlog = this.#levels.backlog(partition, head);
+    if (backlog === undefined) return;
+    const { regions } = this.#options.directory.state;
+    const slowest = regions.find(({ origin }) => origin === backlog.origin)?.name;
+    throw new DatabaseError(
+      'StalenessBoundReached',
+      `The region '${slowest}' lacks ${backlog.operations} operations, the oldest for ` +
+        `${Math.round(backlog.ms)} ms: more would break the account's staleness bound.`,
+      { retryAfterMs: BOUND_RETRY_MS },
+    );
+  }
+
+  /**
+   * Whether this region is the hub, and has all that any member has of hubs before it: one that decided anew
+   * what such a one had decided would do twice what is to be done once.
+   */
+  #decidesConflicts(partition: Partition): boolean {
+    // While the region opens nobody counts yet what the others lack of its writes.
+    if (this.#replication === undefined || this.#clock.checking !== undefined) return false;
+    const { state } = this.#options.directory;
+    if (hubOf(state).region !== this.name || !this.#isAdmitted || !takesWrites(state, this.name))
+      return false;
+    if (originOf(state, this.name) !== this.origin || !this.#takeover.allowsWrites) return false;
+    // Since the account was made there has been no other hub, and no other life of this one.
+    if (state.epoch === 1) return true;
+    return this.#book.hasHeardAll(partition.number, partition.vector);
+  }
+
+  #peersOf({ number }: Partition): ReadonlyMap<Origin, Peer> {
+    const reports = this.#replication?.reports(number);
+    const peers = new Map<Origin, Peer>();
+    for (const { name, origin } of this.#options.directory.state.regions) {
+      const isConnected = this.#replication?.isConnected(name) === true;
+      if (origin !== this.origin) peers.set(origin, { reported: reports?.get(origin), isConnected });
+    }
+    return peers;
+  }
+
+  #scheduleCollection(): void {
+    this.#cancelCollection = this.#options.runtime.after(COLLECT_EVERY_MS, () => {
+      this.#exposure.sample(this.#replication);
+      const news = this.#clock.news();
+      if (news !== undefined) this.#options.warn?.(`region ${this.name}: ${news}`);
+      // That this region decides conflicts from now on may rest on what others reported.
+      this.#parts.decideConflicts();
+      void this.#attempt(this.#splits.tick());
+      void this.#attempt(this.#merges.look());
+      if (this.#isAdmitted && !this.#isPaused) void this.#attempt(this.#parts.probe());
+      // A round may take a while when a region comes back: nothing else waits for its end.
+      this.#collecting ??= this.#attempt(this.collect()).finally(() => {
+        this.#collecting = undefined;
+      });
+      this.#scheduleCollection();
+    });
+  }
+
+  #silenceMs(region: string): number | undefined {
+    return this.#replication?.status().peers.find((peer) => peer.region === region)?.lastHeardMs;
+  }
+
+  readonly #stableIn = (partition: Partition) => this.#book.stable(partition.number, partition.vector);
+
+  collect(): Promise<void> {
+    const isOurs = (origin: Origin) =>
+      this.#takeover.allowsWrites && endsItemsOf(this.#options.directory.state, this.name, origin);
+    // The directory may already name a newcomer, who has reported nothing yet.
+    return this.#host.collect(this.#stableIn, isOurs, () => this.#book.members);
+  }
+
+  status(): NodeStatus {
+    const { directory } = this.#options;
+    const isOwing = owesDecisions(directory.state, this.name, this.#host) || !this.#takeover.allowsWrites;
+    return {
+      region: this.name,
+      origin: this.origin,
+      role: takesWrites(directory.state, this.name) ? 'readWrite' : 'read',
+      revision: directory.state.revision,
+      isSettled: !isWriting(this.#host, this.origin),
+      isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
+      partitions: partitionStatuses(directory.state, this.#host, this.#replication, this.#levels.lease()),
+      storage: this.storage?.status(),
+    };
+  }
+
+  metrics(): NodeMetrics {
+    const { quorum, consistency } = this.#options.directory.state;
+    const isStrong = consistency.level === 'Strong';
+    return {
+      region: this.name,
+      operations: this.#parts.meter.snapshot(),
+      usage: this.#parts.usage(),
+      peers: this.#replication?.status().peers ?? [],
+      exposure: this.#exposure.sample(this.#replication),
+      lease: this.#levels.needsLeases ? this.#levels.lease() : undefined,
+      quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
+      clockCorrectionMs: this.#clock.peers.correctionMs,
+      clockRefusals: this.#hybridClock.refused,
+      storage: this.storage?.status(),
+      ...this.#host.memory(),
+    };
+  }
+
+  admit(): void {
+    this.#isAdmitted = true;
+    this.#levels.begin();
+    void this.#takeover.advance();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#replication?.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#replication?.resume();
+  }
+
+  membersChanged(): void {
+    this.#replication?.membersChanged();
+  }
+
+  async close(): Promise<void> {
+    await this.#stop();
+    await this.#replication?.close();
+    await this.#host.close();
+    await this.storage?.settled();
+  }
+
+  async abandon(): Promise<void> {
+    await this.#stop();
+    this.#replication?.abandon();
+    await this.#host.abandon();
+    await this.storage?.settled();
+  }
+
+  async #stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelCollection();
+    for (const remove of this.#removals) remove();
+    this.#clock.endCheck();
+    this.storage?.stop();
+    this.#splits.stop();
+    this.#merges.stop();
+    this.#takeover.stop();
+    this.#expiryRounds.stop();
+    this.#parts.stop();
+    this.#forwarder.close();
+    await this.#forwardListener?.close();
+  }
+}

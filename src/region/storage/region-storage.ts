@@ -1,0 +1,257 @@
+import type { BackupRequest, StorageStatus } from '../../api/management/index.ts';
+import { AssertionError, assert } from '../../base/index.ts';
+import type { EngineParts } from '../../engine/index.ts';
+import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
+import { CheckpointCatalog, type PartitionHostOptions, ViewsForgetfulError } from '../../partition/index.ts';
+import type { Replication } from '../../replication/index.ts';
+import type { Cancel } from '../../runtime/index.ts';
+import { StoreFailedError } from '../../store/index.ts';
+import { type CopyRequest, type CopyResponse, serveCopy } from '../moves/partition-copy.ts';
+import { ShardMoves } from '../moves/shard-moves.ts';
+import type { RegionOptions } from '../region-interface.ts';
+import { BackupHold } from './backup-hold.ts';
+import { answerBackup } from './backup-source.ts';
+import { Checkpointer } from './checkpointer.ts';
+import { type SeedRequest, SeedSource } from './seed-source.ts';
+import { Seeder, SeedsReadyError } from './seeder.ts';
+import type { StorageContext, StorageOptions } from './storage-options.ts';
+import { Trimmer } from './trimmer.ts';
+
+const TICK_MS = 1000;
+/** Time for the other partitions that need a seed to become known. */
+const GATHER_MS = 100;
+/** After this many ticks without seeding, unfinished copies will not be resumed. */
+const DOWNLOAD_TICKS = 3600;
+
+/** The parts of a region that exist only after its storage does. */
+type RegionParts = Pick<StorageContext, 'runtime' | 'origin' | 'host' | 'stableIn'> & {
+  readonly replication: () => Replication | undefined;
+};
+
+interface Jobs {
+  readonly context: StorageContext & RegionParts;
+  readonly checkpointer: Checkpointer;
+  readonly trimmer: Trimmer;
+  readonly source: SeedSource;
+  readonly seeder: Seeder;
+}
+
+/** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 140. */
+export class RegionStorage {
+  readonly hostOptions: Pick<PartitionHostOptions, 'checkpoints' | 'dropLog' | 'awaitSpace'>;
+  readonly #options: RegionOptions;
+  readonly #storage: StorageOptions;
+  readonly #catalog: CheckpointCatalog;
+  readonly #hold: BackupHold;
+  #openJobs: Jobs | undefined;
+  #moves: ShardMoves | undefined;
+  #running: Promise<void> | undefined;
+  #cancel: Cancel | undefined;
+  #ticksSinceSeeding = 0;
+  #lastWarning: string | undefined;
+  #hasLostCheckpoint = false;
+  #isStopped = false;
+
+  constructor(options: RegionOptions, storage: StorageOptions) {
+    this.#options = options;
+    this.#storage = storage;
+    this.#catalog = new CheckpointCatalog(storage.blobs, ({ message }) => {
+      this.#warn(`the checkpoint ${message}; it is passed over and replaced`);
+      this.#hasLostCheckpoint = true;
+    });
+    this.#hold = new BackupHold(options.runtime, storage.blobs);
+    this.hostOptions = {
+      checkpoints: this.#catalog,
+      dropLog: (number) => this.#jobs.trimmer.drop(number),
+      awaitSpace: () => storage.space?.awaitRoom(),
+    };
+  }
+
+  get #jobs(): Jobs {
+    assert(this.#openJobs !== undefined, 'storage is opened before the rest of its region');
+    return this.#openJobs;
+  }
+
+  /** Reads what earlier processes left. */
+  async load(): Promise<this> {
+    await this.#catalog.load();
+    await this.#hold.load();
+    return this;
+  }
+
+  /** Call after `load`, and before any partition opens. */
+  open(parts: RegionParts): void {
+    const context: Jobs['context'] = {
+      ...this.#options,
+      ...this.#storage,
+      ...parts,
+      catalog: this.#catalog,
+      reports: (partition: PartitionNumber) => parts.replication()?.reports(partition),
+      onSent: (partition, writes) => parts.replication()?.told.note(partition, writes.get(parts.origin)),
+      warn: (line: string) => this.#options.warn?.(`region ${this.#options.region}: ${line}`),
+      isStopped: () => this.#isStopped,
+    };
+    const checkpointer = new Checkpointer(context);
+    const trimmer = new Trimmer(context, this.#hold);
+    const source = new SeedSource(context, checkpointer, trimmer);
+    this.#openJobs = {
+      context,
+      checkpointer,
+      trimmer,
+      source,
+      seeder: new Seeder(context, this.#options.network),
+    };
+    this.#schedule(TICK_MS);
+  }
+
+  /** Lets a shard take part in moves. Call after `open`; see ShardMoves for `cleared`. */
+  joinMoves({ growCopy, retire }: EngineParts, cleared: Promise<void>): void {
+    const { moves, directory, onFailed } = this.#options;
+    if (moves === undefined) return;
+    this.#moves = new ShardMoves(
+      { ...this.#jobs.context, ...moves, directory, onFailed, growCopy, retire },
+      cleared,
+    );
+  }
+
+  /** Answers the shard to which a partition is moving. */
+  serveCopy(partition: PartitionNumber, request: CopyRequest): Promise<CopyResponse> {
+    return serveCopy(this.#jobs.context, partition, request);
+  }
+
+  #schedule(delayMs: number): void {
+    this.#cancel?.();
+    if (this.#isStopped) return;
+    this.#cancel = this.#options.runtime.after(delayMs, () => {
+      this.#running = this.#tick()
+        .catch((error: unknown) => this.#jobFailed(error))
+        .finally(() => {
+          this.#running = undefined;
+          this.#schedule(TICK_MS);
+        });
+    });
+  }
+
+  async #tick(): Promise<void> {
+    const { context, seeder, checkpointer, trimmer } = this.#jobs;
+    if (context.replication() === undefined) return;
+    if (seeder.isDue) await this.#seed();
+    if (this.#isStopped) return;
+    if (++this.#ticksSinceSeeding === DOWNLOAD_TICKS) await seeder.removeDownloads();
+    if (await this.#hold.expire())
+      context.warn('a backup has stopped reporting; the log is no longer kept for it');
+    if (this.#hasLostCheckpoint) checkpointer.hurry();
+    this.#hasLostCheckpoint = false;
+    await trimmer.tick();
+    await checkpointer.tick(async (partition) => {
+      const container = trimmer.containerOf(partition);
+      if (container !== undefined) await trimmer.trim(container, partition);
+    });
+  }
+
+  async #seed(): Promise<void> {
+    const { context, seeder } = this.#jobs;
+    this.#ticksSinceSeeding = 0;
+    try {
+      if (await seeder.run()) this.#reopen(new SeedsReadyError('checkpoints of other regions are copied'));
+    } finally {
+      // A source sends nothing more of a partition that it could not serve, until the next session.
+      if (!this.#isStopped) context.replication()?.restart('a log could not be followed');
+    }
+  }
+
+  #reopen(reason: Error): void {
+    if (this.#isStopped) return;
+    this.stop();
+    this.#options.onFailed(reason);
+  }
+
+  /** Trouble with checkpoint files costs only disk space, and the next tick tries again. */
+  #jobFailed(error: unknown): void {
+    if (this.#isStopped) return;
+    const isFatal = [StoreFailedError, LogDamagedError, AssertionError].some((kind) => error instanceof kind);
+    if (isFatal) this.#options.onFailed(error);
+    else this.#warn(`checkpoints are delayed: ${error instanceof Error ? error.message : String(error)}`);
+  }
+
+  #warn(line: string): void {
+    if (line !== this.#lastWarning) this.#options.warn?.(`region ${this.#options.region}: ${line}`);
+    this.#lastWarning = line;
+  }
+
+  /** The log of the region at `address` begins after this region's position. */
+  readonly onUnavailable = (partition: PartitionNumber, address: string): void => {
+    const { seeder } = this.#jobs;
+    const isRetry = this.#ticksSinceSeeding === 1;
+    if (!seeder.isDue && this.#running === undefined && !isRetry) this.#schedule(GATHER_MS);
+    seeder.want(partition, address);
+  };
+
+  /** Answers a region that is being seeded. */
+  readonly onTransfer = async (body: unknown): Promise<Uint8Array> => {
+    const request = body as SeedRequest;
+    const { source } = this.#jobs;
+    if (request.kind === 'read') return source.read(request.name, request.offset);
+    return Buffer.from(JSON.stringify(source.offer(request, (error) => this.#jobFailed(error))));
+  };
+
+  /** Passes a failure of replication on, after preparing the rebuild that it calls for. */
+  readonly onFailure = (error: unknown): void => {
+    if (!(error instanceof ViewsForgetfulError)) this.#options.onFailed(error);
+    else if (!this.#isStopped) this.#prepareRebuild(error).catch(this.#options.onFailed);
+  };
+
+  /** A rebuild helps only from a checkpoint that still has the merge state which the write needs. */
+  async #prepareRebuild(error: ViewsForgetfulError): Promise<void> {
+    const { context, checkpointer } = this.#jobs;
+    const history = context.host.get(error.partition)?.history;
+    if (history === undefined) return;
+    const tooNew = () => history.checkpoints().filter(({ horizon }) => !error.context.coversAll(horizon));
+    const isPossible = () => history.base.lsn === 0 || tooNew().length < history.checkpoints().length;
+    if (!isPossible()) {
+      this.#warn(
+        `partition ${error.partition} refuses a write that was made on a disk older than every checkpoint; ` +
+          'wipe the region that was started from a copy of its files',
+      );
+      return;
+    }
+    this.stop();
+    await Promise.all([this.#running, checkpointer.settled()]);
+    if (isPossible()) for (const checkpoint of tooNew()) await this.#catalog.remove(checkpoint);
+    this.#options.onFailed(error);
+  }
+
+  backup(request: BackupRequest): Promise<Buffer> {
+    return answerBackup(this.#jobs.context, { ...this.#jobs, hold: this.#hold }, request).catch(
+      (error: unknown) => {
+        if (error instanceof LogDamagedError) this.#jobFailed(error);
+        throw error;
+      },
+    );
+  }
+
+  status(): StorageStatus {
+    const { trimmer, seeder } = this.#jobs;
+    const checkpoints = this.#catalog.partitions().flatMap((number) => this.#catalog.of(number));
+    return {
+      checkpointBytes: checkpoints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      trimHeldBy: trimmer.heldBy,
+      hasBackup: this.#hold.isActive,
+      isDiskFull: this.#storage.space?.isFull ?? false,
+      seeding: seeder.progress,
+    };
+  }
+
+  /** Starts nothing more. Work under way ends when the partitions do. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel?.();
+    this.#openJobs?.seeder.stop();
+    this.#moves?.stop();
+  }
+
+  /** After `stop`: resolves when no job touches the disk any more. */
+  async settled(): Promise<void> {
+    await Promise.all([this.#running, this.#openJobs?.checkpointer.settled()]);
+  }
+}
