@@ -115,10 +115,14 @@ test(
       await writer.churn(client);
       expect(await trimmed()).toBeGreaterThan(0);
     });
-    await writer.churn(client);
     const backup = ['backup', '--to', from, '--management', ready.management];
     expect(await expectExit(1, ...backup, '--key', 'b3RoZXI=')).toContain("needs the account's key");
-    await expectExit(0, ...backup);
+    // The log may be trimmed to its end. A running backup holds it, so later writes are copied as entries.
+    const continuous = orrery(...backup, '--continuous');
+    await eventually(() => expect(continuous.output).toContain('covers'));
+    await writer.churn(client);
+    continuous.child.kill('SIGTERM');
+    expect(await continuous.done, continuous.output).toBe(0);
     await server.stop();
 
     const restore = ['restore', '--from', from, '--data'];
@@ -140,13 +144,13 @@ test(
       writer.values,
     );
 
-    const [checkpoint, entries] = ['.checkpoint', '.entries'].map((end) =>
-      readdirSync(from).find((name) => name.endsWith(end)),
+    const [checkpoints, [entries]] = ['.checkpoint', '.entries'].map((end) =>
+      readdirSync(from).filter((name) => name.endsWith(end)),
     );
-    rmSync(`${from}/${checkpoint}`);
+    for (const name of checkpoints) rmSync(`${from}/${name}`);
     writeFileSync(`${from}/${entries}`, readFileSync(`${from}/${entries}`).fill('!', 20, 24));
     const refusal = await expectExit(1, ...restore, `${own.data}/never`);
-    expect(refusal).toContain(`${checkpoint} is missing`);
+    expect(refusal).toContain(`${checkpoints[0]} is missing`);
     expect(refusal).toContain(`${entries} is damaged`);
     expect(existsSync(`${own.data}/never`)).toBe(false);
   },
