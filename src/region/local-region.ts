@@ -3,44 +3,15 @@
  * listener's port stays the same.
  */
 
-import {
-  type AccountState,
-  type Directory,
-  isGone,
-  type RegionEndpoint,
-  regionGone,
-} from '../account/index.ts';
+import type { Directory, RegionEndpoint } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
-import {
-  type AccountKeys,
-  type ClientOrigin,
-  createRefusal,
-  createSqlApi,
-  type SqlApi,
-} from '../api/sql/index.ts';
-import { AssertionError, type Logger, SerialQueue, Slots } from '../base/index.ts';
+import { type AccountKeys, type ClientOrigin, createSqlApi, type SqlApi } from '../api/sql/index.ts';
+import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
-import { ViewsForgetfulError } from '../partition/index.ts';
-import type {
-  Disk,
-  HttpHandler,
-  HttpRefusal,
-  HttpRequest,
-  HttpResponse,
-  Network,
-  Runtime,
-  SpareTime,
-} from '../runtime/index.ts';
-import { isDiskFull } from '../runtime/index.ts';
+import type { Disk, Network, Runtime, SpareTime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
-import {
-  destroyLevelStore,
-  type Store,
-  StoreDamagedError,
-  StoreFailedError,
-  scrubTables,
-} from '../store/index.ts';
+import { type Store, StoreFailedError, scrubTables } from '../store/index.ts';
 import { AccountAccess } from './access/account-access.ts';
 import { LogScrub } from './jobs/log-scrub.ts';
 import { openRegion } from './region.ts';
@@ -48,9 +19,10 @@ import { type ApiAddressOf, RegionApis } from './region-apis.ts';
 import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
 import { openRegionDisk, openRegionStore, type RegionDisk, type RegionMedia } from './region-disk.ts';
 import { wipeRegion } from './region-files.ts';
+import { RegionGate } from './region-gate.ts';
 import type { Region, RegionAddresses, RegionOptions } from './region-interface.ts';
 import { type MemoryShares, regionMemory } from './region-memory.ts';
-import { SeedsReadyError } from './storage/seeder.ts';
+import { StoreRecovery, type StoreRemedy, stackOf } from './store-recovery.ts';
 
 export interface LocalRegionOptions
   extends MemoryShares,
@@ -95,41 +67,35 @@ interface Open extends RegionDisk {
   readonly apis: RegionApis;
   readonly scrub: LogScrub;
   readonly stopTableScrub: () => void;
-  hasStoreFailed?: boolean;
-  /** Requests that wait for their answer: how to answer each of them when the region is killed. */
-  readonly waiting: Slots<() => void>;
 }
-
-/** A store that fails again so soon after it was opened anew is not worth another try: it is built anew. */
-const AGAIN_MS = 60_000;
 
 export class LocalRegion {
   readonly name: string;
+  readonly handle: RegionGate['handle'];
+  readonly refuse: RegionGate['refuse'];
   readonly #options: LocalRegionOptions;
+  readonly #gate: RegionGate;
+  readonly #recovery: StoreRecovery;
   readonly #turns = new SerialQueue();
   #open: Open | undefined;
   /** The other regions know these, so the region listens there again when it reopens. */
   #addresses: RegionAddresses | undefined;
   #life = 0;
   #damage: string | undefined;
-  #failedAtMs = Number.NEGATIVE_INFINITY;
-  readonly #turnAway: HttpHandler;
-  #seen: { readonly state: AccountState | undefined; readonly isGone: boolean } = {
-    state: undefined,
-    isGone: false,
-  };
-  /** Not while it lacks what the others knew when it began its storage life. */
-  #isAdmitted = false;
-  #paused: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
 
   constructor(options: LocalRegionOptions) {
-    this.name = options.region;
+    const { runtime, directory, logger, region, paths } = options;
+    this.name = region;
     this.#options = options;
-    this.#turnAway = createRefusal(options.runtime, regionGone(options.region));
+    this.#gate = new RegionGate({ runtime, directory, region });
+    this.handle = this.#gate.handle;
+    this.refuse = this.#gate.refuse;
+    const openStore = () => openRegionStore(options);
+    this.#recovery = new StoreRecovery({ runtime, logger, region, path: paths.store, openStore });
   }
 
   get isServing(): boolean {
-    return this.#open !== undefined && this.#isAdmitted && this.#paused === undefined;
+    return this.#open !== undefined && this.#gate.isAdmitted && !this.#gate.isPaused;
   }
 
   get apis(): RegionApis | undefined {
@@ -159,10 +125,10 @@ export class LocalRegion {
     return this.#turns.take(async () => {
       if (this.#open !== undefined)
         throw new DatabaseError('Conflict', `The region '${this.name}' is running already.`);
-      this.#isAdmitted = false;
+      this.#gate.isAdmitted = false;
       this.#damage = undefined;
       try {
-        this.#open = await this.#begin();
+        await this.#begin('reopen');
       } catch (error) {
         const damage = regionDamage(this.name, error);
         this.#damage = damage?.finding;
@@ -172,25 +138,15 @@ export class LocalRegion {
   }
 
   admit(): void {
-    this.#isAdmitted = true;
+    this.#gate.isAdmitted = true;
     this.#open?.region.admit();
   }
 
-  async #begin(rebuild = false): Promise<Open> {
-    const { paths } = this.#options;
+  async #begin(remedy: StoreRemedy): Promise<void> {
     const files = await openRegionDisk(this.#options);
     try {
-      if (rebuild) await destroyLevelStore(paths.store);
-      try {
-        return await this.#beginOver(files, await openRegionStore(this.#options));
-      } catch (error) {
-        if (!(error instanceof StoreFailedError)) throw error;
-        this.#options.logger.warn(
-          `region ${this.name}: the store is damaged (${error.message}); building it anew from the log`,
-        );
-        await destroyLevelStore(paths.store);
-        return await this.#beginOver(files, await openRegionStore(this.#options));
-      }
+      this.#open = await this.#recovery.open(remedy, (store) => this.#beginOver(files, store));
+      this.#gate.open(this.#open.api);
     } catch (error) {
       // Left open, its lock would be in the way of the next attempt.
       files.storage.space.stop();
@@ -218,7 +174,7 @@ export class LocalRegion {
         listenAddresses: this.#addresses ?? this.#options.listenAddresses,
         memory: regionMemory(this.#options),
         // One that was admitted before and opens anew by itself has forgotten nothing.
-        awaitsAdmission: !this.#isAdmitted,
+        awaitsAdmission: !this.#gate.isAdmitted,
         warn: (line) => this.#options.logger.warn(line, { region: this.name }),
         onFailed: fail,
       });
@@ -231,7 +187,7 @@ export class LocalRegion {
       const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
       this.#addresses = region.addresses;
-      open = { region, storage, log, store, api, apis, scrub, stopTableScrub, waiting: new Slots() };
+      open = { region, storage, log, store, api, apis, scrub, stopTableScrub };
       return open;
     } catch (error) {
       await store.close();
@@ -261,12 +217,11 @@ export class LocalRegion {
       onFault: (error: unknown) => {
         if (isOver()) return;
         if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);
-        else this.#options.logger.error(`region ${this.name}: ${describe(error)}`);
+        else this.#options.logger.error(`region ${this.name}: ${stackOf(error)}`);
       },
     };
     shared.engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
-    const admits = () => this.#paused?.ended ?? (this.#isAdmitted && !this.#isGone);
-    const apis = new RegionApis({ ...shared, apiAddressOf, admits });
+    const apis = new RegionApis({ ...shared, apiAddressOf, admits: this.#gate.admits });
     apis.watchTtlIndexes();
     return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
   }
@@ -278,40 +233,23 @@ export class LocalRegion {
       this.#goDown(open, damage);
       return;
     }
-    const isFull = reason instanceof StoreFailedError && isDiskFull(reason);
-    if (isFull || reason instanceof SeedsReadyError) {
-      // Until there is room, the region serves reads from the store as it is.
-      const room = isFull ? open.storage.space.markFull() : undefined;
-      void Promise.resolve(room).then(() => this.#reopen(open, () => false));
-      return;
-    }
-    const needsRebuild = reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError;
-    this.#options.logger.error(
-      needsRebuild
-        ? `region ${this.name}: ${reason.message}; building the store anew from the log`
-        : `region ${this.name} failed: ${describe(reason)}`,
-    );
-    if (!(reason instanceof StoreFailedError) && !needsRebuild) {
-      this.#options.onFatal(reason);
-      return;
-    }
-    this.#reopen(open, () => {
-      const nowMs = this.#options.runtime.monotonicMs();
-      const isAgain = nowMs - this.#failedAtMs < AGAIN_MS;
-      this.#failedAtMs = nowMs;
-      return isAgain || needsRebuild;
-    });
+    const remedy = this.#recovery.diagnose(reason);
+    if (remedy === 'fatal') this.#options.onFatal(reason);
+    // Until there is room, the region serves reads from the store as it is.
+    else if (remedy === 'await room')
+      void Promise.resolve(open.storage.space.markFull()).then(() => this.#reopen(open, 'reopen'));
+    else this.#reopen(open, remedy);
   }
 
-  #reopen(open: Open, mustRebuild: () => boolean): void {
-    open.hasStoreFailed = true;
+  #reopen(open: Open, remedy: StoreRemedy): void {
+    if (this.#open === open) this.#gate.noteStoreFailure();
     const recovery = this.#turns.take(async () => {
       // A failure is often told more than once.
       if (this.#open !== open) return;
       await this.#abandon(open);
-      this.#open = await this.#begin(mustRebuild());
+      await this.#begin(remedy);
       // The word may have come while there was no region to hear it.
-      if (this.#isAdmitted) this.#open.region.admit();
+      if (this.#gate.isAdmitted) this.region?.admit();
     });
     recovery.catch((error: unknown) => {
       const damage = this.#damageAmongOthers(error);
@@ -337,65 +275,19 @@ export class LocalRegion {
   }
 
   #noteDamage({ finding }: RegionDamagedError): void {
-    this.#isAdmitted = false;
+    this.#gate.isAdmitted = false;
     this.#life += 1;
     this.#damage = finding;
     this.#options.logger.error(damageReport(this.name, finding));
   }
 
-  readonly handle: HttpHandler = (request) => {
-    if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
-    const open = this.#isAdmitted ? this.#open : undefined;
-    if (this.#isGone) return this.#seeOff(request, open);
-    if (open === undefined) return unavailable(this.name);
-    const answer = open.api.handler(request);
-    return answer instanceof Promise ? this.#unlessKilled(open, answer) : this.#retryable(open, answer);
-  };
-
-  /** A request that met a failed store gets 503, which clients retry, in place of 500. */
-  #retryable(open: Open, response: HttpResponse): HttpResponse {
-    return response.status === 500 && open.hasStoreFailed ? unavailable(this.name) : response;
-  }
-
-  /**
-   * A region that has left still serves the account document, by which clients find the other regions. It
-   * refuses everything else, and closes the connection.
-   */
-  async #seeOff(request: HttpRequest, open: Open | undefined): Promise<HttpResponse> {
-    const isForAccount = request.method === 'GET' && request.target === '/';
-    const handle = isForAccount && open !== undefined ? open.api.handler : this.#turnAway;
-    return { ...(await handle(request)), isLast: true };
-  }
-
-  /** A killed region answers no more, whatever its objects are still busy with. */
-  #unlessKilled(open: Open, answer: Promise<HttpResponse>): Promise<HttpResponse> {
-    const { waiting } = open;
-    return new Promise((resolve) => {
-      const slot = waiting.add(() => resolve(unavailable(this.name)));
-      void answer.then((response) => {
-        waiting.remove(slot);
-        resolve(this.#retryable(open, response));
-      });
-    });
-  }
-
-  /** States are immutable, and every request asks. */
-  get #isGone(): boolean {
-    const { state } = this.#options.directory;
-    if (state !== this.#seen.state) this.#seen = { state, isGone: isGone(state, this.name) };
-    return this.#seen.isGone;
-  }
-
-  readonly refuse = (status: HttpRefusal): HttpResponse =>
-    this.#open?.api.refuse(status) ?? unavailable(this.name);
-
   status(): RegionStatus | undefined {
-    if (this.#paused !== undefined || this.#open === undefined) return undefined;
+    if (this.#gate.isPaused || this.#open === undefined) return undefined;
     return { ...this.#open.region.status(), isServing: this.isServing };
   }
 
   metrics(): RegionMetrics | undefined {
-    if (this.#paused !== undefined || this.#open === undefined) return undefined;
+    if (this.#gate.isPaused || this.#open === undefined) return undefined;
     const { region, log, scrub } = this.#open;
     const { rss, heapUsed } = process.memoryUsage();
     return {
@@ -406,18 +298,13 @@ export class LocalRegion {
   }
 
   pause(): void {
-    if (this.#paused !== undefined || this.#open === undefined) return;
-    let end: () => void = () => undefined;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
-    this.#paused = { ended, end };
+    if (this.#gate.isPaused || this.#open === undefined) return;
+    this.#gate.pause();
     this.#open.region.pause();
   }
 
   resume(): void {
-    this.#paused?.end();
-    this.#paused = undefined;
+    this.#gate.resume();
     this.#open?.region.resume();
   }
 
@@ -432,19 +319,20 @@ export class LocalRegion {
     });
   }
 
-  async #abandon({ region, storage, log, store, apis, waiting, scrub, stopTableScrub }: Open): Promise<void> {
+  async #abandon(open: Open): Promise<void> {
+    this.#detach(open);
+    this.#gate.abandon();
+    await open.region.abandon();
+    await open.log.close();
+    await open.store.close();
+  }
+
+  #detach({ storage, apis, scrub, stopTableScrub }: Open): void {
     this.#open = undefined;
     apis.close();
     scrub.stop();
     storage.space.stop();
     stopTableScrub();
-    // What was paused is gone, and whoever waited for it with it.
-    this.#paused?.end();
-    this.#paused = undefined;
-    for (const giveUp of waiting.drain()) giveUp();
-    await region.abandon();
-    await log.close();
-    await store.close();
   }
 
   close(): Promise<void> {
@@ -453,11 +341,8 @@ export class LocalRegion {
       const open = this.#open;
       if (open === undefined) return;
       this.#life += 1;
-      this.#open = undefined;
-      open.apis.close();
-      open.scrub.stop();
-      open.storage.space.stop();
-      open.stopTableScrub();
+      this.#detach(open);
+      this.#gate.close();
       await open.region.close();
       await open.log.close();
       await open.store.close();
@@ -477,16 +362,4 @@ export class LocalRegion {
       this.#damage = undefined;
     });
   }
-}
-
-function describe(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
-}
-
-function unavailable(region: string): HttpResponse {
-  const body = JSON.stringify({
-    code: 'ServiceUnavailable',
-    message: `The region '${region}' is not running.`,
-  });
-  return { status: 503, headers: ['content-type', 'application/json'], body };
 }

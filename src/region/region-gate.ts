@@ -1,0 +1,126 @@
+import { type AccountState, type Directory, isGone, regionGone } from '../account/index.ts';
+import { createRefusal, type SqlApi } from '../api/sql/index.ts';
+import { Slots } from '../base/index.ts';
+import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../runtime/index.ts';
+
+interface RegionGateOptions {
+  readonly runtime: Runtime;
+  readonly directory: Directory;
+  readonly region: string;
+}
+
+/** The NoSQL API of one opening of the region. */
+interface Target {
+  readonly api: SqlApi;
+  /** For each request in flight, the function that answers it with 503. */
+  readonly waiting: Slots<() => void>;
+  hasStoreFailed: boolean;
+}
+
+/** Decides whether a client's request reaches the region, waits or is refused. It outlives restarts. */
+export class RegionGate {
+  /** False until the region has caught up with what the others knew when its storage life began. */
+  isAdmitted = false;
+  readonly #options: RegionGateOptions;
+  readonly #turnAway: HttpHandler;
+  #target: Target | undefined;
+  #paused: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
+  #seen: { readonly state: AccountState; readonly isGone: boolean } | undefined;
+
+  constructor(options: RegionGateOptions) {
+    this.#options = options;
+    this.#turnAway = createRefusal(options.runtime, regionGone(options.region));
+  }
+
+  open(api: SqlApi): void {
+    this.#target = { api, waiting: new Slots(), hasStoreFailed: false };
+  }
+
+  /** Refuses new requests, and lets those in flight finish. */
+  close(): void {
+    this.#target = undefined;
+  }
+
+  /** Also answers the requests in flight, and the paused ones, with 503. */
+  abandon(): void {
+    const waiting = this.#target?.waiting;
+    this.close();
+    this.resume();
+    for (const giveUp of waiting?.drain() ?? []) giveUp();
+  }
+
+  /** Requests that have met the failed store get 503, which clients retry, in place of 500. */
+  noteStoreFailure(): void {
+    if (this.#target !== undefined) this.#target.hasStoreFailed = true;
+  }
+
+  get isPaused(): boolean {
+    return this.#paused !== undefined;
+  }
+
+  pause(): void {
+    let end: () => void = () => undefined;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#paused ??= { ended, end };
+  }
+
+  resume(): void {
+    this.#paused?.end();
+    this.#paused = undefined;
+  }
+
+  /** For the other APIs: whether a request may pass, or the end of the pause after which to ask again. */
+  readonly admits = (): boolean | Promise<void> => this.#paused?.ended ?? (this.isAdmitted && !this.#isGone);
+
+  readonly handle: HttpHandler = (request) => {
+    if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
+    const target = this.isAdmitted ? this.#target : undefined;
+    if (this.#isGone) return this.#seeOff(request, target);
+    if (target === undefined) return this.#unavailable();
+    const answer = target.api.handler(request);
+    return answer instanceof Promise ? this.#unlessKilled(target, answer) : this.#retryable(target, answer);
+  };
+
+  readonly refuse = (status: HttpRefusal): HttpResponse =>
+    this.#target?.api.refuse(status) ?? this.#unavailable();
+
+  #retryable(target: Target, response: HttpResponse): HttpResponse {
+    return response.status === 500 && target.hasStoreFailed ? this.#unavailable() : response;
+  }
+
+  /**
+   * A region that has left still serves the account document, by which clients find the other regions. It
+   * refuses everything else, and closes the connection.
+   */
+  async #seeOff(request: HttpRequest, target: Target | undefined): Promise<HttpResponse> {
+    const isForAccount = request.method === 'GET' && request.target === '/';
+    const handle = isForAccount && target !== undefined ? target.api.handler : this.#turnAway;
+    return { ...(await handle(request)), isLast: true };
+  }
+
+  #unlessKilled(target: Target, answer: Promise<HttpResponse>): Promise<HttpResponse> {
+    const { waiting } = target;
+    return new Promise((resolve) => {
+      const slot = waiting.add(() => resolve(this.#unavailable()));
+      void answer.then((response) => {
+        waiting.remove(slot);
+        resolve(this.#retryable(target, response));
+      });
+    });
+  }
+
+  /** Cached for each state of the account, because every request asks. */
+  get #isGone(): boolean {
+    const { state } = this.#options.directory;
+    if (state !== this.#seen?.state) this.#seen = { state, isGone: isGone(state, this.#options.region) };
+    return this.#seen.isGone;
+  }
+
+  #unavailable(): HttpResponse {
+    const message = `The region '${this.#options.region}' is not running.`;
+    const body = JSON.stringify({ code: 'ServiceUnavailable', message });
+    return { status: 503, headers: ['content-type', 'application/json'], body };
+  }
+}

@@ -1,0 +1,70 @@
+import type { Logger } from '../base/index.ts';
+import { ViewsForgetfulError } from '../partition/index.ts';
+import { isDiskFull, type Runtime } from '../runtime/index.ts';
+import { destroyLevelStore, type Store, StoreDamagedError, StoreFailedError } from '../store/index.ts';
+import { SeedsReadyError } from './storage/seeder.ts';
+
+interface StoreRecoveryOptions {
+  readonly runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly logger: Logger;
+  readonly region: string;
+  readonly path: string;
+  readonly openStore: () => Promise<Store>;
+}
+
+/**
+ * How to open a store. `reopen` keeps it and `rebuild` deletes it first. `retry` keeps it unless it has
+ * failed twice within a minute.
+ */
+export type StoreRemedy = 'reopen' | 'retry' | 'rebuild';
+
+const REPEATED_FAILURE_MS = 60_000;
+
+/** Decides whether a region's failed store is reopened or rebuilt from the log, and opens it accordingly. */
+export class StoreRecovery {
+  readonly #options: StoreRecoveryOptions;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: StoreRecoveryOptions) {
+    this.#options = options;
+  }
+
+  /** Logs a running region's failure. It is `fatal` if the store is not the cause, as with a failed log. */
+  diagnose(reason: unknown): StoreRemedy | 'await room' | 'fatal' {
+    const { logger, region } = this.#options;
+    if (reason instanceof StoreFailedError && isDiskFull(reason)) return 'await room';
+    if (reason instanceof SeedsReadyError) return 'reopen';
+    if (reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError) {
+      logger.error(`region ${region}: ${reason.message}; building the store anew from the log`);
+      return 'rebuild';
+    }
+    logger.error(`region ${region} failed: ${stackOf(reason)}`);
+    return reason instanceof StoreFailedError ? 'retry' : 'fatal';
+  }
+
+  /** Gives `use` the store, and an empty one if the first is damaged. A failing `use` must close it. */
+  async open<T>(remedy: StoreRemedy, use: (store: Store) => Promise<T>): Promise<T> {
+    const { logger, region, path, openStore } = this.#options;
+    if (this.#mustRebuild(remedy)) await destroyLevelStore(path);
+    try {
+      return await use(await openStore());
+    } catch (error) {
+      if (!(error instanceof StoreFailedError)) throw error;
+      logger.warn(`region ${region}: the store is damaged (${error.message}); building it anew from the log`);
+      await destroyLevelStore(path);
+      return use(await openStore());
+    }
+  }
+
+  #mustRebuild(remedy: StoreRemedy): boolean {
+    if (remedy === 'reopen') return false;
+    const previousMs = this.#failedAtMs;
+    this.#failedAtMs = this.#options.runtime.monotonicMs();
+    return remedy === 'rebuild' || this.#failedAtMs - previousMs < REPEATED_FAILURE_MS;
+  }
+}
+
+/** An error as the log shows it. */
+export function stackOf(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}
