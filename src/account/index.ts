@@ -47,7 +47,7 @@ export {
   fenceAgainst,
   type GeoFence,
 } from './security/geo-fence.ts';
-export { type AccountKeySet, deriveSecret, fingerprint, keysOf, sameSecret } from './security/keys.ts';
+export { type AccountKeySet, deriveSecret, fingerprint, keysOf } from './security/keys.ts';
 export { BUILT_IN_ROLES, DATA_ACTIONS, rolesOf, scopeCovers, scopesAllowing } from './security/roles.ts';
 export {
   KEY_KINDS,

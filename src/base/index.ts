@@ -18,6 +18,7 @@ export {
 } from './json-text.ts';
 export { type Logger, type LogLevel, loggerOf } from './logger.ts';
 export { fmix32, type Hash128, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
+export { sameSecret } from './same-secret.ts';
 export { SerialQueue } from './serial-queue.ts';
 export type { Settings } from './settings.ts';
 export { Slots } from './slots.ts';

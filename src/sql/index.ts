@@ -30,6 +30,5 @@ export { queryAdvice } from './explain/query-advice.ts';
 export { type TraceDetail, type TracedPage, tracedPage } from './explain/traced-page.ts';
 export { FUNCTION_FAMILIES } from './functions/function-table.ts';
 export { RANK_FUNCTIONS } from './functions/rank-functions.ts';
-export { type CompiledPattern, compilePattern } from './functions/regex-functions.ts';
 export type { QuerySpec } from './query-spec.ts';
 export { refuseReservedNames } from './syntax/reserved-words.ts';

@@ -1,5 +1,5 @@
 /** Derives an account's keys from its root key (`--key`), so that neither the log nor a backup holds one. */
-import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import type { AccountState } from '../state.ts';
 import { KEY_KINDS, type KeyKind, securityOf } from './security.ts';
 
@@ -26,10 +26,4 @@ export function keysOf(state: AccountState, rootKey: string): AccountKeySet {
     return kind === 'primary' && salt === '' ? rootKey : deriveSecret(state, rootKey, `${kind}\n${salt}`);
   };
   return Object.fromEntries(KEY_KINDS.map((kind) => [kind, keyOf(kind)])) as AccountKeySet;
-}
-
-/** Compares in constant time. */
-export function sameSecret(a: string, b: string): boolean {
-  const digest = (text: string) => createHash('sha256').update(text).digest();
-  return timingSafeEqual(digest(a), digest(b));
 }

@@ -1,5 +1,5 @@
-import { createHmac, timingSafeEqual } from 'node:crypto';
-import { isJsonObject, type Json } from '../../base/index.ts';
+import { createHmac } from 'node:crypto';
+import { isJsonObject, type Json, sameSecret } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import type { BackupRequest } from './storage-protocol.ts';
@@ -22,11 +22,8 @@ export async function backupRoute(
   body: Json | undefined,
 ): Promise<HttpResponse> {
   if (endpoint === undefined) throw new DatabaseError('NotFound', 'This server offers no backups.');
-  const given = Buffer.from(String(request.headers.authorization));
-  const isSignedBy = (key: string) => {
-    const expected = Buffer.from(signBackupRequest(key, request.body));
-    return given.length === expected.length && timingSafeEqual(given, expected);
-  };
+  const given = String(request.headers.authorization);
+  const isSignedBy = (key: string) => sameSecret(given, signBackupRequest(key, request.body));
   if (!endpoint.keys().some(isSignedBy))
     throw new DatabaseError('Unauthorized', "A backup needs the account's key; pass it with --key.");
   if (!isWellFormed(body)) throw new DatabaseError('BadRequest', 'The body is not a backup request.');

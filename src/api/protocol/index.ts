@@ -23,4 +23,5 @@ export {
   StatementError,
   type StatementResult,
 } from './protocol.ts';
+export { scanPages } from './scan-pages.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';

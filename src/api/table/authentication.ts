@@ -1,5 +1,7 @@
 /** SharedKey, SharedKeyLite, table SAS and account SAS. The key authenticates; any account name will do. */
-import { createHmac, timingSafeEqual } from 'node:crypto';
+
+import { createHmac } from 'node:crypto';
+import { sameSecret } from '../../base/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
 import { TableError } from './errors.ts';
 import { ALWAYS, type Condition, compareText } from './filter.ts';
@@ -20,12 +22,10 @@ export function authenticate(context: ApiContext, request: TableRequest): Grant 
 
 /** The key that signed one of the texts. */
 function signerOf(context: ApiContext, texts: readonly string[], signature: string): ApiKey {
-  const given = Buffer.from(signature);
   for (const text of texts) {
     for (const key of context.keys()) {
       const hmac = createHmac('sha256', Buffer.from(key.key, 'base64'));
-      const expected = Buffer.from(hmac.update(text).digest('base64'));
-      if (given.length === expected.length && timingSafeEqual(given, expected)) return key;
+      if (sameSecret(signature, hmac.update(text).digest('base64'))) return key;
     }
   }
   throw new TableError('AuthenticationFailed', `The signature is wrong. The text to sign is '${texts[0]}'.`);

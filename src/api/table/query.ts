@@ -1,6 +1,8 @@
 /** One page of a query, in key order. A page starts at a key, so paging survives splits and failovers. */
-import type { Engine, IdRange, ScanRequest, ScanResult } from '../../engine/index.ts';
+
+import type { Engine, IdRange, ScanRequest } from '../../engine/index.ts';
 import type { Bound, Filter } from '../../resource/index.ts';
+import { scanPages } from '../protocol/index.ts';
 import { Entity, type EntityKey, idOf } from './entity.ts';
 import { TableError } from './errors.ts';
 import { type Condition, matches } from './filter.ts';
@@ -57,17 +59,14 @@ export async function queryPage(engine: Engine, query: Query): Promise<Page> {
 async function* scanAll(engine: Engine, query: Query, scanSize: () => number) {
   const path = pathOf(query.table);
   for (const scan of planScans(query)) {
-    let request: ScanRequest | undefined = { ...scan, path };
-    while (request !== undefined) {
-      const result: ScanResult = await engine.items.scan({ ...request, itemCountMax: scanSize() });
+    const request = { ...scan, path, itemCountMax: scanSize() };
+    for await (const result of scanPages(engine.items, request, { nextSize: scanSize })) {
       if (!result.isOrdered)
         throw new TableError(
           'InvalidInput',
           'This query needs the composite index on /"$pk" and /id, which the table lacks.',
         );
       yield result;
-      const { continuation } = result;
-      request = continuation === undefined ? undefined : { ...scan, path, continuation };
     }
   }
 }

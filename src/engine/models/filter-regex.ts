@@ -1,6 +1,6 @@
 import { DatabaseError } from '../../errors/index.ts';
+import { type CompiledPattern, compilePattern } from '../../regex/index.ts';
 import type { RegexCompiler } from '../../scan/index.ts';
-import { type CompiledPattern, compilePattern } from '../../sql/index.ts';
 
 /** Compiles on first use. Once the pattern is refused, all strings match: the API then reports the error. */
 export const compileRegex: RegexCompiler = (source, flags) => {

@@ -1,4 +1,5 @@
 /** An account's current keys and access settings, as one process applies them. */
+
 import {
   type AccountKeySet,
   type Directory,
@@ -7,11 +8,11 @@ import {
   type KeyKind,
   keysOf,
   type Security,
-  sameSecret,
   securityOf,
 } from '../../account/index.ts';
 import type { AccessControl } from '../../api/protocol/index.ts';
 import type { Settings } from '../../base/index.ts';
+import { sameSecret } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { addressMatcher, isLoopback, ownAddresses, type Runtime } from '../../runtime/index.ts';
 import type { Tokens } from './tokens.ts';

@@ -1,6 +1,6 @@
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { assert } from '../../base/index.ts';
+import { assert, sameSecret } from '../../base/index.ts';
 import type { Channel, Network } from './network.ts';
 
 /** Longest frame that is sent or accepted, in bytes. */
@@ -86,7 +86,7 @@ function awaitProof(socket: Socket, proof: Buffer, onProven: () => void): void {
     if (shown === null) return;
     socket.off('readable', check);
     // It is shorter when the stream has ended.
-    if (shown.length === proof.length && timingSafeEqual(shown, proof)) onProven();
+    if (sameSecret(shown, proof)) onProven();
     else socket.destroy();
   };
   socket.on('readable', check);

@@ -1,6 +1,8 @@
 /** Identifies the callers of the management listener. */
-import { KEY_KINDS, type KeyKind, sameSecret } from '../../account/index.ts';
+
+import { KEY_KINDS, type KeyKind } from '../../account/index.ts';
 import type { Caller, Right } from '../../api/protocol/index.ts';
+import { sameSecret } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import { type HttpRequest, isLoopback } from '../../runtime/index.ts';

@@ -1,4 +1,5 @@
 import { detached, detachedParts, type Steps } from '../../base/index.ts';
+import { lastPlaceSteps, placeSteps, searchEffort } from '../../regex/index.ts';
 import type { Value } from '../../scan/index.ts';
 import {
   allOf,
@@ -19,7 +20,6 @@ import {
   withLong,
 } from './built-in-function.ts';
 import { changedSteps, reversed, reversedSteps, trimmedSteps } from './long-texts.ts';
-import { lastPlaceSteps, placeSteps, searchEffort } from './text-search.ts';
 
 /** Longest text that REPLICATE makes, in UTF-16 units. */
 const REPLICATED_LENGTH_MAX = 10_000;

@@ -2,6 +2,7 @@ import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest } from '../../../engine/index.ts';
 import type { Filter } from '../../../resource/index.ts';
 import { CooperativeScheduler } from '../../../runtime/index.ts';
+import { scanPages } from '../../protocol/index.ts';
 import type { Request } from '../request.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { readContextOf } from './consistency.ts';
@@ -36,21 +37,18 @@ export async function readCovered(
     const item = isWhole ? liveItem(stored as ItemKey, nowSeconds) : (stored as ItemKey);
     return item !== undefined && access.matches({ item }) ? { item } : null;
   };
-  let scan: ScanRequest = {
+  const scan: ScanRequest = {
     path,
     filter: access.filter ?? access.narrowing,
     columns,
     ...readContextOf(request),
   };
-  for (;;) {
-    const page = await node.context.engine.items.scan(scan);
-    request.charge += page.charge;
+  for await (const page of scanPages(node.context.engine.items, scan, { payer: request })) {
     if (page.table === undefined) return false;
     for (const rows of mapScanPage(page, convert)) {
       for (const row of rows) visit(row);
       await turn();
     }
-    if (page.continuation === undefined) return true;
-    scan = { ...scan, continuation: page.continuation };
   }
+  return true;
 }

@@ -1,6 +1,8 @@
 /** Reads rows in CQL's order: partitions by token or as listed, and their rows in clustering order. */
+
 import type { RequestContext, ScanRequest } from '../../../engine/index.ts';
 import { type EpkRange, type Filter, pointRange } from '../../../resource/index.ts';
+import { scanPages } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
@@ -53,12 +55,9 @@ export async function scanTable(
   scan: ScanRequest,
   take: (bodies: readonly Buffer[]) => boolean | Promise<boolean>,
 ): Promise<void> {
-  for (let next = scan; ; ) {
-    const { rows, charge, continuation } = await request.node.context.engine.items.scan(next);
-    request.charge += charge;
-    if (!(await take(rows)) || continuation === undefined) return;
-    next = { ...scan, continuation, itemCountMax: Math.min(BATCH_MAX, 4 * (next.itemCountMax ?? BATCH_MAX)) };
-  }
+  const nextSize = (size = BATCH_MAX): number => Math.min(BATCH_MAX, 4 * size);
+  const pages = scanPages(request.node.context.engine.items, scan, { payer: request, nextSize });
+  for await (const { rows } of pages) if (!(await take(rows))) return;
 }
 
 export function idRangeOf({ from, to }: Slice, isDescending = false) {

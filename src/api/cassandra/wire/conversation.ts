@@ -1,5 +1,5 @@
 /** The messages of one connection: handshake, authentication, statements and events. */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { sameSecret } from '../../../base/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
@@ -41,8 +41,6 @@ const SUPPORTED: Response = {
   write: (out) =>
     out.short(2).string('CQL_VERSION').short(1).string(CQL_VERSION).string('COMPRESSION').short(0),
 };
-
-const digestOf = (text: string) => createHash('sha256').update(text).digest();
 
 export class Conversation {
   readonly #node: CqlNode;
@@ -111,7 +109,7 @@ export class Conversation {
   #authenticate(body: Reader): Response {
     const [, user = '', password = ''] = body.value()?.toString().split('\0') ?? [];
     const { engine, keys } = this.#node.context;
-    const match = keys().find(({ key }) => timingSafeEqual(digestOf(key), digestOf(password)));
+    const match = keys().find(({ key }) => sameSecret(password, key));
     if (match === undefined || user !== engine.account.id)
       throw new CqlError('credentials', `Provided username ${user} and/or password are incorrect`);
     this.#key = match.key;

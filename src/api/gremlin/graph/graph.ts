@@ -1,4 +1,5 @@
 /** One request's view of a graph: batched reads of vertices and edges. */
+
 import type { JsonObject } from '../../../base/index.ts';
 import {
   type ContainerPath,
@@ -9,6 +10,7 @@ import {
   type ScanResult,
 } from '../../../engine/index.ts';
 import { type Filter, type PartitionKey, samePartitionKey } from '../../../resource/index.ts';
+import { scanPages } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Predicate } from '../language/predicate.ts';
 import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
@@ -206,21 +208,19 @@ export class Graph {
     wanted: number,
     options: Pick<ScanRequest, 'countOnly' | 'columns'> = {},
   ): AsyncGenerator<ScanResult> {
-    let request: ScanRequest = {
+    const request: ScanRequest = {
       path: this.path,
       filter: { kind: 'and', terms },
       itemCountMax: Math.min(wanted, PAGE_ITEMS),
       ...options,
       ...(partitionKey && { partitionKey }),
     };
-    for (;;) {
-      const startMs = this.#budget.elapsedMs;
-      const page = await this.#scans.scan(request);
+    const nextSize = (): number => (options.countOnly ? wanted : PAGE_ITEMS);
+    let startMs = this.#budget.elapsedMs;
+    for await (const page of scanPages(this.#scans, request, { nextSize })) {
       await this.#account(page, startMs, partitionKey === undefined);
       yield page;
-      if (page.continuation === undefined) return;
-      const itemCountMax = options.countOnly ? wanted : PAGE_ITEMS;
-      request = { ...request, itemCountMax, continuation: page.continuation };
+      startMs = this.#budget.elapsedMs;
     }
   }
 

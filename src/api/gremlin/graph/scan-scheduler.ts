@@ -2,8 +2,10 @@
  * Limits the concurrent scans of a graph, and serves concurrent `g.V(id)` lookups with one scan. Opening a
  * scan costs time for each unflushed item, which would dominate a bulk load of edges.
  */
+
 import type { ContainerPath, ScanRequest, ScanResult } from '../../../engine/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
+import { scanPages } from '../../protocol/index.ts';
 
 const BATCH_BYTES_MAX = 8 * 2 ** 20;
 const CONCURRENT_SCANS = 8;
@@ -56,21 +58,20 @@ export class ScanScheduler {
     await new Promise<void>((resolve) => this.#context.runtime.soon(resolve));
     this.#open.delete(key);
     const rows = new Map(ids.map((id): [string, Buffer[]] => [id, []]));
-    let request: ScanRequest = {
+    const request: ScanRequest = {
       path,
       filter: { kind: 'in', path: ['id'], values: [...rows.keys()] },
       itemCountMax: 1_000,
     };
-    for (let bytes = 0, charge = 0; bytes < BATCH_BYTES_MAX; ) {
-      const page = await this.scan(request);
-      charge += page.charge;
+    const found = { rows, charge: 0 };
+    let bytes = 0;
+    for await (const page of scanPages(this, request, { payer: found })) {
       for (const row of page.rows) {
         bytes += row.length;
         rows.get(JSON.parse(row.toString()).id)?.push(row);
       }
-      if (page.continuation === undefined) return { rows, charge };
-      request = { ...request, continuation: page.continuation };
+      if (bytes >= BATCH_BYTES_MAX && page.continuation !== undefined) return undefined;
     }
-    return undefined;
+    return found;
   }
 }

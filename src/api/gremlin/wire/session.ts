@@ -1,5 +1,5 @@
 /** One WebSocket connection: framing, SASL authentication and concurrent requests. */
-import { timingSafeEqual } from 'node:crypto';
+import { sameSecret } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
@@ -127,9 +127,7 @@ export class Session implements ConnectionHandler {
 
   /** Runs for every request, so that a rotated key stops working on open connections too. */
   #authorize({ path, key }: Credentials): Grant {
-    const valid = this.#context
-      .keys()
-      .find((one) => one.key.length === key.length && timingSafeEqual(Buffer.from(one.key, 'latin1'), key));
+    const valid = this.#context.keys().find((one) => sameSecret(key, one.key));
     if (valid === undefined) fail('unauthorized', 'Invalid credentials provided');
     try {
       this.#context.engine.resources.containerOf(path);

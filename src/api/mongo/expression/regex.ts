@@ -1,5 +1,5 @@
 import { DatabaseError } from '../../../errors/index.ts';
-import { type CompiledPattern, compilePattern } from '../../../sql/index.ts';
+import { type CompiledPattern, compilePattern } from '../../../regex/index.ts';
 import {
   type Doc,
   doc,

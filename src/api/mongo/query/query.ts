@@ -1,5 +1,6 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult } from '../../../engine/index.ts';
+import { scanPages } from '../../protocol/index.ts';
 import {
   type Doc,
   fromItem,
@@ -117,7 +118,7 @@ export class Query {
   async *pages(firstItems: number, scan: ScanOptions): AsyncIterable<ScanResult> {
     const { operation, collection, plan } = this;
     if (collection === undefined || plan === undefined) return;
-    let request: ScanRequest = {
+    const request: ScanRequest = {
       path: collection.path,
       intendedContainerRid: collection.record.rid,
       filter: plan.filter,
@@ -126,14 +127,13 @@ export class Query {
       ...operation.readContext,
       ...scan,
     };
-    for (let itemCountMax = firstItems; ; ) {
-      const page = await operation.services.engine.items.scan(request);
-      operation.charge += page.charge;
+    const nextSize = (size = firstItems): number => (size > 0 ? Math.min(size * 4, PAGE_ITEMS_MAX) : size);
+    for await (const page of scanPages(operation.services.engine.items, request, {
+      payer: operation,
+      nextSize,
+    })) {
       yield page;
-      if (page.continuation === undefined) return;
-      await operation.pause();
-      if (itemCountMax > 0) itemCountMax = Math.min(itemCountMax * 4, PAGE_ITEMS_MAX);
-      request = { ...request, itemCountMax, continuation: page.continuation };
+      if (page.continuation !== undefined) await operation.pause();
     }
   }
 

@@ -1,5 +1,7 @@
 /** The server side of SCRAM (RFC 5802, RFC 7677). The user is the account, the password any of its keys. */
-import { createHash, createHmac, pbkdf2Sync, timingSafeEqual } from 'node:crypto';
+
+import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
+import { sameSecret } from '../../../base/index.ts';
 import type { ApiContext, ApiKey } from '../../protocol/index.ts';
 import { MongoError } from '../bson/index.ts';
 
@@ -57,7 +59,7 @@ export class Scram {
       const clientKey = hmac(salted, 'Client Key');
       const signature = hmac(createHash(digest).update(clientKey).digest(), transcript);
       const expected = clientKey.map((byte, at) => byte ^ (signature[at] as number));
-      if (proof.length === expected.length && timingSafeEqual(proof, expected))
+      if (sameSecret(proof, expected))
         return { key, serverFinal: `v=${hmac(hmac(salted, 'Server Key'), transcript).toString('base64')}` };
     }
     throw authenticationFailed();

@@ -5,7 +5,7 @@
  * translation; what it cannot do is tried after all, within bounds (`backtracking-matcher.ts`).
  */
 
-import { DatabaseError } from '../../errors/index.ts';
+import { DatabaseError } from '../errors/index.ts';
 
 /** PCRE's white space classes, for use inside brackets. */
 const HORIZONTAL = '\\t \\x{a0}\\x{1680}\\x{180e}\\x{2000}-\\x{200a}\\x{202f}\\x{205f}\\x{3000}';

@@ -2,7 +2,7 @@
  * Searches for patterns that no automaton can search for, by trying one way after the other. Some patterns
  * have more ways than anybody could try: a search that has taken too many steps is given up with an error.
  */
-import type { Steps } from '../../base/index.ts';
+import type { Steps } from '../base/index.ts';
 import { refusePattern } from './pcre-pattern.ts';
 import { type BacktrackingPattern, type Instruction, NOWHERE } from './tried-program.ts';
 

@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
 import { describe, expect, test } from 'vitest';
-import { finish, type Steps } from '../../base/index.ts';
+import { finish, type Steps } from '../base/index.ts';
 import { RegexSearch } from './regex-search.ts';
 
 const PATTERNS = [

@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
 import { describe, expect, test, vi } from 'vitest';
-import { randomSource } from '../../../test/kit/array-source.ts';
-import { finish } from '../../base/index.ts';
+import { randomSource } from '../../test/kit/array-source.ts';
+import { finish } from '../base/index.ts';
 import { BacktrackingMatcher } from './backtracking-matcher.ts';
 import { compileBacktracking } from './tried-program.ts';
 

@@ -3,7 +3,7 @@
  * each place of the text, at one go: a part that is long is searched for with a table of its own repetitions
  * (Knuth, Morris and Pratt), and a short one in pieces of the text.
  */
-import type { Steps } from '../../base/index.ts';
+import type { Steps } from '../base/index.ts';
 
 /** A part up to this length is compared at every place without harm. */
 const SHORT_PART = 32;

@@ -5,8 +5,8 @@
  * takes over when the states become too many.
  */
 import type { RE2JS } from 're2js';
-import { assert, type Steps } from '../../base/index.ts';
-import { placeSteps } from './text-search.ts';
+import { assert, type Steps } from '../base/index.ts';
+import { placeSteps } from './substring-search.ts';
 
 /** Ways looked at between two moments at which others may have their turn: some 12 ns each, once warm. */
 const LOOKS_PER_PIECE = 4_096;

@@ -1,0 +1,115 @@
+/** Compiles a PCRE pattern, chooses its matcher, and bounds the cost of a search. */
+
+import { RE2JS, RE2JSException } from 're2js';
+import { BacktrackingMatcher } from './backtracking-matcher.ts';
+import { estimatedSize } from './pattern-size.ts';
+import { InvalidPattern, UnknownConstruct } from './pattern-tree.ts';
+import { refusePattern, translatePattern } from './pcre-pattern.ts';
+import { RegexSearch } from './regex-search.ts';
+import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
+
+/** Longer ones take too long to be read. */
+const PATTERN_LENGTH_MAX = 4_096;
+/** Instructions of a compiled pattern. */
+const PROGRAM_SIZE_MAX = 1_000;
+/** The same by estimate, which may be wrong by some factor. */
+const ESTIMATE_MAX = 4 * PROGRAM_SIZE_MAX;
+/**
+ * Instructions times characters of one search: the work of the worst pattern, some 12 ns each when measured.
+ * A query has to end some time.
+ */
+const STEPS_MAX = 20_000_000;
+
+const MODIFIERS: Readonly<Record<string, number>> = {
+  m: RE2JS.MULTILINE,
+  s: RE2JS.DOTALL,
+  i: RE2JS.CASE_INSENSITIVE,
+  x: 0,
+};
+
+/** A pattern made ready. */
+export type Regex = RE2JS | BacktrackingPattern;
+
+/**
+ * Undefined when pattern or modifiers are not valid.
+ * @throws DatabaseError `BadRequest` for a valid pattern that is not searched for.
+ */
+export function compileRegex(pattern: string, modifiers: string, isTest: boolean): Regex | undefined {
+  if (pattern.length > PATTERN_LENGTH_MAX) throw refusePattern(pattern, 'it is too long');
+  let flags = RE2JS.LOOKBEHINDS;
+  for (const modifier of modifiers) {
+    if (!Object.hasOwn(MODIFIERS, modifier)) return undefined;
+    flags |= MODIFIERS[modifier] ?? 0;
+  }
+  const translated = translatePattern(pattern, {
+    isExtended: modifiers.includes('x'),
+    isMultiline: modifiers.includes('m'),
+    isTest,
+  });
+  if (translated === undefined) return compileBeyond(pattern, modifiers, isTest);
+  // Those that would be far too large are not even made.
+  if (estimatedSize(translated) > ESTIMATE_MAX) throw refusePattern(pattern, 'it repeats too much');
+  const regex = compileTranslated(pattern, translated, flags);
+  if (regex !== undefined && regex.programSize() > PROGRAM_SIZE_MAX)
+    throw refusePattern(pattern, 'it is too large');
+  return regex;
+}
+
+function compileTranslated(pattern: string, source: string, flags: number): RE2JS | undefined {
+  try {
+    return RE2JS.compile(source, flags);
+  } catch (error) {
+    if (!(error instanceof RE2JSException)) throw error;
+    if (/repeat|too large|too deep|nest/.test(error.message))
+      throw refusePattern(pattern, 'it repeats too much');
+    return undefined;
+  }
+}
+
+/** What no automaton can search for. */
+function compileBeyond(pattern: string, modifiers: string, isTest: boolean): BacktrackingPattern | undefined {
+  try {
+    return compileBacktracking(pattern, modifiers, isTest);
+  } catch (error) {
+    if (error instanceof UnknownConstruct) throw refusePattern(pattern, `it has ${error.message}`);
+    if (error instanceof InvalidPattern) return undefined;
+    throw error;
+  }
+}
+
+export function isAutomaton(regex: Regex): regex is RE2JS {
+  return regex instanceof RE2JS;
+}
+
+export function groupCountOf(regex: Regex): number {
+  return isAutomaton(regex) ? regex.groupCount() : regex.groupCount;
+}
+
+/** Instructions times characters; who asks for a group has the places of all of them carried along. */
+function worstOf(regex: RE2JS, text: string, group: number): number {
+  return regex.programSize() * text.length * (group > 0 ? 1 + regex.groupCount() : 1);
+}
+
+/** Instructions times characters that are like one unit of effort. */
+const LOOKS_LIKE_EFFORT = 4;
+/** A search that may take more than this, about a millisecond, runs in steps. */
+const UNINTERRUPTED_EFFORT_MAX = 16_384;
+
+/** What a search takes at the worst. */
+export function effortOf(regex: RE2JS, text: string, group: number): number {
+  return worstOf(regex, text, group) / LOOKS_LIKE_EFFORT;
+}
+
+/** Whether the library can search for it at one go. */
+export function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
+  return isAutomaton(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
+}
+
+export function searchFor(regex: Regex, text: string, group = 0): RegexSearch | BacktrackingMatcher {
+  return isAutomaton(regex) ? new RegexSearch(regex, text, group) : new BacktrackingMatcher(regex, text);
+}
+
+export function checkCost(pattern: string, regex: Regex, text: string, group: number): void {
+  if (isAutomaton(regex) && worstOf(regex, text, group) > STEPS_MAX)
+    throw refusePattern(pattern, 'it is too large for a text that long');
+}
