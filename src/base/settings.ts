@@ -10,6 +10,8 @@ export interface Settings {
   readonly checkpointBytes?: number | undefined;
   /** The cache budget that the regions and shards of a server or node share, if not the default. */
   readonly cacheBytes?: number | undefined;
+  /** False serves all HTTP through `node:http`. */
+  readonly httpFastPath?: boolean | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */

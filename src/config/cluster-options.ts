@@ -100,7 +100,7 @@ export const NODE_OPTIONS = {
     help: "Refill an empty directory from this node's copy of the account.",
   },
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
-  ...shared('rateLimit', 'probeSeconds', 'oidcIssuer', 'oidcAudience', 'cacheSize'),
+  ...shared('rateLimit', 'probeSeconds', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
   ...shared('checkpointBytes', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
 } as const satisfies OptionTable;
 

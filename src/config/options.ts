@@ -213,6 +213,11 @@ export const OPTIONS = {
     default: false,
     help: 'Announce every region at the global endpoint, for clients that reach no other port.',
   },
+  httpFastPath: {
+    type: 'switch',
+    default: undefined,
+    help: 'Serve ordinary HTTP requests straight from the socket; on unless --no-http-fast-path is given.',
+  },
   logLevel: {
     type: 'choice',
     placeholder: 'LEVEL',

@@ -101,6 +101,7 @@ export function readOptions(
   const settings: Settings = {
     strict: values.strict,
     rateLimit: values.rateLimit,
+    httpFastPath: values.httpFastPath,
     probeSeconds: values.probeSeconds,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,

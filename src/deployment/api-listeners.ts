@@ -21,6 +21,7 @@ export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
 export interface ApiListenOptions {
   readonly host: string;
   readonly tls: { readonly key: string; readonly cert: string };
+  readonly fastPath?: boolean | undefined;
   readonly ports: readonly ApiPort[];
   /** Ports that other listeners of the server need, now or later. */
   readonly reserved: readonly number[];
@@ -68,6 +69,7 @@ export async function listenApis(
       host,
       port,
       tls,
+      fastPath: options.fastPath,
       bodyBytesMax: BODY_BYTES_MAX,
       handler: (request) => target()?.handle(api, request) ?? UNAVAILABLE,
       refuse,

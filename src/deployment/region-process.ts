@@ -227,6 +227,7 @@ class RegionProcess {
       handler: (request) => handle(unproxied(request)),
       refuse,
       tls,
+      fastPath: this.#processConfig.settings.httpFastPath,
       bodyBytesMax: BODY_BYTES_MAX,
     });
     this.#apiListeners = await listenApis(this.#processConfig.apis, () => local.apis);

@@ -27,6 +27,7 @@ import {
   type Disk,
   type HttpHandler,
   type HttpListener,
+  type HttpListenOptions,
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
@@ -311,8 +312,7 @@ class Server {
       placesMax: this.#placesMax,
       portOf: (region) => this.#portOf(region),
       onListening: ({ region, apiPorts, globalApiPorts }) => apis.setPorts(region, apiPorts, globalApiPorts),
-      listenAt: (own, handle) =>
-        listenHttp({ host, port: own, handler: handle, tls, bodyBytesMax: BODY_BYTES_MAX }),
+      listenAt: (own, handle) => listenHttp({ host, port: own, handler: handle, tls, ...this.#httpOptions }),
       processConfigOf: (region, own) => ({
         region,
         entry: terminal.entry,
@@ -349,7 +349,7 @@ class Server {
     });
     const { refuse } = endpoint;
     const handler = this.#front(withFirewall(endpoint.handle, access, runtime));
-    global = await listenHttp({ host, port, handler, refuse, tls, bodyBytesMax: BODY_BYTES_MAX });
+    global = await listenHttp({ host, port, handler, refuse, tls, ...this.#httpOptions });
     return {
       deployment,
       globalPort: global.port,
@@ -433,14 +433,18 @@ class Server {
     return directory;
   }
 
+  get #httpOptions(): Pick<HttpListenOptions, 'bodyBytesMax' | 'fastPath'> {
+    return { bodyBytesMax: BODY_BYTES_MAX, fastPath: this.#options.settings.httpFastPath };
+  }
+
   async #listen(
     port: number,
     tls: ServerCertificate,
-    handler: Parameters<typeof listenHttp>[0]['handler'],
-    refuse?: Parameters<typeof listenHttp>[0]['refuse'],
+    handler: HttpListenOptions['handler'],
+    refuse?: HttpListenOptions['refuse'],
   ): Promise<HttpListener> {
     const { host } = this.#options;
-    const options = { host, port, handler, tls, bodyBytesMax: BODY_BYTES_MAX, ...(refuse && { refuse }) };
+    const options = { host, port, handler, tls, ...this.#httpOptions, ...(refuse && { refuse }) };
     const listener = await listenHttp(options).catch((error: unknown) => {
       const { tenant, terminal } = this.#around;
       if (tenant === undefined) throw error;

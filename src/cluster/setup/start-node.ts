@@ -56,7 +56,8 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const tls = own?.certificate ?? { cert: cluster.tls.cert, key: cluster.tls.key };
   let opened: ClusterNode | undefined;
   const reserved = [port, managementPort, portOf(address)];
-  const apis = await listenApis({ host, tls, ports: flags.start.apis, reserved }, () =>
+  const fastPath = flags.start.settings.httpFastPath;
+  const apis = await listenApis({ host, tls, fastPath, ports: flags.start.apis, reserved }, () =>
     opened?.router.apis(),
   );
   const options = await nodeOptions(context, apis);
@@ -64,7 +65,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   opened = node;
   const probes = { trusted: own?.trusted ?? cluster.tls.ca, isReady: () => node.isReady };
   const handler = withProbes((request) => node.router.handle(unproxied(request)), probes);
-  const http = { tls, bodyBytesMax: BODY_BYTES_MAX };
+  const http = { tls, fastPath, bodyBytesMax: BODY_BYTES_MAX };
   const sql = await listenHttp({ ...http, host, port, handler, refuse: createHttpRefusal(runtime) });
   const management = await listenHttp({
     ...http,

@@ -45,6 +45,8 @@ export interface HttpListenOptions {
   readonly tls?: { readonly key: string; readonly cert: string };
   /** The request body limit in bytes. Larger bodies get 413 without being read in full. */
   readonly bodyBytesMax: number;
+  /** False leaves every connection to `node:http`; see plain-connections.ts. */
+  readonly fastPath?: boolean | undefined;
   /** Builds the response to a request rejected before the handler; the default has a plain JSON body. */
   readonly refuse?: (status: HttpRefusal) => HttpResponse;
 }

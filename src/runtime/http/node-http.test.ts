@@ -538,3 +538,28 @@ function deferred(): { promise: Promise<void>; resolve: () => void } {
   });
   return { promise, resolve };
 }
+
+test.each([
+  { fastPath: undefined, expected: 0 },
+  { fastPath: false, expected: 2 },
+])('with fastPath $fastPath, node:http parses $expected of two requests', async ({ fastPath, expected }) => {
+  const listener = await listenHttp({
+    host: '127.0.0.1',
+    port: 0,
+    handler: mirror,
+    tls: TLS,
+    bodyBytesMax: BODY_MAX,
+    fastPath,
+  });
+  open.push(listener);
+  let parsed = 0;
+  const count = () => parsed++;
+  subscribe('http.server.request.start', count);
+  try {
+    for (const secure of [false, true])
+      expect(JSON.parse((await ask(listener.port, { secure })).text)).toMatchObject({ secure });
+  } finally {
+    unsubscribe('http.server.request.start', count);
+  }
+  expect(parsed).toBe(expected);
+});

@@ -41,6 +41,7 @@ class NodeHttpListener {
   readonly #server: Server;
   readonly #tls: TlsServer | undefined;
   readonly #plain: PlainConnections;
+  readonly #accept: (socket: Socket) => void;
   /** Connections that nobody serves yet: before their first byte, or shaking hands. By peer. */
   readonly #greeting = new Map<string, Socket>();
   /** Large answers on their way out, by open connection: not every answer hears of that one's end. */
@@ -79,12 +80,13 @@ class NodeHttpListener {
       socket.resume();
     };
     this.#plain = new PlainConnections({ ...options, handOver });
+    this.#accept = options.fastPath === false ? handOver : (socket) => this.#plain.accept(socket);
     this.#server.removeAllListeners('connection');
     this.#server.on('connection', (socket: Socket) => this.#greet(socket));
     if (options.tls === undefined) return;
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
       this.#greeting.delete(peerOf(socket));
-      this.#plain.accept(socket);
+      this.#accept(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
   }
@@ -151,7 +153,7 @@ class NodeHttpListener {
       } else {
         forget();
         socket.off('close', forget);
-        this.#plain.accept(socket);
+        this.#accept(socket);
       }
     });
   }
