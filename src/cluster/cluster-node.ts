@@ -116,6 +116,7 @@ export class ClusterNode {
       rootKey: options.shared.keys.primary,
       monitoring: { ...options.shared, folder: `${options.data}/monitor` },
       seed: options.seed(copy),
+      onFatal: options.onFatal,
     });
     const account = copy && new DirectoryReplica(log, copy);
     this.#link = new CoordinatorLink({ ...common, members, log, account, coordinator: home.leader });

@@ -9,14 +9,14 @@ import {
 } from '../account/index.ts';
 import { type BackupEndpoint, createManagementApi } from '../api/management/index.ts';
 import { serveBackup } from '../backup/index.ts';
-import type { Logger } from '../base/index.ts';
+import { AssertionError, assert, type Logger } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { type MonitorOptions, openMonitor } from '../monitor/index.ts';
 import { type HttpHandler, type Network, type Runtime, sleep } from '../runtime/index.ts';
 import { ClusterDeployment } from './cluster-deployment.ts';
 import { ClusterError, problemReporter } from './cluster-error.ts';
 import { DIRECTORY_SERVICE } from './coordinator-link.ts';
-import type { Leadership, LogHome } from './log-home.ts';
+import { type Leadership, type LogHome, TermHistory } from './log-home.ts';
 import { LoggedValue } from './logged-value.ts';
 import { Loop } from './loop.ts';
 import type { Member, Members } from './members.ts';
@@ -46,6 +46,8 @@ export interface CoordinatorOptions {
   readonly home: LogHome;
   /** The account for an empty directory. Without it this node refuses to lead one. */
   readonly seed: AccountState | undefined;
+  /** An invariant is broken: the process must end. */
+  readonly onFatal: (reason: unknown) => void;
 }
 
 interface Term {
@@ -61,12 +63,18 @@ interface Term {
 export class Coordinator {
   readonly #options: CoordinatorOptions;
   readonly #loop: Loop;
+  readonly #terms = new TermHistory();
   #term: Term | undefined;
 
   constructor(options: CoordinatorOptions) {
     this.#options = options;
     const report = problemReporter(options.logger, 'directory');
-    this.#loop = new Loop(options.runtime, POLL_MS, () => this.#campaign(), report);
+    this.#loop = new Loop(
+      options.runtime,
+      POLL_MS,
+      () => this.#campaign(),
+      (error) => (error instanceof AssertionError ? options.onFatal(error) : report(error)),
+    );
   }
 
   readonly handlers: Pick<NodeHandlers, 'heartbeat' | 'bind' | 'manage'> = {
@@ -116,6 +124,8 @@ export class Coordinator {
   async #lead(leadership: Leadership): Promise<void> {
     const { runtime, logger, network, address, seed } = this.#options;
     const { log } = leadership;
+    assert(this.#term === undefined, 'a node coordinates in one term at a time');
+    this.#terms.begin(leadership);
     const initial = (await loggedAccount(log)) ?? seed;
     if (initial === undefined) throw new ClusterError('it holds no account; see --restore-directory');
     const bindings = await LoggedValue.open<Bindings>(log, this.#options.bindings ?? {});

@@ -1,5 +1,7 @@
 /** Where the log of a shard or of the directory lives, and how a node comes to lead it. */
+
 import { DIRECTORY_PARTITION } from '../account/index.ts';
+import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import {
   type BlobStore,
@@ -35,6 +37,16 @@ export interface LogHome {
   close?(): void;
 }
 
+/** Checks the terms that one node wins. Other nodes follow the leader with the highest term. */
+export class TermHistory {
+  #last: Pick<Leadership, 'term' | 'identity'> | undefined;
+
+  begin({ term, identity }: Pick<Leadership, 'term' | 'identity'>): void {
+    assert(identity !== this.#last?.identity || term > this.#last.term, 'the terms of a log only rise');
+    this.#last = { term, identity };
+  }
+}
+
 /** A region that is removed and added again has a new origin, and so new logs. */
 export function streamOf(origin: Origin, shard: number): string {
   return `origin-${origin}/shard-${shard}`;
@@ -65,6 +77,7 @@ export function remoteHome(options: {
 /** The file log below `root`. Its lock is the lease. */
 export function fileHome(options: { runtime: Runtime; disk: Disk; owner: string; root: string }): LogHome {
   const { runtime, disk, owner, root } = options;
+  let term = 0;
   const identify = async () => {
     const found = (await disk.list(root)).find((name) => name.startsWith('identity-'));
     const identity = found ?? `identity-${runtime.uuid()}`;
@@ -77,7 +90,9 @@ export function fileHome(options: { runtime: Runtime; disk: Disk; owner: string;
       const identity = await identify();
       const log = await openFileLog({ runtime, disk, directory: `${root}/log` });
       const blobs = createFileBlobStore(disk, checkpointFolder(root));
-      return { log, blobs, identity, term: runtime.nowMs(), holdsLease: () => true };
+      // The wall clock may step backwards.
+      term = Math.max(term + 1, runtime.nowMs());
+      return { log, blobs, identity, term, holdsLease: () => true };
     },
     leader: () => owner,
   };

@@ -1,5 +1,5 @@
 import { type Directory, DirectoryReplica, findRegion, logAccount, loggedAccount } from '../account/index.ts';
-import { AssertionError } from '../base/index.ts';
+import { AssertionError, assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import { ShardRegion } from '../deployment/index.ts';
 import type { ShardTransport } from '../engine/index.ts';
@@ -12,7 +12,7 @@ import {
 } from '../region/index.ts';
 import type { Store } from '../store/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
-import { type Leadership, type LogHome, lend } from './log-home.ts';
+import { type Leadership, type LogHome, lend, TermHistory } from './log-home.ts';
 import { Loop } from './loop.ts';
 import type { Members } from './members.ts';
 import type { Peers } from './peers.ts';
@@ -79,6 +79,7 @@ export class Shard {
   readonly #options: ShardOptions;
   readonly #name: string;
   readonly #loop: Loop;
+  readonly #terms = new TermHistory();
   #standby: Standby | undefined;
   /** The standby's store, until the region takes it. */
   #warmStore: Store | undefined;
@@ -173,9 +174,11 @@ export class Shard {
     };
     try {
       const leadership = await home.poll(mayClaim);
+      if (leadership !== undefined) this.#terms.begin(leadership);
       this.#reachedSinceMs ??= shared.runtime.monotonicMs();
       return leadership;
     } catch (error) {
+      if (error instanceof AssertionError) this.#options.onFatal(error);
       this.#reachedSinceMs = undefined;
       throw error;
     }
@@ -215,7 +218,11 @@ export class Shard {
       endTerm = resolve;
     });
     this.#endTerm = endTerm;
-    void leadership.log.failed.then(endTerm);
+    void leadership.log.failed.then((reason) => {
+      // A failed log holds no lease, so #judge would not count this as the node's own fault.
+      if (reason instanceof AssertionError) this.#options.onFatal(reason);
+      endTerm(reason);
+    });
     this.#warmStore = await this.#standby?.stop();
     this.#standby = undefined;
     await this.#options.shared.disk.makeDirectory(this.#options.root, 'owner');
@@ -246,6 +253,8 @@ export class Shard {
 
   #begin(term: ShardTerm): void {
     const { shared, members } = this.#options;
+    assert(this.#term === undefined, 'a node leads a shard in one term at a time');
+    assert(this.#standby === undefined, 'the standby has handed over its store before a term begins');
     const admitIfServing = () => {
       if (!term.local.isServing && findRegion(term.account.state, shared.region)?.phase === undefined)
         term.local.admit();

@@ -1,5 +1,7 @@
 /** Layout: crc u32 | format u8 | (length u32 | entry)*. The CRC also covers the partition and the LSNs. */
+
 import { crc32 } from 'node:zlib';
+import { assert } from '../../base/index.ts';
 import { LogDamagedError, LogVersionError, type Lsn, type PartitionNumber } from '../log.ts';
 import type { Batch } from './log-engine.ts';
 
@@ -12,6 +14,8 @@ export function encodeBatch(
   firstLsn: Lsn,
   entries: readonly Uint8Array[],
 ): Batch {
+  assert(firstLsn >= 1, 'LSNs begin at 1');
+  assert(entries.length > 0, 'a batch holds an entry');
   const size = entries.reduce((sum, entry) => sum + LENGTH_BYTES + entry.length, CRC_BYTES + 1);
   const data = Buffer.allocUnsafeSlow(size);
   let offset = data.writeUInt8(FORMAT, CRC_BYTES);

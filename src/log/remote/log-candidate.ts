@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import { EMPTY_GROUP, LogEngineError, type StreamHead } from './log-engine.ts';
 import { RemoteLog, type RemoteLogOptions } from './remote-log.ts';
 
@@ -15,6 +16,8 @@ export class LogCandidate {
   #ownClaim: string | undefined;
   #log: RemoteLog | undefined;
   #acknowledgedSeq = 0;
+  /** The last term in which this node led the stream. */
+  #ownTerm = 0;
 
   constructor(options: LogCandidateOptions) {
     this.#options = options;
@@ -31,6 +34,7 @@ export class LogCandidate {
    */
   async poll(mayClaim: (vacantMs: number) => boolean = () => true): Promise<RemoteLog | undefined> {
     const { runtime, engine, silenceMs } = this.#options;
+    assert(this.#log?.holdsLease() !== true, 'a leader ends its term before it campaigns again');
     const head = await engine.peek();
     this.#checkNothingLost(head);
     const nowMs = runtime.monotonicMs();
@@ -41,12 +45,15 @@ export class LogCandidate {
     return vacantMs >= 0 && mayClaim(vacantMs) ? this.#claim(head) : undefined;
   }
 
-  #checkNothingLost({ identity, seq, claim }: StreamHead): void {
+  #checkNothingLost({ identity, term, seq, claim }: StreamHead): void {
     this.#acknowledgedSeq = Math.max(this.#acknowledgedSeq, this.#log?.position.seq ?? 0);
     this.#log = undefined;
     // A stream that was created anew is empty, which its users notice and judge themselves.
-    if (identity !== this.#seen?.head.identity) this.#acknowledgedSeq = 0;
-    if (seq < this.#acknowledgedSeq)
+    if (identity !== this.#seen?.head.identity) {
+      this.#acknowledgedSeq = 0;
+      this.#ownTerm = 0;
+    }
+    if (seq < this.#acknowledgedSeq || term < this.#ownTerm)
       throw new LogEngineError('the log has lost acknowledged commits: it was restored or wrongly promoted');
     // A leader sends a group only after the one before was acknowledged.
     const previous = this.#seen?.head;
@@ -63,6 +70,9 @@ export class LogCandidate {
     // Tails are read only now: the claim's quorum covers every group before it.
     const snapshot = await engine.snapshot();
     if (snapshot.head.claim !== claim) return undefined;
+    assert(snapshot.head.term === next.term, 'a claim has one term');
+    assert(snapshot.head.seq === next.seq, 'only the claimant writes under its claim');
+    this.#ownTerm = next.term;
     this.#seen = { head: next, sinceMs: runtime.monotonicMs() };
     this.#log = new RemoteLog(this.#options, snapshot);
     await this.#log.flush();

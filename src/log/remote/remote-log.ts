@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { FrameKind } from '../frame.ts';
@@ -108,12 +109,14 @@ export class RemoteLog extends StreamView implements Log {
 
   async #commit(records: readonly LogRecord[]): Promise<void> {
     const expected = this.#position;
+    assert(expected.owner !== '', 'a leader sends no group after it has released the log');
     const owner = records.at(-1)?.kind === FrameKind.close ? '' : expected.owner;
     const next = { ...expected, seq: expected.seq + 1, owner };
     const group = this.#groupOf(records);
     const sentAtMs = this.#options.runtime.monotonicMs();
     const isLeader = await this.engine.swap(expected, next, group).catch((cause) => this.#fail(cause));
     if (!isLeader) this.#fail('another node has claimed the log');
+    assert(this.#position === expected, 'a leader has one group in flight at a time');
     this.#position = next;
     this.#renewedAtMs = sentAtMs;
     for (const batch of group.batches) this.recent.add(batch);
@@ -132,6 +135,7 @@ export class RemoteLog extends StreamView implements Log {
     for (const { kind, partition, lsn, payloads = [] } of records) {
       if (payloads.length > 0) {
         const append = appends.get(partition) ?? { firstLsn: lsn, entries: [] };
+        assert(lsn === append.firstLsn + append.entries.length, 'the entries of a batch have no gap');
         appends.set(partition, append);
         for (const payload of payloads) append.entries.push(payload);
         if (lsn === 1) extents.set(partition, { partition, head: 1, isDropped: false });

@@ -5,7 +5,7 @@ import {
   type MoveRecord,
   rangeIdOf,
 } from '../../account/index.ts';
-import { AssertionError } from '../../base/index.ts';
+import { AssertionError, assert } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -47,6 +47,7 @@ export class MoveRun {
   #sample = { tail: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(context: MoveContext, move: MoveRecord) {
+    assert(move.from !== move.to, 'a move is between two shards');
     this.#context = context;
     this.#move = move;
     this.#copy = new PartitionCopy(context, move.copy.number, async (request) => {
@@ -106,10 +107,12 @@ export class MoveRun {
   async #seal(move: MoveRecord): Promise<void> {
     const { host, origin } = this.#context;
     const partition = host.get(move.source);
-    if (move.step === 'sealing' && partition !== undefined && !move.ready.includes(origin)) {
-      const { vector, applied } = partition;
-      if (vector.get(origin) === applied.vector.get(origin)) await this.#report(move, vector);
-    }
+    if (move.step === 'copying' || partition === undefined) return;
+    const { vector, applied } = partition;
+    const writes = applied.vector.get(origin);
+    if (move.step === 'draining' || move.ready.includes(origin))
+      assert(writes <= new VersionVector(move.goal).get(origin), 'a sealed source takes no write');
+    else if (vector.get(origin) === writes) await this.#report(move, vector);
   }
 
   /** Trouble with the copy costs the move, and not the target shard. */
@@ -148,6 +151,10 @@ export class MoveRun {
       await this.#copy.copyEntries();
       return;
     }
+    assert(
+      this.#present === undefined || goal.coversAll(partition.vector),
+      'a copy holds no write beyond the sealed positions',
+    );
     // True by the time the copy serves. BoundedStaleness would otherwise count all earlier writes as lag.
     partition.horizon.hear({ vector: goal, origins: directory.state.regions.map((region) => region.origin) });
     if (!move.ready.includes(origin)) await this.#report(move);

@@ -409,3 +409,23 @@ test('no range moves while a node of a release without moves is known, even if i
     await cluster.start('C3');
     await cluster.until(() => placement(cluster) === '0011');
   }));
+
+test('a write that reaches a sealed source stops the source and the target', () =>
+  play('Session', async (cluster) => {
+    await writeAll(cluster, 1);
+    const { account: directory, local } = cluster.running.get(cluster.leader('A')).node.shards.get(0).term;
+    const source = local.region.partitions.get(container(cluster).partitions[0].number);
+    const [key] = source.dirty.keysWhere(() => true);
+    const stop = directory.onChange(({ move }) => {
+      if (move?.step !== 'draining') return;
+      stop();
+      // `expire` leaves the check of the seal to its callers.
+      source.expire([key]).catch(ignore);
+    });
+    cluster.manage('B1', 'POST', '/move', { container: 'c', range: '0', shard: 1 }).catch(ignore);
+    await cluster.until(() => cluster.fatal.length > 0);
+    await cluster.sleep(100);
+    expect(new Set(cluster.fatal.splice(0).map(({ message }) => message))).toEqual(
+      new Set(['a sealed source takes no write', 'a copy holds no write beyond the sealed positions']),
+    );
+  }));
