@@ -12,9 +12,10 @@ import type { Lsn, PartitionNumber, StandbyLog } from '../log/index.ts';
 import {
   CheckpointCatalog,
   extendChangeIndex,
+  type FlushablePartition,
   indexedLsn,
-  type Partition,
   PartitionHost,
+  type PartitionReader,
 } from '../partition/index.ts';
 import type { Region } from '../region/index.ts';
 import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
@@ -158,7 +159,7 @@ export class Standby {
   }
 
   /** A store whose change index ends before the trimmed log begins would have to be loaded anew. */
-  async #index(store: Store, partition: Partition): Promise<void> {
+  async #index(store: Store, partition: FlushablePartition): Promise<void> {
     const { runtime, origin } = this.#options;
     const stable = partition.horizon.knownOf(origin) ?? new VersionVector();
     const turn = new CooperativeScheduler(runtime).begin();
@@ -179,7 +180,7 @@ export class Standby {
     this.#horizons = [];
     if (horizons.length === 0) return;
     const vectors = new Map(horizons.map(({ partition, vector }) => [partition, vector]));
-    const stableIn = ({ number }: Partition) => new VersionVector(vectors.get(number));
+    const stableIn = ({ number }: PartitionReader) => new VersionVector(vectors.get(number));
     await host.collect(
       stableIn,
       () => false,

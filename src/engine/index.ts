@@ -13,7 +13,7 @@ export {
   serveForwarding,
 } from './consistency/forwarding.ts';
 export type { CommitWait, LevelGate } from './consistency/level-gate.ts';
-export { createEngine, type EngineOptions, type EngineParts } from './create-engine.ts';
+export { createEngine, type EngineParts } from './create-engine.ts';
 export type {
   BatchOperation,
   BatchOperationResult,
@@ -43,6 +43,7 @@ export type {
   Scripts,
   TriggerNames,
 } from './engine.ts';
+export type { EngineOptions } from './engine-options.ts';
 export { ResponseBudget } from './items/response-budget.ts';
 export type {
   Change,
@@ -61,7 +62,8 @@ export type {
   ScanResult,
 } from './model-operations.ts';
 export { mapScanPage } from './models/column-page.ts';
-export { isReadOperation, type OperationCounts } from './requests/meter.ts';
+export { isReadOperation } from './operations.ts';
+export type { OperationCounts } from './requests/meter.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { ShardServer } from './routing/shard-server.ts';

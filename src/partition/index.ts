@@ -34,6 +34,7 @@ export { PartitionHost, RETIRED_VIEWS_MS } from './host/partition-host.ts';
 export { holds } from './host/split-lineage.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';
+export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
 export type { KeyedText } from './read/key-scan.ts';
 export {
   conflictsIn,

@@ -8,7 +8,7 @@ import type { PartitionCache } from './cache/item-cache.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
-import type { Partition } from './partition.ts';
+import type { FlushablePartition } from './partition-interfaces.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
 
 /** What a partition is opened with. */
@@ -35,9 +35,9 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly uniqueKeys: UniqueKeys | undefined;
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
   /** Called for each change of an item: the bytes of its body, and what it was before. */
-  readonly onDirty: (partition: Partition, bytes: number, kind: DirtyKind) => void;
+  readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
   /** Requests a flush although no item has changed. */
-  readonly onBehind: (partition: Partition) => void;
+  readonly onBehind: (partition: FlushablePartition) => void;
   /** Resolves when the store has caught up enough for more; undefined when it has. */
   readonly backpressure: () => Promise<void> | undefined;
   /** Resolves when others had their turn on this thread. */

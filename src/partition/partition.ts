@@ -15,7 +15,7 @@ import type { Indexer } from '../index/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn, type PartitionNumber } from '../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../merge/index.ts';
 import type { EffectivePartitionKey } from '../resource/index.ts';
-import type { DirtyItem, DirtyItems } from './cache/dirty-item.ts';
+import type { DirtyItem } from './cache/dirty-item.ts';
 import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
 import { PartitionItems } from './cache/partition-items.ts';
 import { recorded } from './changes/history.ts';
@@ -30,6 +30,7 @@ import type { UnsettledItems } from './gc/unsettled-items.ts';
 import { familyIn, holds } from './host/split-lineage.ts';
 import { decodeManifest, IndexRuns, NO_RUNS } from './indexing/index-runs.ts';
 import { VectorViews } from './indexing/vector-views.ts';
+import type { FlushablePartition, PartitionWriter } from './partition-interfaces.ts';
 import type { PartitionOptions } from './partition-options.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
 import { DueItems } from './ttl/due-items.ts';
@@ -56,9 +57,8 @@ import type { Waiting } from './write/waiters.ts';
 /** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
 const RECEIVED_AT_ONCE = 256;
 
-export class Partition implements ReplicatedPartition, TransactionHost {
+export class Partition implements PartitionWriter, FlushablePartition, ReplicatedPartition, TransactionHost {
   readonly number: PartitionNumber;
-  /** What the index in the store consists of. */
   readonly index: IndexRuns;
   readonly #options: PartitionOptions;
   /** Where the store is. */
@@ -67,7 +67,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   readonly #applied: AppliedPosition;
   readonly #durable: DurableLog;
   readonly vector: VersionVector;
-  /** Where in the log somebody's writes stand. */
   readonly positions: Positions;
   readonly #items: PartitionItems;
   readonly watches = new KeyWatches();
@@ -75,7 +74,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
   readonly expiry: ExpiryRule;
   readonly rollback: Rollback;
   readonly modelKeys: UniqueKeyChanges;
-  /** What the store still has of what expired. */
   readonly due: DueItems;
   /** Whether entries say what they replaced. */
   keepsHistory = false;
@@ -126,7 +124,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#vectors = new VectorViews({ ...this.#options.vectorViews, start, itemCount });
   }
 
-  /** Undefined when the policy wants no vector index. */
   get vectors(): VectorViews | undefined {
     return this.#vectors;
   }
@@ -141,7 +138,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#watchVectors();
   }
 
-  /** The store's position. */
   get flushed(): Position {
     return this.#flushed;
   }
@@ -154,16 +150,14 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#durable.lsn;
   }
 
-  get dirty(): Omit<DirtyItems, 'replace' | 'fed'> {
+  get dirty(): FlushablePartition['dirty'] {
     return this.#items.dirty;
   }
 
-  /** Undefined when the container has no unique keys. */
   get unique(): UniqueIndex | undefined {
     return this.#items.unique;
   }
 
-  /** Items of which more is kept than what they show. */
   get unsettled(): UnsettledItems {
     return this.#items.unsettled;
   }
@@ -172,49 +166,38 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#options.cache;
   }
 
-  /** The number that rids of its items carry: of the partition that it came from by splits, if it did. */
   get family(): PartitionNumber {
     return familyIn(this.#options.descent) ?? this.number;
   }
 
-  /** False for an item of an ancestor that went to another of its descendants. */
   holds(key: ItemKey): boolean {
     return this.#options.descent === undefined || holds(this.#options.descent.range, key);
   }
 
   // --- reading -----------------------------------------------------------------------------------------
 
-  /** The newest state of an item, possibly still in flight: see `settled`. */
   lookup(key: ItemKey): HeldItem | undefined {
     return this.#items.lookup(key);
   }
 
-  /** What readers see of an item that `lookup` gave. */
   shown(item: HeldItem | undefined): StoredPut | undefined {
     return this.expiry.shown(item?.visible);
   }
 
-  /** The key of the visible item with this number; undefined when there is none. Not for hot paths. */
   keyOf(number: Incarnation): ItemKey | undefined {
     return this.#items.keyOf(number);
   }
 
-  /** Resolves once everything up to `lsn` is durable; undefined when it already is. */
   settled(lsn: Lsn): Promise<void> | undefined {
     return this.#durable.settled(lsn);
   }
 
-  /** Resolves once `demand` is applied and durable here; undefined when it is. Callers bound the wait. */
   covering(demand: VersionVector): Waiting | undefined {
     return this.#durable.covering(demand);
   }
 
   // --- writing -----------------------------------------------------------------------------------------
 
-  /**
-   * Shows `decide` the visible item and does what it says, atomically; resolves when durable.
-   * When `decide` throws, the error reaches the caller only after the state that it was based on is durable.
-   */
   write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
     if (this.unique !== undefined) return this.#writeAlone(key, decide);
     try {
@@ -239,7 +222,7 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return this.#append(expectedTail, [entry], { lsn: this.#applied.lsn, put });
   }
 
-  /** As `write`, for items that others may be in the way of, or in the way of which they are. */
+  /** As `write`, in a transaction, to enforce unique keys. */
   async #writeAlone(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
     const transaction = this.begin(epkOf(key));
     try {
@@ -252,10 +235,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return { lsn, put: puts.get(key) };
   }
 
-  /**
-   * Begins a transaction on one logical partition; see Transaction. It costs nothing until it is committed,
-   * and needs no end if it never is.
-   */
   begin(epk: EffectivePartitionKey): Transaction {
     this.demandOpen();
     return new Transaction(this, epk);
@@ -304,10 +283,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     return { dot: { origin, n }, context: this.#applied.vector.clone(), time };
   }
 
-  /**
-   * Takes items away for good, as one entry; see merge's Expiry. Undefined, and nothing happens, when they
-   * carry more conflicts along than fit one.
-   */
   expire(keys: readonly ItemKey[]): Promise<void> | undefined {
     const { lsn, stamp } = this.commitPoint();
     const ended = new Set(keys);
@@ -404,7 +379,6 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#options.admitWrite?.(this.number, this.#applied.vector.get(this.#options.origin));
   }
 
-  /** @throws DatabaseError the reason why it has ended, if it has. */
   demandOpen(): void {
     if (this.#ended !== undefined) throw this.#ended;
   }
@@ -475,21 +449,15 @@ export class Partition implements ReplicatedPartition, TransactionHost {
     this.#options.clock.resumeAfter(this.#applied.time);
   }
 
-  /** The store now is at `position`; `flushedItem` follows for each item of the batch. */
   flushedUpTo(position: Position): void {
     this.#flushed = position;
   }
 
-  /** The store now holds `item` as it was given. */
   flushedItem(item: DirtyItem): void {
     this.due.flushed(item);
     this.#items.flushed(item);
   }
 
-  /**
-   * Drops merge state of one item that nobody can still need when all of `stable` is applied everywhere.
-   * Not logged: it follows from the log. Whether there was any.
-   */
   collectItem(key: ItemKey, stable: Horizon): boolean {
     const isChanged = this.#items.collect(key, stable.vector);
     if (isChanged) this.horizon.reach(stable);

@@ -25,7 +25,7 @@ import {
   serveForwarding,
 } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { type Partition, PartitionHost, type PartitionTable } from '../partition/index.ts';
+import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener, Runtime } from '../runtime/index.ts';
 import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
@@ -336,8 +336,7 @@ class RegionNode implements Region {
     this.#options.leases?.demandWrite();
     if (!this.#takeover.allowsWrites)
       throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);
-    if (this.#levels.kind !== 'bounded') return;
-    const backlog = this.#levels.backlog(partition, head);
+    const backlog = this.#levels.staleness.backlog(partition, head);
     if (backlog === undefined) return;
     const { regions } = this.#options.directory.state;
     const slowest = regions.find(({ origin }) => origin === backlog.origin)?.name;
@@ -353,7 +352,7 @@ class RegionNode implements Region {
    * Whether this region is the hub, and has all that any member has of hubs before it: one that decided anew
    * what such a one had decided would do twice what is to be done once.
    */
-  #decidesConflicts(partition: Partition): boolean {
+  #decidesConflicts(partition: PartitionReader): boolean {
     // While the region opens nobody counts yet what the others lack of its writes.
     if (this.#replication === undefined || this.#clock.checking !== undefined) return false;
     const { state } = this.#options.directory;
@@ -365,7 +364,7 @@ class RegionNode implements Region {
     return this.#book.hasHeardAll(partition.number, partition.vector);
   }
 
-  #peersOf({ number }: Partition): ReadonlyMap<Origin, Peer> {
+  #peersOf({ number }: PartitionReader): ReadonlyMap<Origin, Peer> {
     const reports = this.#replication?.reports(number);
     const peers = new Map<Origin, Peer>();
     for (const { name, origin } of this.#options.directory.state.regions) {
@@ -397,7 +396,7 @@ class RegionNode implements Region {
     return this.#replication?.status().peers.find((peer) => peer.region === region)?.lastHeardMs;
   }
 
-  readonly #stableIn = (partition: Partition) => this.#book.stable(partition.number, partition.vector);
+  readonly #stableIn = (partition: PartitionReader) => this.#book.stable(partition.number, partition.vector);
 
   collect(): Promise<void> {
     const isOurs = (origin: Origin) =>
@@ -416,7 +415,12 @@ class RegionNode implements Region {
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
       isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
-      partitions: partitionStatuses(directory.state, this.#host, this.#replication, this.#levels.lease()),
+      partitions: partitionStatuses(
+        directory.state,
+        this.#host,
+        this.#replication,
+        this.#levels.leases.status(),
+      ),
       storage: this.storage?.status(),
     };
   }
@@ -430,7 +434,7 @@ class RegionNode implements Region {
       usage: this.#parts.usage(),
       peers: this.#replication?.status().peers ?? [],
       exposure: this.#exposure.sample(this.#replication),
-      lease: this.#levels.needsLeases ? this.#levels.lease() : undefined,
+      lease: this.#levels.leases.areNeeded ? this.#levels.leases.status() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,
       clockCorrectionMs: this.#clock.peers.correctionMs,
       clockRefusals: this.#hybridClock.refused,

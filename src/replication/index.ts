@@ -1,7 +1,9 @@
 /** Replication between regions: log streaming, causal delivery, relaying and link fault injection. */
 
 export { assumedMs, STRONG_LEASE_MS } from './consistency/lease-terms.ts';
-export { type LeaseStatus, type LevelDemand, Levels, type LevelsOptions } from './consistency/levels.ts';
+export type { LevelDemand } from './consistency/level-context.ts';
+export { Levels, type LevelsOptions } from './consistency/levels.ts';
+export type { LeaseStatus } from './consistency/read-leases.ts';
 export type { Member } from './pull/pull-link.ts';
 export type { Lag } from './pull/reports.ts';
 export { DiskOutdatedError } from './pull/sent-watermarks.ts';

@@ -5,7 +5,7 @@ import { undemanding } from '../../test/kit/undemanding-levels.ts';
 import { PERFECT_LINK } from '../../test/simulation/environment/simulated-network.ts';
 import { type Origin, VersionVector } from '../causality/index.ts';
 import { createLocalNetwork } from '../runtime/index.ts';
-import { Levels } from './consistency/levels.ts';
+import { CommitTracker } from './consistency/commit-tracker.ts';
 import { startReplication } from './replication.ts';
 
 const ABC = ['A', 'B', 'C'];
@@ -67,7 +67,9 @@ describe('streams', () => {
       return deployment.until(has(deployment, 'B', 1, 2));
     };
     const usualMs = await secondArrivesAfterMs();
-    const committed = vi.spyOn(Levels.prototype, 'committedVector').mockReturnValue(new VersionVector());
+    const committed = vi
+      .spyOn(CommitTracker.prototype, 'committedVector')
+      .mockReturnValue(new VersionVector());
     onTestFinished(() => committed.mockRestore());
     expect(usualMs - (await secondArrivesAfterMs())).toBeCloseTo(3, 0);
   });

@@ -119,7 +119,7 @@ export class Replication {
       table.onOpened((number, parent) => this.#opened(number, parent)),
       table.onDurable((numbers) => this.#durable(numbers)),
       table.onDropped((number) => this.#dropped(number)),
-      levels.onCommitted((number) => {
+      levels.commits.onCommitted((number) => {
         for (const feed of this.#feeds) feed.markCommitted(number);
       }),
     ];
@@ -254,10 +254,10 @@ export class Replication {
       question: () => this.#question(member.origin),
       onAnswer: (answer) => this.#answered(member.origin, answer),
       onCommitted: (rows) => {
-        for (const { partition, vector } of rows) levels.learnCommitted(partition, vector);
+        for (const { partition, vector } of rows) levels.commits.advance(partition, vector);
       },
       onUnavailable: this.#options.seeding?.onUnavailable,
-      needsLease: () => levels.needsLeases,
+      needsLease: () => levels.leases.areNeeded,
       onChange: () => this.#updateWants(),
     });
     this.#links.set(member.region, link);
@@ -283,7 +283,7 @@ export class Replication {
       onKnown: (partition, origin, known) => this.#isWhole(partition, origin, known),
       answer: (origin, question) => this.#answer(origin, question),
       onTold: (partition, n) => this.told.note(partition, n),
-      committedOf: (partition) => levels.committedVector(partition),
+      committedOf: (partition) => levels.commits.committedVector(partition),
       onTransfer: this.#options.seeding?.onTransfer,
       onMet: (met) => this.#endOlderFeeds(met),
       onRows: (origin, rows) => {
@@ -356,7 +356,7 @@ export class Replication {
     const { runtime, levels, clocks } = this.#options;
     if (this.#repair.help(puller, this.#nowMs(), question.helpHops)) this.#relink();
     if (question.roundTripMs >= 0) this.#visibility.measured(puller, question.roundTripMs);
-    const lease = { leaseMs: levels.ask(puller), revision: levels.revision };
+    const lease = { leaseMs: levels.leases.grant(puller), revision: levels.leases.revision };
     return { wallMs: runtime.nowMs(), clocks: clocks?.heardBeside(puller) ?? [], ...lease };
   }
 
@@ -366,7 +366,7 @@ export class Replication {
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);
     else this.#options.clocks?.noteLate(wallMs);
     this.#visibility.measured(source, roundTripMs);
-    if (leaseMs > 0) this.#options.levels.take(source, { askedAtMs, leaseMs, revision });
+    if (leaseMs > 0) this.#options.levels.leases.take(source, { askedAtMs, leaseMs, revision });
   }
 
   #updateWants(): void {
@@ -397,7 +397,7 @@ export class Replication {
     for (const feed of [...this.#feeds]) feed.tick();
     const neighbours = this.#options.neighbours?.();
     if (this.#repair.update(nowMs, neighbours, this.#members, this.#reach.reachedAtMs)) this.#relink();
-    this.#options.levels.tick();
+    this.#options.levels.commits.tick();
     this.#updateWants();
   }
 

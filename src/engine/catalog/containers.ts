@@ -6,7 +6,7 @@ import {
   PROBE_DATABASE_RID,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Partition } from '../../partition/index.ts';
+import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
 import type { ContainerPath } from '../engine.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
@@ -94,12 +94,16 @@ export class Containers {
    * @throws DatabaseError `OwnerNotFound` when the container is gone, `PartitionKeyRangeGone` when the
    * partition was split.
    */
-  partition(handle: ContainerHandle, record: PartitionRecord): Partition | Promise<Partition> {
+  partition(handle: ContainerHandle, record: PartitionRecord): PartitionWriter | Promise<PartitionWriter> {
     return this.#partitions.get(handle.record, record, handle.indexer);
   }
 
   /** To be asked again after every wait. @throws DatabaseError as `partition`. */
-  requireOpen({ record: container }: ContainerHandle, record: PartitionRecord, partition: Partition): void {
+  requireOpen(
+    { record: container }: ContainerHandle,
+    record: PartitionRecord,
+    partition: PartitionReader,
+  ): void {
     this.#partitions.requireOpen(container, record, partition);
   }
 

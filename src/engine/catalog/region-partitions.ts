@@ -12,7 +12,14 @@ import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { Partition, PartitionHost, PartitionRules, SplitChild } from '../../partition/index.ts';
+import type {
+  Partition,
+  PartitionHost,
+  PartitionReader,
+  PartitionRules,
+  PartitionWriter,
+  SplitChild,
+} from '../../partition/index.ts';
 import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
 
@@ -68,7 +75,7 @@ export class RegionPartitions {
   }
 
   /** @throws DatabaseError as `get` when the partition is not there any more. */
-  requireOpen(container: ContainerRecord, record: PartitionRecord, partition: Partition): void {
+  requireOpen(container: ContainerRecord, record: PartitionRecord, partition: PartitionReader): void {
     if (this.#host.get(record.number) !== partition) throw this.#absent(container);
   }
 
@@ -191,7 +198,7 @@ export class RegionPartitions {
   }
 
   /** Those that serve a container here: until a range is split in this region, the whole does. */
-  servingOf({ partitions }: ContainerRecord): ReadonlySet<Partition> {
+  servingOf({ partitions }: ContainerRecord): ReadonlySet<PartitionWriter> {
     const serving = partitions.map((record) => servingPartition(this.#host, record));
     return new Set(serving.filter((partition) => partition !== undefined));
   }

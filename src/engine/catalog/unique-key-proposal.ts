@@ -1,5 +1,5 @@
 import type { ContainerRecord } from '../../account/index.ts';
-import type { Partition } from '../../partition/index.ts';
+import type { PartitionWriter } from '../../partition/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import type { Containers } from './containers.ts';
 import { throughSplits } from './region-partitions.ts';
@@ -20,7 +20,7 @@ export async function withUniqueKeys<R>(
   // Proposals are told apart by identity.
   const proposal = [...keys];
   const owner = containers.handle(container);
-  const asked = new Set<Partition>();
+  const asked = new Set<PartitionWriter>();
   try {
     await throughSplits(async () => {
       const handle = containers.present(owner);

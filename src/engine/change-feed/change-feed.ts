@@ -8,8 +8,8 @@ import { hybridTime, type Origin, unixMs, VersionVector } from '../../causality/
 import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import {
-  type Partition,
   type PartitionHost,
+  type PartitionReader,
   peekEntry,
   readRetained,
   writesBefore,
@@ -77,7 +77,7 @@ const NO_KEYS: EpkRange = { min: '', max: '' };
 interface Step {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
   readonly place: ChangePosition;
 }
 
@@ -397,7 +397,7 @@ function isLogPrefix(seen: VersionVector, all: VersionVector): boolean {
   return seen.equals(all) || [...all.entries()].some(([, n]) => n === all.total());
 }
 
-function fateIn(gate: LevelGate, { number }: Partition): WriteSurvival {
+function fateIn(gate: LevelGate, { number }: PartitionReader): WriteSurvival {
   return {
     left: (writes) => gate.leftOf(number, writes),
     isEverywhere: (writes) => gate.isEverywhere(number, writes),
@@ -418,7 +418,7 @@ function placeIn(places: readonly ChangePosition[], { id, parents }: PartitionRe
 
 async function beginning(
   { id: rangeId }: PartitionRecord,
-  partition: Partition,
+  partition: PartitionReader,
   start: ChangeStart,
 ): Promise<ChangePosition> {
   if (start.kind === 'now') return positionAfter(partition.vector.clone(), { rangeId });

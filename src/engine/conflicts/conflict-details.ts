@@ -2,12 +2,12 @@
 import type { AccountState } from '../../account/index.ts';
 import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
-import { hasGivenWay, type OpenConflict, type Partition } from '../../partition/index.ts';
+import { hasGivenWay, type OpenConflict, type PartitionReader } from '../../partition/index.ts';
 
 /** The `details` of an entry of the conflicts feed; see docs/conflicts.md. */
 export function conflictDetails(
   { regions }: AccountState,
-  partition: Partition,
+  partition: PartitionReader,
   conflict: OpenConflict,
 ): JsonObject {
   const sourceOf = ({ dot, time }: Pick<OpenConflict['loser'], 'dot' | 'time'>) => ({
@@ -24,7 +24,7 @@ export function conflictDetails(
   };
 }
 
-function ruleOf(partition: Partition, conflict: OpenConflict): string {
+function ruleOf(partition: PartitionReader, conflict: OpenConflict): string {
   const { key, loser } = conflict;
   if (loser.fenced !== undefined) return 'failover';
   if (loser.isTombstone === true) return 'delete';

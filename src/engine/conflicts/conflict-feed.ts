@@ -11,7 +11,7 @@ import {
   epkOf,
   type OpenConflict,
   openConflicts,
-  type Partition,
+  type PartitionWriter,
 } from '../../partition/index.ts';
 import {
   childRid,
@@ -44,7 +44,7 @@ export interface Conflicts {
 }
 
 interface Entry extends OpenConflict {
-  readonly partition: Partition;
+  readonly partition: PartitionWriter;
 }
 
 /** Rids of conflicts hold their write's number and origin: below 2^53 for 2^43 writes of a region. */

@@ -18,7 +18,7 @@ import {
   epkOf,
   type ItemKey,
   openConflicts,
-  type Partition,
+  type PartitionWriter,
 } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -34,14 +34,14 @@ import {
 export interface ConflictHubOptions extends MergeOptions {
   readonly containers: Containers;
   readonly host: {
-    get(number: PartitionNumber): Partition | undefined;
+    get(number: PartitionNumber): PartitionWriter | undefined;
     onDurable(listener: (numbers: readonly PartitionNumber[]) => void): () => void;
     backpressure(): Promise<void> | undefined;
   };
   /** Whether this region is the one that decides conflicts of the partition, as of now. */
-  readonly decidesConflicts: (partition: Partition) => boolean;
+  readonly decidesConflicts: (partition: PartitionWriter) => boolean;
   /** The other regions of the account, and how far they are in the partition. */
-  readonly peersOf: (partition: Partition) => ReadonlyMap<Origin, Peer>;
+  readonly peersOf: (partition: PartitionWriter) => ReadonlyMap<Origin, Peer>;
   /** The region can go on no longer. */
   readonly onFailed: (reason: unknown) => void;
 }

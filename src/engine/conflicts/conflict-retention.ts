@@ -12,7 +12,7 @@ import {
   epkOf,
   type OpenConflict,
   openConflicts,
-  type Partition,
+  type PartitionWriter,
 } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import type { ConflictHubOptions } from './conflict-hub.ts';
@@ -65,18 +65,18 @@ export class ConflictRetention {
     this.#schedule();
   }
 
-  #mayWrite(partition: Partition): boolean {
+  #mayWrite(partition: PartitionWriter): boolean {
     const { host, decidesConflicts } = this.#options;
     const isOpen = !this.#isStopped && host.get(partition.number) === partition && !partition.isEnded;
     return isOpen && decidesConflicts(partition);
   }
 
-  #findExpired(): [Partition, OpenConflict][] {
+  #findExpired(): [PartitionWriter, OpenConflict][] {
     const { runtime, directory, host } = this.#options;
     const nowMs = runtime.monotonicMs();
     const known = this.#deadlines;
     this.#deadlines = new Map();
-    const expired: [Partition, OpenConflict][] = [];
+    const expired: [PartitionWriter, OpenConflict][] = [];
     for (const { rid, definition, partitions } of Object.values(directory.state.containers)) {
       const seconds = definition.conflictResolutionPolicy.loserRetentionSeconds;
       if (seconds === undefined) continue;

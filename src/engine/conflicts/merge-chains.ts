@@ -4,7 +4,7 @@
  * by beating it. The *depth* of a conflict is its place in such a chain, from 1.
  */
 import { type Dot, type Origin, sameDot } from '../../causality/index.ts';
-import { contendersOf, contestedItems, type ItemKey, type Partition } from '../../partition/index.ts';
+import { contendersOf, contestedItems, type ItemKey, type PartitionReader } from '../../partition/index.ts';
 import type { MergeEntry, PlacedConflict } from './merge-procedure.ts';
 
 /** Of so many entries, and of so many items, is known what procedures wrote; older ones count as new. */
@@ -19,7 +19,7 @@ export class MergeChains {
   readonly #latest = new Map<string, MergeEntry>();
 
   /** A conflict of this depth was decided. */
-  note(partition: Partition, entry: MergeEntry, written: readonly ItemKey[], depth: number): void {
+  note(partition: PartitionReader, entry: MergeEntry, written: readonly ItemKey[], depth: number): void {
     if (written.length === 0) return;
     keep(this.#depths, nameOf(partition, entry.dot), depth);
     for (const key of written) keep(this.#latest, `${partition.number} ${key}`, entry);
@@ -67,7 +67,7 @@ export class MergeChains {
   }
 }
 
-export function nameOf({ number }: Partition, { origin, n }: Dot): string {
+export function nameOf({ number }: PartitionReader, { origin, n }: Dot): string {
   return `${number}-${origin}-${n}`;
 }
 

@@ -9,7 +9,7 @@ import {
   holdersOf,
   type ItemKey,
   type OpenConflict,
-  type Partition,
+  type PartitionWriter,
 } from '../../partition/index.ts';
 import { extractPartitionKey, partitionKeyRange } from '../../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../../script/index.ts';
@@ -31,7 +31,7 @@ export interface MergeOptions extends ScriptTransactionOptions {
 export interface PlacedConflict extends OpenConflict {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
-  readonly partition: Partition;
+  readonly partition: PartitionWriter;
 }
 
 /** The entry that a run made. */

@@ -3,6 +3,7 @@
  * One channel to each region, opened on first use.
  */
 
+import { assert } from '../../base/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import {
   answerCalls,
@@ -13,28 +14,13 @@ import {
   NoResponseError,
   type Runtime,
 } from '../../runtime/index.ts';
-import type {
-  ChangeRequest,
-  FeedResult,
-  FeedScope,
-  ItemResult,
-  Items,
-  ItemTarget,
-  QueryRequest,
-  ResultHead,
-} from '../engine.ts';
-import type { ReadManyRequest, ScanRequest } from '../model-operations.ts';
-import type { SnapshotRequest } from '../remote/snapshot-protocol.ts';
+import type { FeedResult, ItemResult, Items, ResultHead } from '../engine.ts';
+import { OPERATIONS, operationOf, type ReadName } from '../operations.ts';
 import { ResultError } from '../requests/result-error.ts';
 
-export type ForwardedCall =
-  | { readonly kind: 'read'; readonly request: ItemTarget }
-  | { readonly kind: 'list'; readonly request: FeedScope }
-  | { readonly kind: 'query'; readonly request: QueryRequest }
-  | { readonly kind: 'scan'; readonly request: ScanRequest }
-  | { readonly kind: 'readMany'; readonly request: ReadManyRequest }
-  | { readonly kind: 'snapshot'; readonly request: SnapshotRequest }
-  | { readonly kind: 'changes'; readonly request: ChangeRequest };
+export type ForwardedCall = {
+  [N in ReadName]: { readonly kind: N; readonly request: Parameters<Items[N]>[0] };
+}[ReadName];
 
 type Outcome =
   | { readonly answer: ItemResult | FeedResult }
@@ -171,22 +157,8 @@ export async function serveForwarding(
 }
 
 async function answer(items: Items, call: ForwardedCall): Promise<ItemResult | FeedResult> {
-  switch (call.kind) {
-    case 'read':
-      return items.read(call.request);
-    case 'list':
-      return items.list(call.request);
-    case 'query':
-      return items.query(call.request);
-    case 'scan':
-      return items.scan(call.request);
-    case 'readMany':
-      return items.readMany(call.request);
-    case 'snapshot':
-      return items.snapshot(call.request);
-    case 'changes':
-      return items.changes(call.request);
-  }
+  assert(OPERATIONS[call.kind].isRead, 'regions forward only reads');
+  return operationOf<ItemResult | FeedResult>(items, call.kind)(call.request);
 }
 
 function describe(error: unknown): Extract<Outcome, { error: unknown }>['error'] {

@@ -14,7 +14,7 @@ import {
   type VersionVector,
 } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Partition } from '../../partition/index.ts';
+import type { PartitionReader } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { RequestContext, ResultHead } from '../engine.ts';
 
@@ -94,9 +94,9 @@ export function sessionTokenOf(state: AccountState, rangeId: string, vector: Ver
 }
 
 /** The writes of a group are answered with one token, and so are all reads until the next group. */
-const lastTokens = new WeakMap<Partition, { epoch: number; lsn: number; token: string }>();
+const lastTokens = new WeakMap<PartitionReader, { epoch: number; lsn: number; token: string }>();
 
-function presentToken(state: AccountState, record: PartitionRecord, partition: Partition): string {
+function presentToken(state: AccountState, record: PartitionRecord, partition: PartitionReader): string {
   const lsn = partition.durableLsn;
   const last = lastTokens.get(partition);
   if (last?.lsn === lsn && last.epoch === state.epoch) return last.token;
@@ -109,7 +109,7 @@ export function headOf(
   state: AccountState,
   handle: ContainerHandle,
   record: PartitionRecord,
-  partition: Partition,
+  partition: PartitionReader,
   charge: number,
   basedOn: number = partition.durableLsn,
 ): ResultHead {

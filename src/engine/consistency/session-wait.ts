@@ -2,7 +2,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import type { ErrorCode } from '../../errors/index.ts';
-import type { Partition } from '../../partition/index.ts';
+import type { PartitionReader } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import type { FeedResult, ItemResult, RequestContext } from '../engine.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
@@ -24,7 +24,7 @@ export interface SessionWaitOptions {
 }
 
 export interface SessionWait {
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
   readonly demand: VersionVector;
   readonly request: RequestContext;
   /** The request as other regions are asked it. Writes and transactions have none. */

@@ -1,6 +1,6 @@
 import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
-import type { Partition } from '../../partition/index.ts';
+import type { PartitionReader } from '../../partition/index.ts';
 import { bandSize, JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { FeedScope, OtherShards } from '../engine.ts';
@@ -9,7 +9,7 @@ import { RemoteSource } from '../remote/remote-source.ts';
 /** A partition that a step reads from. */
 export interface Part {
   readonly record: PartitionRecord;
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
 }
 
 /** The partitions that a page reads as one. */
@@ -47,7 +47,7 @@ export function ownRecords(
  */
 export async function openParts(
   scope: PartsScope,
-  open: (partition: Partition) => Promise<QuerySource>,
+  open: (partition: PartitionReader) => Promise<QuerySource>,
   otherShards: OtherShards | undefined,
 ): Promise<OpenParts> {
   const { records, parts } = scope;

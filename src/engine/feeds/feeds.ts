@@ -2,7 +2,7 @@
 import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert, type Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Partition, SourceView } from '../../partition/index.ts';
+import type { PartitionReader, SourceView } from '../../partition/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
@@ -72,7 +72,7 @@ export interface FeedsOptions {
   readonly items: ItemOperations;
   readonly otherShards?: OtherShards | undefined;
   readonly seal: TokenSeal;
-  readonly openSource: (partition: Partition, view: SourceView) => Promise<QuerySource>;
+  readonly openSource: (partition: PartitionReader, view: SourceView) => Promise<QuerySource>;
   /** Upper bound of every operation, in milliseconds. */
   readonly operationTimeoutMs: number;
   /** What runs user-defined functions. */
@@ -289,7 +289,7 @@ export class Feeds {
   async #reach(
     handle: ContainerHandle,
     record: PartitionRecord,
-    partition: Partition,
+    partition: PartitionReader,
     request: QueryRequest,
     call: ForwardedCall,
   ): Promise<FeedResult | undefined> {
@@ -403,7 +403,7 @@ function bytesLeft({ rows, bytes }: Page): number {
 }
 
 /** Whether the range has come as far as the request's session token demands. */
-function isReached(record: PartitionRecord, partition: Partition, request: QueryRequest): boolean {
+function isReached(record: PartitionRecord, partition: PartitionReader, request: QueryRequest): boolean {
   const demand = sessionDemand(record, request);
   return demand === undefined || partition.vector.coversAll(demand);
 }

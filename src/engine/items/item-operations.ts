@@ -7,7 +7,15 @@ import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { epkOf, etagOf, type HeldItem, idIn, itemKey, Partition } from '../../partition/index.ts';
+import {
+  epkOf,
+  etagOf,
+  type HeldItem,
+  idIn,
+  itemKey,
+  type PartitionReader,
+  type PartitionWriter,
+} from '../../partition/index.ts';
 import {
   effectivePartitionKey,
   matchPartitionKey,
@@ -73,7 +81,7 @@ export interface ItemOperationsOptions extends SessionWaitOptions {
 interface ItemLocation {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
-  readonly partition: Partition;
+  readonly partition: PartitionWriter;
   readonly key: string;
 }
 
@@ -96,7 +104,7 @@ export class ItemOperations {
   read(target: ItemTarget): ItemResult | Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const partition = this.#options.containers.partition(handle, record);
-    if (partition instanceof Partition) return this.#readFrom({ handle, record, partition, key }, target);
+    if (!(partition instanceof Promise)) return this.#readFrom({ handle, record, partition, key }, target);
     return partition.then((opened) => this.#readFrom({ handle, record, partition: opened, key }, target));
   }
 
@@ -140,7 +148,9 @@ export class ItemOperations {
   }
 
   /** The refusal (404/1002) of a request whose session token no region could serve in time. */
-  sessionNotAvailable(place: Omit<ItemLocation, 'key'>): ResultError {
+  sessionNotAvailable(
+    place: Pick<ItemLocation, 'handle' | 'record'> & { readonly partition: PartitionReader },
+  ): ResultError {
     const { directory } = this.#options;
     return new ResultError(
       'ReadSessionNotAvailable',
@@ -340,7 +350,7 @@ export class ItemOperations {
     const partition = containers.partition(handle, record);
     // In a single-write account the write region has everything by definition.
     const demand = directory.state.multipleWriteRegions ? sessionDemand(record, context) : undefined;
-    const isAtHand = partition instanceof Partition && demand === undefined && backpressure() === undefined;
+    const isAtHand = !(partition instanceof Promise) && demand === undefined && backpressure() === undefined;
     if (isAtHand) return { handle, record, partition, key };
     return this.#waitForWrite({ handle, record, key }, partition, demand, context);
   }
@@ -370,7 +380,7 @@ export class ItemOperations {
 
   async #waitForWrite(
     where: Omit<ItemLocation, 'partition'>,
-    opening: Partition | Promise<Partition>,
+    opening: PartitionWriter | Promise<PartitionWriter>,
     demand: VersionVector | undefined,
     context: RequestContext,
   ): Promise<ItemLocation> {

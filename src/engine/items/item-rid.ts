@@ -1,12 +1,12 @@
 /** Items that are named by their rid, as in `_self`: which one that is depends on what the partition has. */
-import { epkOf, type ItemKey, itemKey, type Partition } from '../../partition/index.ts';
+import { epkOf, type ItemKey, itemKey, type PartitionReader } from '../../partition/index.ts';
 import { documentRid, type EffectivePartitionKey, parseRid } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { ItemTarget } from '../engine.ts';
 
 interface LogicalPartition {
   readonly handle: ContainerHandle;
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
   readonly epk: EffectivePartitionKey;
 }
 

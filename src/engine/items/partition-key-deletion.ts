@@ -1,6 +1,6 @@
 import { type Directory, demandWriteRole, sealedPartition } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type ItemKey, itemKey, type Partition, type PartitionHost } from '../../partition/index.ts';
+import { type ItemKey, itemKey, type PartitionHost, type PartitionWriter } from '../../partition/index.ts';
 import { completeKey, effectivePartitionKey, partitionKeyRange } from '../../resource/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
@@ -92,14 +92,14 @@ async function withinBound(
 }
 
 /** What a partition shows after its end may be a part only, and it takes no more entries. */
-function requireUnsplit(partition: Partition): void {
+function requireUnsplit(partition: PartitionWriter): void {
   if (partition.isEnded) throw rangeGone();
 }
 
 /** Deletes do not find what has expired, and a longer default of the container would show it again. */
 async function takeAwayExpired(
   directory: Directory,
-  partition: Partition,
+  partition: PartitionWriter,
   keys: readonly ItemKey[],
 ): Promise<void> {
   requireUnsplit(partition);
@@ -117,7 +117,7 @@ async function keysOf(
   { host }: DeletionOptions,
   where: {
     readonly handle: ContainerHandle;
-    readonly partition: Partition;
+    readonly partition: PartitionWriter;
     readonly key: Parameters<typeof partitionKeyRange>[1];
   },
   isOverdue: () => boolean,

@@ -2,7 +2,7 @@
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { itemKey, type Partition, type PartitionHost } from '../../partition/index.ts';
+import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import type { EpkRange, FilterPath } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { isDecidable, planFilter } from '../../scan/index.ts';
@@ -92,13 +92,13 @@ export class ModelReads {
     const parts = await this.#reach(handle, new Set(records), { kind: 'readMany', request });
     if (!Array.isArray(parts)) return parts as ReadManyResult;
     const partitions = new Map(parts.map(({ record, partition }) => [record, partition]));
-    const newestRead = new Map<Partition, number>();
+    const newestRead = new Map<PartitionReader, number>();
     const rows: Buffer[] = [];
     const keyIndexes: number[] = [];
     let bytes = 0;
     for (const [index, { record, key }] of targets.entries()) {
       if (index > 0 && index % KEYS_PER_TURN === 0) await pace.turn();
-      const partition = partitions.get(record) as Partition;
+      const partition = partitions.get(record) as PartitionReader;
       partition.demandOpen();
       const item = partition.lookup(key);
       newestRead.set(partition, Math.max(newestRead.get(partition) ?? 0, item?.lsn ?? 0));

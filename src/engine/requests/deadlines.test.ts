@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { FeedScope, ItemResult, Items, ItemTarget } from '../engine.ts';
+import { timedConflicts, withDeadlines } from './deadline-layer.ts';
 import { Deadlines } from './deadlines.ts';
 import { Meter } from './meter.ts';
-import { TimedItems, timedConflicts } from './timed-items.ts';
+import { OperationRunner } from './operation-runner.ts';
 
 /** A clock that a test moves. */
 function clock() {
@@ -108,8 +109,9 @@ describe('timed items', () => {
     const same = <T>(value: T) => value;
     const ranges = { inward: same, outward: same, outwardFailure: same };
     const options = { runtime, directory: {} as Directory, deadlines, meter, news, ranges };
-    const items = new TimedItems({ read } as unknown as Items, options);
-    return { run, meter, items, read: () => items.read({} as ItemTarget) };
+    const runner = new OperationRunner(options);
+    const items = withDeadlines({ read } as unknown as Items, runner);
+    return { run, meter, runner, items, read: () => items.read({} as ItemTarget) };
   }
 
   test('what is at hand stays synchronous, and is counted', () => {
@@ -148,17 +150,17 @@ describe('timed items', () => {
   });
 
   test('the conflicts feed ends in time as well', async () => {
-    const { items, run, meter } = over(() => answer);
+    const { runner, run, meter } = over(() => answer);
     const never = () => new Promise<never>(() => undefined);
     const path = { database: 'd', container: 'c' };
-    const stuck = timedConflicts(items, { list: never, read: never, delete: never });
+    const stuck = timedConflicts(runner, { list: never, read: never, delete: never });
     const asked = [stuck.list(path), stuck.read(path, 'x'), stuck.delete(path, 'x')];
     run(5_001);
     for (const { status } of await Promise.allSettled(asked)) expect(status).toBe('rejected');
     for (const asking of asked) await expect(asking).rejects.toMatchObject({ code: 'RequestTimeout' });
     expect(meter.snapshot().filter(({ outcomes }) => outcomes.timedOut === 1)).toHaveLength(3);
 
-    const prompt = timedConflicts(items, { list: async () => [], read: never, delete: never });
+    const prompt = timedConflicts(runner, { list: async () => [], read: never, delete: never });
     expect(await prompt.list(path)).toEqual([]);
   });
 

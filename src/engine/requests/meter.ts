@@ -6,16 +6,6 @@ export const LATENCY_BOUNDS_MS = [
   0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000,
 ] as const;
 
-const READS: ReadonlySet<string> = new Set([
-  ...['read', 'list', 'query', 'changes', 'scan', 'readMany'],
-  ...['listConflicts', 'readConflict'],
-]);
-
-/** Whether the operation changes nothing. */
-export function isReadOperation(operation: string): boolean {
-  return READS.has(operation);
-}
-
 /**
  * How an operation ended: `refused` is the caller's doing, a script that runs too long included,
  * `throttled` a 429, `timedOut` a missed deadline, `failed` everything that was our fault. The last two

@@ -1,5 +1,5 @@
 import { AssertionError } from '../../base/index.ts';
-import type { Partition } from '../../partition/index.ts';
+import type { PartitionWriter } from '../../partition/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
 import { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -21,7 +21,7 @@ const NO_PARTITIONS = {
   get: noPartition,
   requireOpen: noPartition,
   openAll: async () => undefined,
-  servingOf: () => new Set<Partition>(),
+  servingOf: () => new Set<PartitionWriter>(),
 };
 
 /** The engine of a region with several shards: it serves metadata itself, and routes everything else. */

@@ -2,20 +2,8 @@
 
 import type { JsonObject } from '../../base/index.ts';
 import type { ContainerModel, EpkRange, PartitionKey } from '../../resource/index.ts';
-import type {
-  BatchRequest,
-  ChangeRequest,
-  ContainerPath,
-  Engine,
-  FeedScope,
-  ItemTarget,
-  ItemWrite,
-  QueryRequest,
-  RequestContext,
-  ScriptExecution,
-} from '../engine.ts';
-import type { ItemTransaction, PartitionScope, ReadManyRequest, ScanRequest } from '../model-operations.ts';
-import type { SnapshotRequest } from '../remote/snapshot-protocol.ts';
+import type { BatchRequest, ContainerPath, Engine, RequestContext, ScriptExecution } from '../engine.ts';
+import type { PartitionScope, ReadManyRequest } from '../model-operations.ts';
 import { demandFit } from './message-size.ts';
 import { type Attempt, replay } from './optimistic-transaction.ts';
 import { encodeError, type WireError } from './wire-error.ts';
@@ -30,15 +18,10 @@ export interface Addressed extends RequestContext {
   readonly shard?: number;
 }
 
-/** Arguments and results are plain data, except for `transact`, which stays within a process. */
+/** Arguments and results are plain data, except for callbacks, which stay within a process. */
 export function shardOperations({ items, scripts, resources, conflicts }: Engine) {
   return {
-    read: (target: ItemTarget) => items.read(target),
-    list: (scope: FeedScope) => items.list(scope),
-    query: (request: QueryRequest) => items.query(request),
-    changes: (request: ChangeRequest) => items.changes(request),
-    scan: (request: ScanRequest) => items.scan(request),
-    snapshot: (request: SnapshotRequest) => items.snapshot(request),
+    ...items,
     async readMany(request: ReadManyRequest) {
       const result = await items.readMany(request);
       demandFit(result.rows);
@@ -52,15 +35,7 @@ export function shardOperations({ items, scripts, resources, conflicts }: Engine
     },
     readConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.read(path, id, key),
     deleteConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.delete(path, id, key),
-    create: (write: ItemWrite) => items.create(write),
-    upsert: (write: ItemWrite) => items.upsert(write),
-    replace: (target: ItemTarget, body: Buffer) => items.replace(target, body),
-    patch: (target: ItemTarget, body: Buffer) => items.patch(target, body),
-    delete: (target: ItemTarget) => items.delete(target),
-    deletePartitionKey: (scope: FeedScope) => items.deletePartitionKey(scope),
     execute: (execution: ScriptExecution) => scripts.execute(execution),
-    transact: (scope: PartitionScope, body: (transaction: ItemTransaction) => void) =>
-      items.transact(scope, body),
     replay: (scope: PartitionScope, attempt: Attempt) => replay(items, scope, attempt),
     replaceContainer: ({ path }: Addressed, body: JsonObject, ifMatch?: string, model?: ContainerModel) =>
       resources.replaceContainer(path, body, ifMatch, model),
@@ -76,20 +51,6 @@ export function shardOperations({ items, scripts, resources, conflicts }: Engine
 
 export type ShardOperations = ReturnType<typeof shardOperations>;
 export type OperationName = keyof ShardOperations;
-
-/** The operations that are safe to repeat after an unknown outcome. */
-export const READS: ReadonlySet<OperationName> = new Set([
-  'read',
-  'list',
-  'query',
-  'changes',
-  'scan',
-  'snapshot',
-  'readMany',
-  'usage',
-  'listConflicts',
-  'readConflict',
-]);
 
 export interface ShardCall {
   readonly shard: number;

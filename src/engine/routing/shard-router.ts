@@ -14,17 +14,17 @@ import { type Runtime, sleep } from '../../runtime/index.ts';
 import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ResultHead } from '../engine.ts';
 import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
 import { OptimisticTransaction } from './optimistic-transaction.ts';
 import { redirectionOf } from './redirect.ts';
-import {
-  type Addressed,
-  type OperationName,
-  READS,
-  type ShardCall,
-  type ShardOperations,
-  type ShardOutcome,
-  type ShardTransport,
+import type {
+  Addressed,
+  OperationName,
+  ShardCall,
+  ShardOperations,
+  ShardOutcome,
+  ShardTransport,
 } from './shard-calls.ts';
 import { awaitRevision } from './shard-server.ts';
 import { decodeError } from './wire-error.ts';
@@ -139,7 +139,7 @@ export class ShardRouter {
     const { runtime, directory, transport, region: here } = this.#options;
     const { region, shard } = this.#placeOf(request, redirectedTo);
     // A read region must not take writes just because its copy of the shard is offline.
-    if (region !== here && !READS.has(name)) demandWriteRole(directory.state, here);
+    if (region !== here && !isReadOperation(name)) demandWriteRole(directory.state, here);
     const elapsedMs = runtime.monotonicMs() - startMs;
     const call = { shard, name, request, rest, elapsedMs, revision: directory.state.revision };
     const outcome = await new Promise<ShardOutcome>((resolve) => {
@@ -151,7 +151,7 @@ export class ShardRouter {
         resolve(answer);
       });
     });
-    if (outcome === 'unknown' && !READS.has(name))
+    if (outcome === 'unknown' && !isReadOperation(name))
       throw new DatabaseError(
         'RequestTimeout',
         `Shard ${shard} did not answer; whether a write took effect is unknown.`,

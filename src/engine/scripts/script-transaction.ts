@@ -2,14 +2,16 @@
  * The database as one script sees it: a transaction on one logical partition, behind the calls of the
  * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
  */
+
 import type { PartitionRecord } from '../../account/index.ts';
 import { asBuffer, isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
+import type { PartitionReader } from '../../partition/index.ts';
 import {
   type ItemKey,
   itemKey,
-  type Partition,
+  type PartitionWriter,
   type SourceView,
   type StoredPut,
   type Transaction,
@@ -50,7 +52,7 @@ import { type FunctionCallerOptions, functionCaller } from './function-caller.ts
 export interface ScriptScope {
   readonly handle: ContainerHandle;
   readonly record: PartitionRecord;
-  readonly partition: Partition;
+  readonly partition: PartitionWriter;
   readonly key: PartitionKey;
   readonly epk: EffectivePartitionKey;
   readonly epkRange: EpkRange;
@@ -58,7 +60,7 @@ export interface ScriptScope {
 
 export interface ScriptTransactionOptions extends FunctionCallerOptions {
   readonly runtime: Runtime;
-  readonly openSource: (partition: Partition, view: SourceView) => Promise<QuerySource>;
+  readonly openSource: (partition: PartitionReader, view: SourceView) => Promise<QuerySource>;
   readonly seal: TokenSeal;
 }
 

@@ -1,4 +1,5 @@
 /** Resource governance of one region: admits operations against their budgets, and counts what they use. */
+
 import {
   type AccountState,
   type ContainerRecord,
@@ -14,8 +15,9 @@ import { DatabaseError } from '../../errors/index.ts';
 import { DEFAULT_THROUGHPUT, throughputRate } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { ownerNotFound } from '../catalog/region-partitions.ts';
+import { isReadOperation } from '../operations.ts';
 import { createCharge, LOOKUP_CHARGE } from '../requests/charge.ts';
-import { isReadOperation, LATENCY_BOUNDS_MS } from '../requests/meter.ts';
+import { LATENCY_BOUNDS_MS } from '../requests/meter.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { Budget } from './budget.ts';
 import { budgetsFor, type ChargedRequest } from './container-budgets.ts';

@@ -15,7 +15,7 @@ import { candidateOf } from '../cache/item-cache.ts';
 import { decodeEntry, type EntryHead, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { holds } from '../host/split-lineage.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { glance, isAhead } from './newest-versions.ts';
 import { lsnOf, readRetained } from './write-search.ts';
@@ -68,7 +68,7 @@ interface Doubt {
 
 /** All that was written to the items, and all of it durable here. */
 export async function readVersions(
-  partition: Partition,
+  partition: PartitionReader,
   store: Pick<Store, 'get'>,
   request: ChangesRequest,
 ): Promise<ItemVersions> {
@@ -89,13 +89,13 @@ class AllVersions implements ChangeScan {
   readonly told: Told[] = [];
   bytes = 0;
   basedOn: Lsn = 0;
-  readonly #partition: Partition;
+  readonly #partition: PartitionReader;
   readonly #store: Pick<Store, 'get'>;
   readonly #request: ChangesRequest;
   /** Writes that came by, and where they stand. */
   readonly #lsns = new Map<string, Lsn>();
 
-  constructor(partition: Partition, store: Pick<Store, 'get'>, request: ChangesRequest) {
+  constructor(partition: PartitionReader, store: Pick<Store, 'get'>, request: ChangesRequest) {
     this.#partition = partition;
     this.#store = store;
     this.#request = request;
@@ -164,7 +164,7 @@ class AllVersions implements ChangeScan {
  * write. One search for all of a page: after a cut each would go through all that was written here meanwhile.
  */
 async function findEnded(
-  partition: Partition,
+  partition: PartitionReader,
   doubts: readonly Doubt[],
   turn: ChangesRequest['turn'],
 ): Promise<ReadonlySet<Doubt>> {
@@ -201,7 +201,7 @@ async function findEnded(
 
 /** Whether a trimmed delete ended the item. The checkpoint has its tombstone, since the write came later. */
 async function wasEndedInBase(
-  { history }: Partition,
+  { history }: PartitionReader,
   { key, incarnation, context, told }: Doubt,
 ): Promise<boolean> {
   if (context.coversAll(history.base.vector)) return false;

@@ -18,7 +18,7 @@ import { decodeEntry, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { encodeVector } from '../codec/record.ts';
 import { textKey } from '../codec/store-key.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { loadItem } from '../read/item-loader.ts';
 
 const Section = { mark: 0, item: 1, write: 2, deleted: 3, end: 4 } as const;
@@ -72,7 +72,7 @@ export async function latestTimeIn(checkpoint: Checkpoint): Promise<HybridTime> 
 
 interface Extension {
   readonly store: Store;
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
   /** The store at `last`. */
   readonly snapshot: StoreSnapshot;
   readonly last: Lsn;
@@ -111,7 +111,7 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
   await dropDeleted(extension);
 }
 
-function noteEntry(entry: Uint8Array, partition: Partition, window: Map<ItemKey, ItemWrites>): void {
+function noteEntry(entry: Uint8Array, partition: PartitionReader, window: Map<ItemKey, ItemWrites>): void {
   for (const { itemKey, operation } of decodeEntry(entry).changes) {
     if (!partition.holds(itemKey)) continue;
     const { dot, time, kind } = operation;

@@ -11,7 +11,7 @@ import type { Lsn } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type EntryHead, peekEntry } from '../codec/entry.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { readRetained } from './write-search.ts';
 
 export interface ChangesRequest {
@@ -60,7 +60,7 @@ const WORK_OF_ITEM = 8;
 
 /** Hands over what is new, in the order of the log; by the end all that it rests on is durable here. */
 export async function scanChanges(
-  partition: Partition,
+  partition: PartitionReader,
   request: ChangesRequest,
   scan: ChangeScan,
 ): Promise<Scanned> {
@@ -107,7 +107,7 @@ const NEAR = 512;
  * Writes that were all made before `time`, and as many of them as are easily found. Whoever made a write knew
  * of nothing later, so what a write rests on is older than it is.
  */
-export async function writesBefore(partition: Partition, time: HybridTime): Promise<VersionVector> {
+export async function writesBefore(partition: PartitionReader, time: HybridTime): Promise<VersionVector> {
   const seen = new VersionVector();
   for (const { position } of partition.history.checkpoints())
     if (position.time < time) seen.join(position.vector);

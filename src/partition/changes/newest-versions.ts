@@ -16,7 +16,7 @@ import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type EntryHead, itemKeysIn } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { holds } from '../host/split-lineage.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { loadItem } from '../read/item-loader.ts';
 import { indexedWrites } from './change-index.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
@@ -35,7 +35,7 @@ export interface ChangedItems extends Scanned {
 
 /** The newest versions of what has changed, and all of it durable here. */
 export async function readNewest(
-  partition: Partition,
+  partition: PartitionReader,
   store: Store,
   request: ChangesRequest,
 ): Promise<ChangedItems> {
@@ -49,7 +49,7 @@ class NewestVersions implements ChangeScan {
   bytes = 0;
   /** The last entry that what was looked at rests on. */
   basedOn: Lsn = 0;
-  readonly #partition: Partition;
+  readonly #partition: PartitionReader;
   readonly #store: Store;
   readonly #request: ChangesRequest;
   /** By item, the version that was shown last. */
@@ -57,7 +57,7 @@ class NewestVersions implements ChangeScan {
   /** Items as they were when an entry still to come had touched them last. */
   readonly #awaited = new Map<ItemKey, HeldItem>();
 
-  constructor(partition: Partition, store: Store, request: ChangesRequest) {
+  constructor(partition: PartitionReader, store: Store, request: ChangesRequest) {
     this.#partition = partition;
     this.#store = store;
     this.#request = request;
@@ -129,7 +129,7 @@ class NewestVersions implements ChangeScan {
 
 /** An item as its partition finds it, but nothing is kept: a long read must not push out what others use. */
 export function glance(
-  { dirty, cache, number }: Partition,
+  { dirty, cache, number }: PartitionReader,
   store: Pick<Store, 'get'>,
   key: ItemKey,
 ): HeldItem | undefined {

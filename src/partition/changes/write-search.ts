@@ -1,10 +1,10 @@
 import type { Dot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { peekEntry } from '../codec/entry.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import type { LsnRange } from './positions.ts';
 
-type Searched = Pick<Partition, 'read' | 'durableLsn' | 'vector' | 'positions'>;
+type Searched = Pick<PartitionReader, 'read' | 'durableLsn' | 'vector' | 'positions'>;
 
 /** Bytes of the log read at each place that is looked at, and at most when that tells nothing. */
 const PROBE_BYTES = 4 << 10;
@@ -60,7 +60,7 @@ async function look(
 
 /** As `Partition.read`, but empty where the log is trimmed. */
 export function readRetained(
-  partition: Pick<Partition, 'read'>,
+  partition: Pick<PartitionReader, 'read'>,
   lsn: Lsn,
   bytesMax: number,
 ): Promise<Uint8Array[]> {

@@ -12,7 +12,7 @@ import {
   STORE_FORMAT,
 } from '../codec/store-key.ts';
 import { decodeHorizon } from '../gc/horizon.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { type CheckpointCatalog, checkpointName } from './checkpoint-catalog.ts';
 import { type StoreRecord, writeCheckpointFile } from './checkpoint-file.ts';
 
@@ -20,7 +20,7 @@ export interface CheckpointRequest {
   readonly runtime: Pick<Runtime, 'nowMs' | 'uuid'>;
   readonly store: Store;
   readonly catalog: CheckpointCatalog;
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
   /** The causally stable writes, determined before the partition's last flush. */
   readonly stable: VersionVector;
   /** Yields to the event loop. */

@@ -15,7 +15,7 @@ import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
 import { convertSome, indexersByNumber, needsConversion } from '../indexing/index-conversion.ts';
 import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
-import type { Partition } from '../partition.ts';
+import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
 import type { DirtyKind } from '../partition-options.ts';
 import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
 import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
@@ -63,7 +63,7 @@ interface Backlog {
 }
 
 interface FlushBatch {
-  readonly partition: Partition;
+  readonly partition: FlushablePartition;
   readonly position: Position;
   /** The partition's, then. */
   readonly indexer: Indexer;
@@ -79,9 +79,9 @@ export class Flusher {
   readonly #recentTerms = new WeightedCache<string, PackedTerms>(RECENT_TERMS);
   /** Empty between the runs. */
   readonly #postings = new PostingGatherer();
-  #waiting = new Map<Partition, Backlog>();
+  #waiting = new Map<FlushablePartition, Backlog>();
   /** Partitions whose index is being converted: each batch takes them a step on. */
-  readonly #converting = new Set<Partition>();
+  readonly #converting = new Set<FlushablePartition>();
   /** When the last batch was taken. */
   #takenMs = 0;
   #waitingItems = 0;
@@ -109,7 +109,7 @@ export class Flusher {
   }
 
   /** Takes note that `partition` has something to feed. */
-  markDirty(partition: Partition, bytes: number, kind: DirtyKind): void {
+  markDirty(partition: FlushablePartition, bytes: number, kind: DirtyKind): void {
     const backlog = this.#backlogOf(partition);
     // An item that is written again and again waits once: only its last state will reach the store.
     if (kind !== 'waiting') {
@@ -123,7 +123,7 @@ export class Flusher {
     this.#schedule();
   }
 
-  #backlogOf(partition: Partition): Backlog {
+  #backlogOf(partition: FlushablePartition): Backlog {
     let backlog = this.#waiting.get(partition);
     if (backlog === undefined) {
       backlog = { items: 0, bytes: 0 };
@@ -136,13 +136,13 @@ export class Flusher {
    * Takes note that the store lacks something of `partition` beside items: a merger of its index, or how far
    * it has come.
    */
-  markBehind(partition: Partition): void {
+  markBehind(partition: FlushablePartition): void {
     this.#backlogOf(partition);
     this.#schedule();
   }
 
   /** Takes note that the index of `partition` is not what its policy wants. */
-  markConverting(partition: Partition): void {
+  markConverting(partition: FlushablePartition): void {
     this.#converting.add(partition);
     this.#schedule();
   }
@@ -163,7 +163,7 @@ export class Flusher {
   }
 
   /** The partition is dropped: what it had waiting is waited for no more. */
-  forget(partition: Partition): void {
+  forget(partition: FlushablePartition): void {
     const { items, bytes } = this.#backlogOf(partition);
     this.#waitingItems -= items;
     this.#waitingBytes -= bytes;
@@ -193,7 +193,7 @@ export class Flusher {
    * Counts a scan of `partition`; undefined if it may begin at once. Without the wait, concurrent scans would
    * take all the time that the flusher needs to make them cheap.
    */
-  scanBackpressure(partition: Partition): Promise<void> | undefined {
+  scanBackpressure(partition: PartitionReader): Promise<void> | undefined {
     const { scans, dirtyItemsMin, waitMsMax } = SCAN_BACKPRESSURE;
     if (partition.dirty.size < dirtyItemsMin || ++this.#costlyScans <= scans) return undefined;
     this.#scanWait ??= new Promise<void>((resolve) => {
@@ -217,7 +217,7 @@ export class Flusher {
   }
 
   /** Resolves when the store has what `partition` has applied by now, even under steady load. */
-  async flush(partition: Partition): Promise<void> {
+  async flush(partition: FlushablePartition): Promise<void> {
     if (partition.isEnded) return;
     this.markBehind(partition);
     // A batch that is under way may have been taken before this call.
@@ -362,7 +362,7 @@ export class Flusher {
   }
 
   async #convert(
-    partition: Partition,
+    partition: FlushablePartition,
     indexer: Indexer,
     added: IndexRun[],
     batch: StoreBatch,
@@ -379,7 +379,7 @@ export class Flusher {
   }
 
   #writeRun(
-    { number, index }: Partition,
+    { number, index }: FlushablePartition,
     postings: PostingGatherer,
     batch: StoreBatch,
     turn: Turn,
@@ -389,7 +389,7 @@ export class Flusher {
 }
 
 /** False when the partition ended meanwhile: it was dropped, and what it held goes nowhere. */
-async function isSettled(partition: Partition, position: Position): Promise<boolean> {
+async function isSettled(partition: FlushablePartition, position: Position): Promise<boolean> {
   try {
     await partition.settled(position.lsn);
     return !partition.isEnded;
@@ -399,7 +399,7 @@ async function isSettled(partition: Partition, position: Position): Promise<bool
 }
 
 /** Everything of one partition that the store lacks, as of now. */
-function takeFeed(partition: Partition): FlushBatch {
+function takeFeed(partition: FlushablePartition): FlushBatch {
   const changes = partition.dirty.feed();
   const position = partition.applied.copy();
   assert(position.lsn >= partition.flushed.lsn, 'the store never goes back');

@@ -4,7 +4,7 @@ import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
-import type { Partition } from '../partition.ts';
+import type { FlushablePartition } from '../partition-interfaces.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
 import type { Horizon } from './horizon.ts';
 import type { Leftovers } from './leftovers.ts';
@@ -23,7 +23,7 @@ const CHANGES_AT_ONCE = 256;
 /** What a region knows of the others when it collects. */
 export interface Stability {
   /** What every member is known to have applied. */
-  readonly stableIn: (partition: Partition) => VersionVector;
+  readonly stableIn: (partition: FlushablePartition) => VersionVector;
   /** Whether it is on this region to take away what an origin wrote last. */
   readonly isOurs: (origin: Origin) => boolean;
   /** Who they are at this moment. */
@@ -49,7 +49,10 @@ export class GarbageCollector {
   }
 
   /** Drops the merge state that nobody can need any more, and takes expired items away. */
-  async collect(partitions: readonly Partition[], { stableIn, isOurs, members }: Stability): Promise<void> {
+  async collect(
+    partitions: readonly FlushablePartition[],
+    { stableIn, isOurs, members }: Stability,
+  ): Promise<void> {
     for (const partition of partitions) {
       // It may have been dropped, or split, since the round began.
       if (partition.isEnded) continue;
@@ -75,7 +78,7 @@ export class GarbageCollector {
    * Takes away the items whose time is up, for as long as `mayEnd` says so. Where nothing else hides them
    * that cannot wait for a region that is away, nor for the store.
    */
-  async endDue(partitions: readonly Partition[], mayEnd: () => boolean): Promise<void> {
+  async endDue(partitions: readonly FlushablePartition[], mayEnd: () => boolean): Promise<void> {
     for (const partition of partitions) {
       const { expiry, dirty } = partition;
       if (partition.isEnded || expiry.defaultTtl === undefined) continue;
@@ -87,7 +90,7 @@ export class GarbageCollector {
   }
 
   /** Looks at every item with something left over, first at those that the store may not have as they are. */
-  async #forget(partition: Partition, horizon: Horizon): Promise<void> {
+  async #forget(partition: FlushablePartition, horizon: Horizon): Promise<void> {
     const { store, turn } = this.#options;
     const { vector } = horizon;
     const isReady = ({ waitsFor }: Leftovers) => waitsFor === undefined || vector.covers(waitsFor);
@@ -104,7 +107,11 @@ export class GarbageCollector {
     partition.unsettled.endRound(vector);
   }
 
-  async #forgetThese(partition: Partition, keys: readonly ItemKey[], horizon: Horizon): Promise<void> {
+  async #forgetThese(
+    partition: FlushablePartition,
+    keys: readonly ItemKey[],
+    horizon: Horizon,
+  ): Promise<void> {
     const { turn, backpressure } = this.#options;
     let visited = 0;
     let changed = 0;
@@ -117,7 +124,7 @@ export class GarbageCollector {
   }
 
   async #expire(
-    partition: Partition,
+    partition: FlushablePartition,
     stable: VersionVector,
     isOurs: (origin: Origin) => boolean,
   ): Promise<void> {
@@ -128,7 +135,7 @@ export class GarbageCollector {
 
   /** `footing`: see DueItems. */
   async #expireStored(
-    partition: Partition,
+    partition: FlushablePartition,
     footing: string,
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<void> {
@@ -142,7 +149,7 @@ export class GarbageCollector {
 
   /** Whether there were some that have to wait: then there is no hurry. */
   async #expireThese(
-    partition: Partition,
+    partition: FlushablePartition,
     numbers: readonly Incarnation[],
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<boolean> {
@@ -171,7 +178,7 @@ export class GarbageCollector {
 
   /** Takes away those of the items that are due by then, in entries of many. */
   async #endItems(
-    partition: Partition,
+    partition: FlushablePartition,
     keys: readonly ItemKey[],
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<void> {
@@ -197,7 +204,7 @@ export class GarbageCollector {
 
 /** Whether an item has expired, and no region can lack its last writes. */
 function isDue(
-  partition: Partition,
+  partition: FlushablePartition,
   key: ItemKey,
   stable: VersionVector,
   isOurs: (origin: Origin) => boolean,
@@ -209,7 +216,7 @@ function isDue(
 
 /** Whether an item has lost its unique values for ever, and it is on this region to take it away. */
 function isLostHere(
-  partition: Partition,
+  partition: FlushablePartition,
   key: ItemKey,
   stable: VersionVector,
   isOurs: (origin: Origin) => boolean,

@@ -19,6 +19,7 @@ import { IndexCompactor } from '../indexing/index-compactor.ts';
 import { needsConversion } from '../indexing/index-conversion.ts';
 import { VectorMemory } from '../indexing/vector-views.ts';
 import { Partition } from '../partition.ts';
+import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
 import { type KeyedText, type KeyScan, scanKeys } from '../read/key-scan.ts';
 import { openSource, type SourceDependencies, type SourceView } from '../read/partition-source.ts';
 import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
@@ -389,25 +390,25 @@ export class PartitionHost implements PartitionTable {
   }
 
   /** Not to be written to; see `SourceView`. */
-  openSource(partition: Partition, view: SourceView = {}): Promise<QuerySource> {
+  openSource(partition: PartitionReader, view: SourceView = {}): Promise<QuerySource> {
     return openSource(partition, this.#options.store, this.#dependencies, view);
   }
 
-  scanBackpressure(partition: Partition): Promise<void> | undefined {
+  scanBackpressure(partition: PartitionReader): Promise<void> | undefined {
     return this.#flusher.scanBackpressure(partition);
   }
 
-  scanKeys(partition: Partition, scan: KeyScan): AsyncIterable<KeyedText[]> {
+  scanKeys(partition: PartitionReader, scan: KeyScan): AsyncIterable<KeyedText[]> {
     return scanKeys(partition, this.#options.store, scan);
   }
 
   /** See all-versions.ts. */
-  readVersions(partition: Partition, request: ChangesRequest): Promise<ItemVersions> {
+  readVersions(partition: PartitionReader, request: ChangesRequest): Promise<ItemVersions> {
     return readVersions(partition, this.#options.store, request);
   }
 
   /** See newest-versions.ts. */
-  readNewest(partition: Partition, request: ChangesRequest): Promise<ChangedItems> {
+  readNewest(partition: PartitionReader, request: ChangesRequest): Promise<ChangedItems> {
     return readNewest(partition, this.#options.store, request);
   }
 
@@ -418,7 +419,7 @@ export class PartitionHost implements PartitionTable {
 
   /** See Collector. */
   collect(
-    stableIn: (partition: Partition) => VersionVector,
+    stableIn: (partition: PartitionReader) => VersionVector,
     isOurs: (origin: Origin) => boolean,
     members: () => readonly Origin[],
   ): Promise<void> {
@@ -435,7 +436,7 @@ export class PartitionHost implements PartitionTable {
   }
 
   /** See Flusher.flush. */
-  flush(partition: Partition): Promise<void> {
+  flush(partition: FlushablePartition): Promise<void> {
     return this.#flusher.flush(partition);
   }
 

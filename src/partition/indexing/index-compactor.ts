@@ -12,7 +12,7 @@ import type { PartitionNumber } from '../../log/index.ts';
 import { CLAIM_AWAITED, type SpareTime } from '../../runtime/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { blockKey, fencesKey } from '../codec/store-key.ts';
-import type { Partition } from '../partition.ts';
+import type { FlushablePartition } from '../partition-interfaces.ts';
 import { type IndexRun, newRun } from './index-runs.ts';
 
 /** Runs of one tier that are merged; a run of the next tier is about so many times as large. */
@@ -33,18 +33,18 @@ export interface IndexCompactorOptions {
   readonly spareTime: SpareTime;
   readonly store: Store;
   /** A merger waits for the next batch of this partition. */
-  readonly onMerged: (partition: Partition) => void;
+  readonly onMerged: (partition: FlushablePartition) => void;
   readonly onFailed: (reason: unknown) => void;
 }
 
 export class IndexCompactor {
   readonly #options: IndexCompactorOptions;
-  readonly #due = new Set<Partition>();
+  readonly #due = new Set<FlushablePartition>();
   /** Runs that were merged and are named no more. */
-  readonly #obsolete: { readonly partition: Partition; readonly runs: readonly IndexRun[] }[] = [];
+  readonly #obsolete: { readonly partition: FlushablePartition; readonly runs: readonly IndexRun[] }[] = [];
   /** Partitions whose store was searched for what a crash left behind. */
-  readonly #swept = new WeakSet<Partition>();
-  #busyWith: Partition | undefined;
+  readonly #swept = new WeakSet<FlushablePartition>();
+  #busyWith: FlushablePartition | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
 
@@ -53,7 +53,7 @@ export class IndexCompactor {
   }
 
   /** A batch of this partition is in the store. */
-  settled(partition: Partition): void {
+  settled(partition: FlushablePartition): void {
     const { index } = partition;
     if (index.pending !== undefined) {
       const replaced = index.settle();
@@ -67,7 +67,7 @@ export class IndexCompactor {
   }
 
   /** Resolves when nothing is written for `partition`, which has ended. */
-  async leave(partition: Partition): Promise<void> {
+  async leave(partition: FlushablePartition): Promise<void> {
     this.#due.delete(partition);
     if (this.#busyWith === partition) await this.#running;
   }
@@ -108,17 +108,17 @@ export class IndexCompactor {
     }
   }
 
-  #isOver(partition: Partition): boolean {
+  #isOver(partition: FlushablePartition): boolean {
     return this.#isStopped || partition.isEnded;
   }
 
   /** See SpareTime. A merger that is over needs a turn to find that out, and `stop` or `leave` waits. */
-  #claim(partition: Partition): number {
+  #claim(partition: FlushablePartition): number {
     if (this.#isOver(partition)) return CLAIM_AWAITED;
     return (partition.index.committed.runs.length / RUNS_URGENT) ** 3;
   }
 
-  async #clear(partition: Partition, runs: readonly IndexRun[]): Promise<void> {
+  async #clear(partition: FlushablePartition, runs: readonly IndexRun[]): Promise<void> {
     const { store } = this.#options;
     const { number } = partition;
     for (const { id, blockCount } of runs) {
@@ -134,7 +134,7 @@ export class IndexCompactor {
   }
 
   /** Removes blocks of runs that no manifest names: a crash came between writing and naming or clearing. */
-  async #sweep(partition: Partition): Promise<void> {
+  async #sweep(partition: FlushablePartition): Promise<void> {
     if (this.#swept.has(partition)) return;
     this.#swept.add(partition);
     const { number, index } = partition;
@@ -145,7 +145,7 @@ export class IndexCompactor {
     }
   }
 
-  async #merge(partition: Partition): Promise<void> {
+  async #merge(partition: FlushablePartition): Promise<void> {
     const { index, number } = partition;
     const { store, spareTime } = this.#options;
     await this.#sweep(partition);
@@ -191,13 +191,13 @@ async function* blocksOf(store: Store, partition: PartitionNumber, run: IndexRun
 /** A merger on its way into the store, some blocks at a time. */
 class RunWriter {
   readonly builder: RunBuilder;
-  readonly #partition: Partition;
+  readonly #partition: FlushablePartition;
   readonly #id: number;
   readonly #store: Store;
   #batch: StoreBatch;
   #bytes = 0;
 
-  constructor(partition: Partition, id: number, store: Store) {
+  constructor(partition: FlushablePartition, id: number, store: Store) {
     this.#partition = partition;
     this.#id = id;
     this.#store = store;

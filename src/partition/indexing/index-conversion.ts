@@ -18,7 +18,7 @@ import type { Store } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import { differingTerms } from '../flush/view-writes.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import type { IndexRules, Manifest } from './index-runs.ts';
 
 /** Items converted with one batch. */
@@ -31,13 +31,13 @@ const READ_ITEMS = 64;
 const SLICE_ITEMS = 8;
 
 /** Whether the index is not, or not wholly, what the partition's indexer says. */
-export function needsConversion({ index, indexer }: Partition): boolean {
+export function needsConversion({ index, indexer }: PartitionReader): boolean {
   const { rules } = index.committed;
   return rules !== undefined && (rules.conversion !== undefined || rules.rules !== indexer.rules);
 }
 
 /** How much of the index is as the policy wants it, in percent; 100 when it is all. */
-export function conversionPercent(partition: Partition): number {
+export function conversionPercent(partition: PartitionReader): number {
   const { index, indexer } = partition;
   if (index.committed.rules === undefined)
     return (index.firstRules ?? indexer.rules) === indexer.rules ? 100 : 0;
@@ -58,7 +58,7 @@ export function indexerOf(rules: string, own: Indexer): Indexer {
  * changes of a batch.
  */
 export async function convertSome(
-  { number, index }: Pick<Partition, 'number' | 'index'>,
+  { number, index }: Pick<PartitionReader, 'number' | 'index'>,
   indexer: Indexer,
   store: Store,
   postings: PostingGatherer,

@@ -4,7 +4,7 @@ import type { StoreSnapshot } from '../../store/index.ts';
 import type { PartitionCache } from '../cache/item-cache.ts';
 import { documentKey } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 
 /** So few reads cost less on this thread than a hop to the thread pool does. */
 const SYNC_READS_MAX = 4;
@@ -16,7 +16,7 @@ export class DocumentLoader {
   readonly #snapshot: StoreSnapshot;
   readonly #flushes: number;
 
-  constructor({ number, cache }: Pick<Partition, 'number' | 'cache'>, snapshot: StoreSnapshot) {
+  constructor({ number, cache }: Pick<PartitionReader, 'number' | 'cache'>, snapshot: StoreSnapshot) {
     this.#partition = number;
     this.#cache = cache;
     this.#snapshot = snapshot;

@@ -6,7 +6,7 @@ import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { settledNumber } from '../codec/record.ts';
 import { keyText, stateKey } from '../codec/store-key.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { loadItem } from './item-loader.ts';
 
@@ -27,7 +27,7 @@ export interface KeyedText {
 
 /** Yields batches from one durable snapshot, unindexed items included. */
 export async function* scanKeys(
-  partition: Partition,
+  partition: PartitionReader,
   store: Store,
   scan: KeyScan,
 ): AsyncGenerator<KeyedText[]> {

@@ -4,7 +4,7 @@ import { conflictsOf, type Loser } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 
 /** A losing write that nobody has dealt with yet, and the item that it was about. */
 export interface OpenConflict {
@@ -13,7 +13,7 @@ export interface OpenConflict {
 }
 
 /** The other items that have a unique value of the losing write now; none without unique keys. */
-export function holdersOf(partition: Partition, { key, loser }: OpenConflict): readonly ItemKey[] {
+export function holdersOf(partition: PartitionReader, { key, loser }: OpenConflict): readonly ItemKey[] {
   const { unique } = partition;
   if (unique === undefined) return [];
   const holders = new Set<ItemKey>();
@@ -29,7 +29,7 @@ export function holdersOf(partition: Partition, { key, loser }: OpenConflict): r
  * Of a loser whose item is not shown: whether that gave way to another over a unique value, and is not known
  * to be deleted. Who has the values now does not tell: they may have changed hands since.
  */
-export function hasGivenWay(partition: Partition, { key, loser }: OpenConflict): boolean {
+export function hasGivenWay(partition: PartitionReader, { key, loser }: OpenConflict): boolean {
   const item = partition.lookup(key);
   if (partition.unique === undefined || item === undefined || loser.isTombstone === true) return false;
   const { siblings, tombstones } = item.state;
@@ -40,13 +40,16 @@ export function hasGivenWay(partition: Partition, { key, loser }: OpenConflict):
 }
 
 /** The loser's item, and those that claim one of its unique values, shown or not. */
-export function contestedItems({ unique }: Partition, { key, loser }: OpenConflict): readonly ItemKey[] {
+export function contestedItems(
+  { unique }: PartitionReader,
+  { key, loser }: OpenConflict,
+): readonly ItemKey[] {
   const others = unique?.valuesOf(key, loser.body).flatMap((value) => unique.claimants(value)) ?? [];
   return [...new Set([key, ...others])];
 }
 
 /** The loser, and the puts and deletes that it competes with now. */
-export function contendersOf(partition: Partition, conflict: OpenConflict): readonly Dot[] {
+export function contendersOf(partition: PartitionReader, conflict: OpenConflict): readonly Dot[] {
   const dots = [conflict.loser.dot];
   for (const key of contestedItems(partition, conflict)) {
     const { siblings = [], buried = [], tombstones = [] } = partition.lookup(key)?.state ?? {};
@@ -59,7 +62,7 @@ export function contendersOf(partition: Partition, conflict: OpenConflict): read
 }
 
 /** The conflicts of one item. */
-export function conflictsIn(partition: Partition, key: ItemKey): readonly Loser[] {
+export function conflictsIn(partition: PartitionReader, key: ItemKey): readonly Loser[] {
   const item = partition.lookup(key);
   return item === undefined ? [] : conflictsOf(item.state, isSuppressed(item));
 }
@@ -69,7 +72,7 @@ export function conflictsIn(partition: Partition, key: ItemKey): readonly Loser[
  * to be shown once that is durable.
  */
 export function openConflicts(
-  partition: Partition,
+  partition: PartitionReader,
   epk?: EffectivePartitionKey,
 ): {
   readonly conflicts: readonly OpenConflict[];

@@ -30,7 +30,7 @@ import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
 import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from '../indexing/index-runs.ts';
 import { MemoryPostings } from '../indexing/memory-postings.ts';
 import type { VectorViews } from '../indexing/vector-views.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
 import { DocumentLoader } from './document-loader.ts';
 import {
@@ -77,7 +77,7 @@ export interface SourceDependencies {
  * @throws DatabaseError the reason why the partition has ended, if it has.
  */
 export async function openSource(
-  partition: Partition,
+  partition: PartitionReader,
   store: Store,
   dependencies: SourceDependencies,
   view: SourceView,
@@ -132,7 +132,12 @@ class PartitionSource implements QuerySource {
   #met = new Map<ItemNumber, SourceItem>();
   readonly #withUnindexed: boolean;
 
-  constructor(partition: Partition, store: Store, { blocks, turn }: SourceDependencies, view: SourceView) {
+  constructor(
+    partition: PartitionReader,
+    store: Store,
+    { blocks, turn }: SourceDependencies,
+    view: SourceView,
+  ) {
     this.#withUnindexed = view.withUnindexed === true;
     this.#number = partition.number;
     this.#blocks = blocks;

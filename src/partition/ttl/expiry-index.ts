@@ -2,13 +2,13 @@ import { etagOf } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, expiryBounds, expiryMarkKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import { writeExpiry } from './expiry.ts';
 
 const CHUNK = 500;
 
 export interface ExpiryBuild {
-  readonly partition: Partition;
+  readonly partition: PartitionReader;
   readonly store: Store;
   /** Resolves when no batch of the flusher is under way that began before the call. */
   readonly batchEnd: () => Promise<void>;

@@ -8,7 +8,7 @@ import { candidateOf } from '../cache/item-cache.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import { idIn } from '../codec/item-key.ts';
 import { boundKey, keyText, kindEnd } from '../codec/store-key.ts';
-import type { Partition } from '../partition.ts';
+import type { FlushablePartition } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { scanKeys } from '../read/key-scan.ts';
 import type { UniqueIndex, UniqueValue } from '../write/unique-index.ts';
@@ -21,7 +21,7 @@ type Options = Pick<PartitionOptions, 'store' | 'turn' | 'onBehind'>;
 
 /** Applies the changes to one partition's unique keys, one at a time. */
 export class UniqueKeyChanges {
-  readonly #partition: Partition;
+  readonly #partition: FlushablePartition;
   readonly #items: PartitionItems;
   readonly #options: Options;
   /** The keys that the container has. */
@@ -30,7 +30,7 @@ export class UniqueKeyChanges {
   readonly #proposals = new Set<readonly ModelUniqueKey[]>();
   #queue: Promise<void> = Promise.resolve();
 
-  constructor(partition: Partition, items: PartitionItems, options: Options) {
+  constructor(partition: FlushablePartition, items: PartitionItems, options: Options) {
     this.#partition = partition;
     this.#items = items;
     this.#options = options;

@@ -14,7 +14,7 @@ import {
 import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
 import { type Change, decodeEntry, itemKeysIn, peekDot } from '../codec/entry.ts';
 import { type ItemKey, idIn } from '../codec/item-key.ts';
-import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 
 const NO_FENCES: readonly Fence[] = [];
@@ -30,13 +30,13 @@ export function applyChange(state: ItemState, change: Change, fences: readonly F
 type Restore = (states: ReadonlyMap<ItemKey, ItemState>, generation: number) => void;
 
 export class Rollback {
-  readonly #partition: Partition;
+  readonly #partition: PartitionReader;
   readonly #options: Pick<PartitionOptions, 'fencing' | 'turn' | 'descent'>;
   readonly #restore: Restore;
   #running: Promise<void> | undefined;
   #fences = { ofFamily: NO_FENCES, own: NO_FENCES };
 
-  constructor(partition: Partition, options: PartitionOptions, restore: Restore) {
+  constructor(partition: PartitionReader, options: PartitionOptions, restore: Restore) {
     this.#partition = partition;
     this.#options = options;
     this.#restore = restore;
@@ -123,7 +123,7 @@ export class Rollback {
 }
 
 /** Resolves when none of the partitions shows a fenced write. */
-export async function rollBackAll(partitions: () => readonly Partition[]): Promise<void> {
+export async function rollBackAll(partitions: () => readonly { rollback: Rollback }[]): Promise<void> {
   for (;;) {
     const due = partitions().filter(({ rollback }) => rollback.isDue);
     if (due.length === 0) return;

@@ -1,5 +1,5 @@
 import { SerialQueue } from '../../base/index.ts';
-import { type Partition, writeCheckpoint } from '../../partition/index.ts';
+import { type FlushablePartition, writeCheckpoint } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import type { StorageContext } from './storage-options.ts';
 
@@ -12,7 +12,7 @@ export class Checkpointer {
   readonly #context: StorageContext;
   readonly #queue = new SerialQueue();
   readonly #scheduler: CooperativeScheduler;
-  readonly #counted = new WeakMap<Partition, number>();
+  readonly #counted = new WeakMap<FlushablePartition, number>();
   /** Bytes of log that no round has paid for yet. */
   #growth: number;
 
@@ -28,7 +28,7 @@ export class Checkpointer {
   }
 
   /** Runs a round if one is due. `afterEach` can free space between two checkpoints. */
-  async tick(afterEach: (partition: Partition) => Promise<void>): Promise<void> {
+  async tick(afterEach: (partition: FlushablePartition) => Promise<void>): Promise<void> {
     const { host, checkpointBytes, isStopped, warn } = this.#context;
     const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
     for (const partition of partitions) {
@@ -53,12 +53,12 @@ export class Checkpointer {
   }
 
   /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */
-  #hasChanged({ number, durableLsn }: Partition): boolean {
+  #hasChanged({ number, durableLsn }: FlushablePartition): boolean {
     return (this.#context.catalog.of(number).at(-2)?.position.lsn ?? 0) < durableLsn;
   }
 
   /** New items do not count: a log that only inserts would otherwise never pay for a round. */
-  #cost(partitions: readonly Partition[]): number {
+  #cost(partitions: readonly FlushablePartition[]): number {
     const { catalog, checkpointBytes } = this.#context;
     let bytes = 0;
     for (const { number, applied } of partitions)
@@ -67,7 +67,7 @@ export class Checkpointer {
   }
 
   /** Checkpoints what the partition has applied by now. False when the disk has no room for that. */
-  write(partition: Partition): Promise<boolean> {
+  write(partition: FlushablePartition): Promise<boolean> {
     const { host, space, stableIn, isStopped } = this.#context;
     return this.#queue.take(async () => {
       if (partition.isEnded || isStopped()) return true;

@@ -1,6 +1,6 @@
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { Checkpoint, Partition } from '../../partition/index.ts';
+import type { Checkpoint, FlushablePartition } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { Checkpointer } from './checkpointer.ts';
@@ -103,7 +103,7 @@ export class SeedSource {
   }
 
   /** Writes a fresh checkpoint where that is quicker than replaying the log since the last. */
-  async #refresh(partition: Partition, fitting: () => readonly Checkpoint[]): Promise<void> {
+  async #refresh(partition: FlushablePartition, fitting: () => readonly Checkpoint[]): Promise<void> {
     const container = this.#trimmer.containerOf(partition);
     if (container === undefined) return;
     const newest = () => partition.history.checkpoints().at(-1);
@@ -121,7 +121,7 @@ export class SeedSource {
    * The receiver's log will begin at the checkpoint, so the rules of trimming apply. Regions that need a seed
    * themselves do not count, or two new regions would wait for each other.
    */
-  #isSafe(partition: Partition, checkpoint: Checkpoint, receiver: Origin): boolean {
+  #isSafe(partition: FlushablePartition, checkpoint: Checkpoint, receiver: Origin): boolean {
     const { directory, reports, origin: self } = this.#context;
     const { base } = partition.history;
     const { lsn, vector } = checkpoint.position;

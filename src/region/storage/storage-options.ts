@@ -1,7 +1,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { Origin, VersionVector } from '../../causality/index.ts';
 import type { BlobStore, Log, PartitionNumber } from '../../log/index.ts';
-import type { CheckpointCatalog, Partition, PartitionHost } from '../../partition/index.ts';
+import type { CheckpointCatalog, PartitionHost, PartitionReader } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -28,7 +28,7 @@ export interface StorageContext extends StorageOptions {
   readonly host: PartitionHost;
   readonly catalog: CheckpointCatalog;
   /** The causally stable writes: every region has them. */
-  readonly stableIn: (partition: Partition) => VersionVector;
+  readonly stableIn: (partition: PartitionReader) => VersionVector;
   /** What the other regions have reported to hold. */
   readonly reports: (partition: PartitionNumber) => ReadonlyMap<Origin, VersionVector> | undefined;
   /** Another region is about to get these writes by another way than replication. */

@@ -1,6 +1,6 @@
 import type { ContainerRecord } from '../../account/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { type Checkpoint, crossedFences, indexedLsn, type Partition } from '../../partition/index.ts';
+import { type Checkpoint, crossedFences, indexedLsn, type PartitionReader } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
 import type { BackupHold } from './backup-hold.ts';
 import type { StorageContext } from './storage-options.ts';
@@ -48,13 +48,17 @@ export class Trimmer {
   }
 
   /** The container of a partition that the account lists. */
-  containerOf({ number }: Partition): ContainerRecord | undefined {
+  containerOf({ number }: PartitionReader): ContainerRecord | undefined {
     const containers = Object.values(this.#context.directory.state.containers);
     return containers.find(({ partitions }) => partitions.some((record) => record.number === number));
   }
 
   /** Whether rollbacks and the all-versions change feed can do without the log before the checkpoint. */
-  isPastRetention({ definition }: ContainerRecord, partition: Partition, checkpoint: Checkpoint): boolean {
+  isPastRetention(
+    { definition }: ContainerRecord,
+    partition: PartitionReader,
+    checkpoint: Checkpoint,
+  ): boolean {
     const { directory, runtime } = this.#context;
     if (directory.state.fencing.isDue || partition.rollback.isDue || isFenced(partition, checkpoint))
       return false;
@@ -91,7 +95,7 @@ export class Trimmer {
   }
 
   /** Trims the partition's own log. True when the partition needs nothing of its ancestors any more. */
-  async trim(container: ContainerRecord, partition: Partition): Promise<boolean> {
+  async trim(container: ContainerRecord, partition: PartitionReader): Promise<boolean> {
     const { catalog, store, beforeTrim } = this.#context;
     const { history, number, positions } = partition;
     const target = this.#target(container, partition);
@@ -111,7 +115,7 @@ export class Trimmer {
   }
 
   /** Never the newest checkpoint: if one is damaged, the other and the log must still lead to the present. */
-  #target(container: ContainerRecord, partition: Partition): Checkpoint | undefined {
+  #target(container: ContainerRecord, partition: PartitionReader): Checkpoint | undefined {
     const { catalog, log, store, stableIn } = this.#context;
     const { number, history } = partition;
     if (!this.#isUnchanged(container) || partition.isEnded) return undefined;
@@ -129,7 +133,7 @@ export class Trimmer {
   }
 
   /** Keeps the base, the next checkpoint to trim to, and the newest; at least two where there are two. */
-  async #prune(partition: Partition): Promise<void> {
+  async #prune(partition: PartitionReader): Promise<void> {
     const { catalog, runtime } = this.#context;
     const all = catalog.of(partition.number);
     const { lsn } = partition.history.base;
@@ -145,7 +149,7 @@ export class Trimmer {
     }
   }
 
-  #noteHolders({ number }: Partition, { position }: Checkpoint): void {
+  #noteHolders({ number }: PartitionReader, { position }: Checkpoint): void {
     const { directory, origin, reports } = this.#context;
     for (const region of directory.state.regions) {
       const hasAll =
@@ -180,6 +184,6 @@ export class Trimmer {
 }
 
 /** A checkpoint that shows writes which a later failover cancelled is no base for rolling them back. */
-function isFenced({ rollback }: Partition, { position }: Checkpoint): boolean {
+function isFenced({ rollback }: PartitionReader, { position }: Checkpoint): boolean {
   return crossedFences(position, rollback.fences).length > 0;
 }

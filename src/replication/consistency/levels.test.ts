@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import type { PartitionTable, ReplicatedPartition } from '../../partition/index.ts';
-import { type LevelDemand, Levels } from './levels.ts';
+import type { LevelDemand } from './level-context.ts';
+import { Levels } from './levels.ts';
 
 const PARTITION = 7;
 const BOUND = { operationsMax: 100, lagMsMax: 300_000 };
@@ -65,7 +66,7 @@ class Writer {
   }
 
   backlog() {
-    return this.levels.backlog(PARTITION, this.#written);
+    return this.levels.staleness.backlog(PARTITION, this.#written);
   }
 }
 
@@ -102,7 +103,7 @@ test('after a restart a region has at least what merge state was dropped on', ()
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: 1_000 });
   writer.restedOn = new VersionVector([[1, 990]]);
   expect(writer.backlog()).toBeUndefined();
-  expect(writer.levels.ask(3), 'nobody knows how old the ten are that it lacks').toBe(0);
+  expect(writer.levels.leases.grant(3), 'nobody knows how old the ten are that it lacks').toBe(0);
 });
 
 test('what is on record of a region counts until it says what it has, and never for its lease', () => {
@@ -110,7 +111,7 @@ test('what is on record of a region counts until it says what it has, and never 
   writer.hear(2);
   writer.heardBefore = 1_000;
   expect(writer.backlog()).toBeUndefined();
-  expect(writer.levels.ask(3)).toBe(0);
+  expect(writer.levels.leases.grant(3)).toBe(0);
   // It has an older disk, which nobody could know.
   writer.hear(3, 400);
   expect(writer.backlog()).toMatchObject({ origin: 3, operations: 600 });
@@ -120,9 +121,9 @@ test('a region that fell behind by more than K while it did not count gets no le
   const writer = new Writer();
   writer.write(BOUND.operationsMax + 2);
   writer.hear(3, 1);
-  expect(writer.levels.ask(3)).toBe(0);
+  expect(writer.levels.leases.grant(3)).toBe(0);
   writer.hear(3, 2);
-  expect(writer.levels.ask(3)).toBeGreaterThan(0);
+  expect(writer.levels.leases.grant(3)).toBeGreaterThan(0);
 });
 
 test.each([
@@ -135,7 +136,7 @@ test.each([
     region.levels.configure();
   };
   configure();
-  region.levels.take(2, { askedAtMs: 0, leaseMs: 1_000, revision: 0 });
+  region.levels.leases.take(2, { askedAtMs: 0, leaseMs: 1_000, revision: 0 });
   expect(region.levels.holdsLease()).toBe(true);
   configure(change);
   configure();

@@ -1,35 +1,8 @@
 import type { Directory } from '../../account/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
-import type { Conflicts } from '../conflicts/conflict-feed.ts';
 import { atItsLevel } from '../consistency/request-gate.ts';
-import type {
-  BatchRequest,
-  BatchResult,
-  ChangeRequest,
-  ChangeResult,
-  FeedResult,
-  FeedScope,
-  ItemResult,
-  Items,
-  ItemTarget,
-  ItemWrite,
-  QueryRequest,
-  RequestContext,
-  ResultHead,
-} from '../engine.ts';
-import type {
-  Change,
-  Item,
-  ItemTransaction,
-  ModifyTarget,
-  PartitionScope,
-  ReadManyRequest,
-  ReadManyResult,
-  ScanRequest,
-  ScanResult,
-} from '../model-operations.ts';
-import type { SnapshotRequest, SnapshotResult } from '../remote/snapshot-protocol.ts';
+import type { ItemResult, Items, ItemTarget, RequestContext, ResultHead } from '../engine.ts';
 import { isRedirect } from '../routing/redirect.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
 import {
@@ -40,18 +13,17 @@ import {
   settleFailure,
   type Ticket,
 } from '../throughput/governor.ts';
-import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 
-export interface TimedItemsOptions {
+export interface OperationRunnerOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
   readonly directory: Pick<Directory, 'state'>;
   readonly deadlines: Deadlines;
   readonly meter: Meter;
   /** Absent: operations are not charged to any budget. */
-  readonly governor?: Governor;
+  readonly governor?: Governor | undefined;
   readonly news: Pick<RangeBarrier, 'awaited'>;
   readonly ranges: Pick<MergedRanges, 'inward' | 'outward' | 'outwardFailure'>;
 }
@@ -70,23 +42,20 @@ interface Running {
 type Request = Parameters<RangeBarrier['awaited']>[0] & ChargedRequest;
 
 /**
- * Items with a clock beside them: every operation ends in time, if only with `RequestTimeout`, which says
- * that nobody knows whether a write took effect; and every end is counted. As the outermost shell it is also
- * where clients' ranges become partitions, and back.
+ * Ends every operation by its deadline, if only with `RequestTimeout`, which leaves a write's outcome
+ * unknown, and counts how it ended. It also translates between clients' ranges and partitions.
  */
-export class TimedItems implements Items {
-  readonly #inner: Items;
-  readonly #options: TimedItemsOptions;
+export class OperationRunner {
+  readonly #options: OperationRunnerOptions;
   readonly #reads: OperationMeter;
 
-  constructor(inner: Items, options: TimedItemsOptions) {
-    this.#inner = inner;
+  constructor(options: OperationRunnerOptions) {
     this.#options = options;
     this.#reads = options.meter.of('read');
   }
 
-  /** As synchronous as what it reads from: what is at hand needs no deadline. */
-  read(asked: ItemTarget): ItemResult | Promise<ItemResult> {
+  /** A point read. If `inner` answers synchronously, so does this, without a deadline. */
+  read(inner: Items, asked: ItemTarget): ItemResult | Promise<ItemResult> {
     const { runtime, directory, ranges, governor } = this.#options;
     const target = ranges.inward(asked);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
@@ -99,8 +68,8 @@ export class TimedItems implements Items {
       const news = this.#options.news.awaited(served);
       answer =
         news === undefined
-          ? this.#inner.read(served)
-          : news.then(() => this.#inner.read({ ...served, requestedAtMs: startMs }));
+          ? inner.read(served)
+          : news.then(() => inner.read({ ...served, requestedAtMs: startMs }));
     } catch (error) {
       this.#failed(running, error);
       throw ranges.outwardFailure(error, target);
@@ -110,77 +79,12 @@ export class TimedItems implements Items {
     return ranges.outward(answer, target);
   }
 
-  list(scope: FeedScope): Promise<FeedResult> {
-    return this.run('list', this.dated(scope), (inward) => this.#inner.list(inward), true);
-  }
-
-  query(request: QueryRequest): Promise<FeedResult> {
-    return this.run('query', this.dated(request), (inward) => this.#inner.query(inward), true);
-  }
-
-  snapshot(request: SnapshotRequest): Promise<SnapshotResult> {
-    return this.#inner.snapshot(request);
-  }
-
-  changes(request: ChangeRequest): Promise<ChangeResult> {
-    // The shard that asks has already admitted and translated the request.
-    if (request.roomBytes !== undefined) return this.#inner.changes(request);
-    return this.run('changes', this.dated(request), (inward) => this.#inner.changes(inward), true);
-  }
-
-  /** A later page waits for its budget: otherwise a scan that costs more than the budget could never end. */
-  scan(request: ScanRequest): Promise<ScanResult> {
+  /** Resolves when the request's budget has refilled; undefined if it has, or would take too long. */
+  awaitBudget(request: ChargedRequest): Promise<void> | undefined {
     const { governor, runtime, deadlines } = this.#options;
-    const begin = () => this.run('scan', this.dated(request), (inward) => this.#inner.scan(inward), true);
-    const waitMs = request.continuation === undefined ? 0 : (governor?.waitMs(request) ?? 0);
-    if (waitMs === 0 || waitMs > deadlines.lengthMs / 2) return begin();
-    return new Promise<void>((resolve) => runtime.after(waitMs + TIMER_SLACK_MS, resolve)).then(begin);
-  }
-
-  readMany(request: ReadManyRequest): Promise<ReadManyResult> {
-    return this.run('readMany', this.dated(request), (inward) => this.#inner.readMany(inward), true);
-  }
-
-  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult> {
-    const result = this.run('modify', target, (inward) => this.#inner.modify(inward, wrappingErrors(change)));
-    return result.catch(rethrowUnwrapped);
-  }
-
-  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<ResultHead> {
-    const result = this.run('transact', scope, (inward) =>
-      this.#inner.transact(inward, wrappingErrors(body)),
-    );
-    return result.catch(rethrowUnwrapped);
-  }
-
-  create(write: ItemWrite): Promise<ItemResult> {
-    return this.run('create', this.#datedIfTriggered(write), (inward) => this.#inner.create(inward));
-  }
-
-  upsert(write: ItemWrite): Promise<ItemResult> {
-    return this.run('upsert', this.#datedIfTriggered(write), (inward) => this.#inner.upsert(inward));
-  }
-
-  replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
-    return this.run('replace', this.#datedIfTriggered(target), (inward) => this.#inner.replace(inward, body));
-  }
-
-  patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
-    return this.run('patch', target, (inward) => this.#inner.patch(inward, body));
-  }
-
-  delete(target: ItemTarget): Promise<ItemResult> {
-    return this.run('delete', this.#datedIfTriggered(target), (inward) => this.#inner.delete(inward));
-  }
-
-  deletePartitionKey(scope: FeedScope): Promise<ResultHead> {
-    // It watches its own time, and stops working with it.
-    const timed = { ...scope, requestedAtMs: scope.requestedAtMs ?? this.#options.runtime.monotonicMs() };
-    return this.run('deletePartitionKey', timed, (inward) => this.#inner.deletePartitionKey(inward));
-  }
-
-  batch(request: BatchRequest): Promise<BatchResult> {
-    return this.run('batch', this.dated(request), (inward) => this.#inner.batch(inward));
+    const waitMs = governor?.waitMs(request) ?? 0;
+    if (waitMs === 0 || waitMs > deadlines.lengthMs / 2) return undefined;
+    return new Promise<void>((resolve) => runtime.after(waitMs + TIMER_SLACK_MS, resolve));
   }
 
   /** With the moment from which its deadline counts: what may take long must not write after it. */
@@ -188,11 +92,7 @@ export class TimedItems implements Items {
     return { ...request, requestedAtMs: request.requestedAtMs ?? this.#options.runtime.monotonicMs() };
   }
 
-  #datedIfTriggered<R extends ItemWrite | ItemTarget>(request: R): R {
-    return request.triggers === undefined ? request : this.dated(request);
-  }
-
-  /** Something else on items that is to end in time, counted under a name of its own. */
+  /** Runs an operation under its deadline, and counts it under its name. */
   run<R extends Request, A extends ResultHead>(
     operation: string,
     asked: R,
@@ -275,13 +175,4 @@ export class TimedItems implements Items {
 
 function hasHead<A extends object>(answer: A): answer is A & ResultHead {
   return 'sessionToken' in answer;
-}
-
-/** The conflicts feed under the same deadlines. What it charges is that of metadata. */
-export function timedConflicts(timed: TimedItems, inner: Conflicts): Conflicts {
-  return {
-    list: (path, withDetails) => timed.runUncharged('listConflicts', () => inner.list(path, withDetails)),
-    read: (path, id, key) => timed.runUncharged('readConflict', () => inner.read(path, id, key)),
-    delete: (path, id, key) => timed.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
-  };
 }

@@ -4,9 +4,10 @@ import { DatabaseError } from '../../errors/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
 import type { ItemResult, Items, ItemTarget } from '../engine.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { ConsistencyGuard } from './consistency-guard.ts';
+import { withConsistency } from './consistency-layer.ts';
 import type { Forwarder } from './forwarding.ts';
 import type { LevelGate } from './level-gate.ts';
-import { LevelItems } from './level-items.ts';
 
 const HEAD = {
   containerRid: 'c',
@@ -33,7 +34,7 @@ class Regions {
   }
 
   /** The items of a region, for its clients or for other regions. */
-  items(region: string, isForwarded = false): LevelItems {
+  items(region: string, isForwarded = false): Items {
     const forwarder: Forwarder = {
       call: async (name, { request }) => {
         this.asked.push(name);
@@ -44,7 +45,7 @@ class Regions {
     };
     const read = async (request: ItemTarget) =>
       this.answer(region) ?? forwarder.call('A', { kind: 'read', request });
-    return new LevelItems({ read } as unknown as Items, {
+    const guard = new ConsistencyGuard({
       runtime: createNodeRuntime(),
       region,
       directory: this.#directory(),
@@ -52,6 +53,7 @@ class Regions {
       forwarder: isForwarded ? undefined : forwarder,
       commitTimeoutMs: 1_000,
     });
+    return withConsistency({ read } as unknown as Items, guard, () => expect.unreachable());
   }
 
   #directory(): Directory {

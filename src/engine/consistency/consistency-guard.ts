@@ -1,6 +1,6 @@
 /**
- * Items as the account's consistency level promises them: who may answer a read, how long answers wait for
- * other regions, and what that costs. At Session and below there is nothing to add.
+ * Enforces the account's consistency level: which region may serve a read, how long a response waits for
+ * other regions, and what that costs.
  */
 
 import {
@@ -16,50 +16,22 @@ import { parseSessionTokens, type VersionVector } from '../../causality/index.ts
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type {
-  BatchRequest,
-  BatchResult,
-  ChangeRequest,
-  ChangeResult,
-  FeedResult,
-  FeedScope,
-  ItemResult,
-  Items,
-  ItemTarget,
-  ItemWrite,
-  QueryRequest,
-  RequestContext,
-  ResultHead,
-} from '../engine.ts';
-import type {
-  Change,
-  Item,
-  ItemTransaction,
-  ModifyTarget,
-  PartitionScope,
-  ReadManyRequest,
-  ReadManyResult,
-  ScanRequest,
-  ScanResult,
-} from '../model-operations.ts';
-import type { SnapshotRequest, SnapshotResult } from '../remote/snapshot-protocol.ts';
+import type { FeedResult, ItemResult, RequestContext, ResultHead } from '../engine.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
 import { hedgedRequest } from './hedged-request.ts';
 import type { CommitWait, LevelGate } from './level-gate.ts';
 import { sessionDemand, sessionTokenOf } from './request-gate.ts';
 
-export interface LevelItemsOptions {
+export interface ConsistencyGuardOptions {
   readonly directory: Directory;
   readonly region: string;
   readonly gate: LevelGate;
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
-  readonly rolledBack?: () => Promise<void> | undefined;
+  readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
   /** Undefined for items that answer forwarded requests: those go no further. */
   readonly forwarder: Forwarder | undefined;
   readonly runtime: Runtime;
-  /** Repeats a read of the change feed, without `waitMs`, until it finds a change. */
-  readonly poll: (request: ChangeRequest, read: Items['changes']) => Promise<ChangeResult>;
   /** How long an answer waits for other regions, in milliseconds. */
   readonly commitTimeoutMs: number;
 }
@@ -74,65 +46,26 @@ const TELLING_NOTHING: readonly ErrorCode[] = [
   'ServiceUnavailable',
 ];
 
-export class LevelItems implements Items {
-  readonly #inner: Items;
-  readonly #options: LevelItemsOptions;
+export class ConsistencyGuard {
+  readonly #options: ConsistencyGuardOptions;
 
-  constructor(inner: Items, options: LevelItemsOptions) {
-    this.#inner = inner;
+  constructor(options: ConsistencyGuardOptions) {
     this.#options = options;
   }
 
-  // --- reads -------------------------------------------------------------------------------------------
-
-  read(target: ItemTarget): ItemResult | Promise<ItemResult> {
-    if (this.#options.gate.kind === 'none') return this.#inner.read(target);
-    return this.#read(target, { kind: 'read', request: target }, async () => this.#inner.read(target));
+  /** False at Session and below, where a read needs no guard. */
+  get isActive(): boolean {
+    return this.#options.gate.kind !== 'none';
   }
 
-  list(scope: FeedScope): Promise<FeedResult> {
-    if (this.#options.gate.kind === 'none') return this.#inner.list(scope);
-    return this.#read(scope, { kind: 'list', request: scope }, () => this.#inner.list(scope));
-  }
-
-  query(request: QueryRequest): Promise<FeedResult> {
-    if (this.#options.gate.kind === 'none') return this.#inner.query(request);
-    return this.#read(request, { kind: 'query', request }, () => this.#inner.query(request));
-  }
-
-  changes(request: ChangeRequest): Promise<ChangeResult> {
-    // Each read of a long poll needs its own lease, and a forwarded read must not wait.
-    if (request.waitMs !== undefined) return this.#options.poll(request, (once) => this.changes(once));
-    if (this.#options.gate.kind === 'none') return this.#inner.changes(request);
-    return this.#read(request, { kind: 'changes', request }, () => this.#inner.changes(request));
-  }
-
-  scan(request: ScanRequest): Promise<ScanResult> {
-    if (this.#options.gate.kind === 'none') return this.#inner.scan(request);
-    return this.#read(request, { kind: 'scan', request }, () => this.#inner.scan(request));
-  }
-
-  readMany(request: ReadManyRequest): Promise<ReadManyResult> {
-    if (this.#options.gate.kind === 'none') return this.#inner.readMany(request);
-    return this.#read(request, { kind: 'readMany', request }, () => this.#inner.readMany(request));
-  }
-
-  /** The level applies to opening a snapshot, which does not change afterwards. */
-  snapshot(request: SnapshotRequest): Promise<SnapshotResult> {
-    if (this.#options.gate.kind === 'none' || 'read' in request) return this.#inner.snapshot(request);
-    return this.#read(request, { kind: 'snapshot', request }, () => this.#inner.snapshot(request));
-  }
-
-  async #read<A extends ItemResult | FeedResult>(
-    context: RequestContext,
-    call: ForwardedCall,
-    ask: () => Promise<A>,
-  ): Promise<A> {
+  /** Serves a read with `ask`, or forwards `call` if this region lacks the lease. */
+  async read<A extends ItemResult | FeedResult>(call: ForwardedCall, ask: () => Promise<A>): Promise<A> {
+    const context = call.request;
     const { gate, directory } = this.#options;
     const level = this.#levelOf(context);
     if (!isStronger(level, 'Session')) return ask();
-    // A lease is worth what was here when it was held, so it is looked at first. BoundedStaleness on a
-    // Strong account promises no bound of its own, as with the original.
+    // Check the lease before reading: it covers only the state at that time. As in Azure, BoundedStaleness
+    // on a Strong account promises no bound of its own.
     const needsLease = gate.kind === 'bounded' || level === 'Strong';
     // Whoever forwarded the request charges for the answer, and may have done so for its session token only.
     const factor = this.#options.forwarder === undefined ? 1 : QUORUM_READ_FACTOR;
@@ -148,7 +81,7 @@ export class LevelItems implements Items {
       const answer = await answering;
       return { ...answer, charge: answer.charge * factor };
     } catch (error) {
-      if (directory.state.fencing.generation > generation) return this.#read(context, call, ask);
+      if (directory.state.fencing.generation > generation) return this.read(call, ask);
       throw ResultError.withCharge(error, factor);
     }
   }
@@ -179,52 +112,6 @@ export class LevelItems implements Items {
       'ServiceUnavailable',
       `The region '${region}' holds no read lease, and no region that could answer can be reached.`,
     );
-  }
-
-  // --- writes ------------------------------------------------------------------------------------------
-
-  create(write: ItemWrite): Promise<ItemResult> {
-    return this.#write(() => this.#inner.create(write), write);
-  }
-
-  upsert(write: ItemWrite): Promise<ItemResult> {
-    return this.#write(() => this.#inner.upsert(write), write);
-  }
-
-  replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
-    return this.#write(() => this.#inner.replace(target, body), target);
-  }
-
-  patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
-    return this.#write(() => this.#inner.patch(target, body), target);
-  }
-
-  delete(target: ItemTarget): Promise<ItemResult> {
-    return this.#write(() => this.#inner.delete(target), target);
-  }
-
-  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult> {
-    return this.afterCommit(this.#inner.modify(target, change), target);
-  }
-
-  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<ResultHead> {
-    return this.withLease(() => this.#inner.transact(scope, body), scope);
-  }
-
-  /** Triggers may read whatever they like. */
-  #write(run: () => Promise<ItemResult>, request: ItemWrite | ItemTarget): Promise<ItemResult> {
-    return request.triggers === undefined ? this.afterCommit(run(), request) : this.withLease(run, request);
-  }
-
-  deletePartitionKey(scope: FeedScope): Promise<ResultHead> {
-    return this.afterCommit(this.#inner.deletePartitionKey(scope), scope);
-  }
-
-  /** A batch that failed tells what is stored, too. */
-  batch(request: BatchRequest): Promise<BatchResult> {
-    const run = () => this.#inner.batch(request);
-    const reads = request.operations.some(({ kind }) => kind === 'read');
-    return reads ? this.withLease(run, request) : this.afterCommit(run(), request);
   }
 
   /** A transaction that reads. One of several write regions needs a lease for that, and cannot pass it on. */

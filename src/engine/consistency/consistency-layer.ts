@@ -1,0 +1,42 @@
+import type { ChangeRequest, ChangeResult, FeedResult, ItemResult, Items } from '../engine.ts';
+import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
+import type { ConsistencyGuard } from './consistency-guard.ts';
+import type { ForwardedCall } from './forwarding.ts';
+
+/** Repeats a read of the change feed, without `waitMs`, until it finds a change. */
+type Poll = (request: ChangeRequest, read: Items['changes']) => Promise<ChangeResult>;
+
+/** Gives every operation of `inner` the guarantees of the account's consistency level. */
+export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Poll): Items {
+  const guardRead = (kind: keyof Items): Operation => {
+    const read = operationOf<ItemResult | FeedResult>(inner, kind);
+    return (request) =>
+      guard.isActive ? guard.read({ kind, request } as ForwardedCall, () => read(request)) : read(request);
+  };
+  const guardWrite = (name: keyof Items): Operation => {
+    const write = operationOf(inner, name);
+    // A trigger may read other items.
+    return (request, argument) =>
+      request.triggers === undefined
+        ? guard.afterCommit(write(request, argument), request)
+        : guard.withLease(() => write(request, argument), request);
+  };
+  const guarded = defineItems((name) => (OPERATIONS[name].isRead ? guardRead(name) : guardWrite(name)));
+  return {
+    ...guarded,
+    read: (request) =>
+      guard.isActive
+        ? guard.read({ kind: 'read', request }, async () => inner.read(request))
+        : inner.read(request),
+    // Each read of a long poll needs its own lease, and a forwarded read must not wait.
+    changes: (request) =>
+      request.waitMs === undefined ? guarded.changes(request) : poll(request, guarded.changes),
+    // The level applies to opening a snapshot, which does not change afterwards.
+    snapshot: (request) => ('read' in request ? inner : guarded).snapshot(request),
+    transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
+    batch: (request) =>
+      request.operations.some(({ kind }) => kind === 'read')
+        ? guard.withLease(() => inner.batch(request), request)
+        : guarded.batch(request),
+  };
+}

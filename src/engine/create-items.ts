@@ -1,0 +1,129 @@
+/** Wires the item operations of one region, up to and including its consistency level. */
+
+import type { Containers } from './catalog/containers.ts';
+import type { RangeBarrier } from './catalog/range-barrier.ts';
+import { throughSplits } from './catalog/region-partitions.ts';
+import { ChangeFeed } from './change-feed/change-feed.ts';
+import { pollChanges } from './change-feed/long-poll.ts';
+import { ConsistencyGuard } from './consistency/consistency-guard.ts';
+import { withConsistency } from './consistency/consistency-layer.ts';
+import type { Forwarder } from './consistency/forwarding.ts';
+import type { Items } from './engine.ts';
+import type { EngineOptions } from './engine-options.ts';
+import { Feeds } from './feeds/feeds.ts';
+import { runBatch } from './items/item-batch.ts';
+import { ItemOperations } from './items/item-operations.ts';
+import { deletePartitionKey } from './items/partition-key-deletion.ts';
+import { ModelReads } from './models/model-reads.ts';
+import { modifyBy, transact } from './models/model-writes.ts';
+import type { ReadName } from './operations.ts';
+import type { SnapshotServer } from './remote/snapshot-server.ts';
+import type { TokenSeal } from './requests/token-seal.ts';
+import { ScriptOperations } from './scripts/script-operations.ts';
+import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
+
+/** The parts that clients' requests share with those that other regions forward. */
+export interface SharedParts {
+  readonly containers: Containers;
+  readonly seal: TokenSeal;
+  readonly news: RangeBarrier;
+  readonly snapshots: SnapshotServer;
+  readonly openSource: ScriptTransactionOptions['openSource'];
+}
+
+interface ItemParts {
+  readonly items: Items;
+  readonly scripts: ScriptOperations;
+  readonly guard: ConsistencyGuard;
+}
+
+/** Without `forwarder`, the operations never ask another region. */
+export function createItems(options: EngineOptions, shared: SharedParts, forwarder?: Forwarder): ItemParts {
+  const { runtime, region, directory, host, gate, runner, rolledBack, operationTimeoutMs } = options;
+  const { containers, seal, openSource } = shared;
+  const items = new ItemOperations({
+    runtime,
+    region,
+    directory,
+    containers,
+    forwarder,
+    gate,
+    operationTimeoutMs,
+    sessionTimeoutMs: options.sessionTimeoutMs,
+    sessionDeadlineMs: options.sessionDeadlineMs,
+    backpressureTimeoutMs: options.backpressureTimeoutMs,
+    backpressure: () => options.readyToWrite?.() ?? host.backpressure(),
+  });
+  const context = { runtime, region, directory, host, containers, items, operationTimeoutMs };
+  const scripts = new ScriptOperations({ ...context, runner, seal, openSource });
+  const guard = new ConsistencyGuard({
+    runtime,
+    region,
+    directory,
+    gate,
+    forwarder,
+    rolledBack,
+    commitTimeoutMs: operationTimeoutMs,
+  });
+  const core = { ...coreReads(options, shared, context, forwarder), ...coreWrites(context, scripts) };
+  return {
+    scripts,
+    guard,
+    items: withConsistency(core, guard, (request, read) => pollChanges(context, request, read)),
+  };
+}
+
+/** What every operation on items uses. */
+interface ItemContext
+  extends Pick<EngineOptions, 'runtime' | 'region' | 'directory' | 'host' | 'operationTimeoutMs'> {
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+}
+
+function coreReads(
+  { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
+  { seal, news, snapshots, openSource }: SharedParts,
+  context: ItemContext,
+  forwarder: Forwarder | undefined,
+): Pick<Items, ReadName> {
+  const { items } = context;
+  const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource });
+  const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
+  const reads = new ModelReads({ ...context, otherShards, forwarder, seal });
+  return {
+    read: (target) => items.read(target),
+    list: (scope) => feeds.list(scope),
+    query: (request) => feeds.query(request),
+    changes: (request) => changes.read(request),
+    snapshot: (request) => snapshots.serve(request, items),
+    readMany: (request) => throughSplits(() => reads.readMany(request)),
+    scan: (request) => throughSplits(() => reads.scan(request)),
+  };
+}
+
+function coreWrites(context: ItemContext, scripts: ScriptOperations): Omit<Items, ReadName> {
+  const { items } = context;
+  return {
+    create: (write) =>
+      write.triggers === undefined
+        ? items.create(write)
+        : scripts.write({ op: 'create', write }, write.triggers),
+    upsert: (write) =>
+      write.triggers === undefined
+        ? items.upsert(write)
+        : scripts.write({ op: 'upsert', write }, write.triggers),
+    replace: (target, body) =>
+      target.triggers === undefined
+        ? items.replace(target, body)
+        : scripts.write({ op: 'replace', target, body }, target.triggers),
+    patch: (target, body) => items.patch(target, body),
+    delete: (target) =>
+      target.triggers === undefined
+        ? items.delete(target)
+        : scripts.write({ op: 'delete', target }, target.triggers),
+    batch: (request) => runBatch(context, request),
+    deletePartitionKey: (scope) => deletePartitionKey(context, scope),
+    modify: (target, change) => modifyBy((body) => transact(context, target, body), target, change),
+    transact: (scope, body) => transact(context, scope, body),
+  };
+}

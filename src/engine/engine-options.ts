@@ -1,0 +1,45 @@
+import type { Directory } from '../account/index.ts';
+import type { Settings } from '../base/index.ts';
+import type { Origin } from '../causality/index.ts';
+import type { PartitionHost, PartitionReader } from '../partition/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+import type { ScriptRunner } from '../script/index.ts';
+import type { Peer } from './conflicts/conflict-barrier.ts';
+import type { Forwarder } from './consistency/forwarding.ts';
+import type { LevelGate } from './consistency/level-gate.ts';
+import type { OtherShards } from './engine.ts';
+
+export interface EngineOptions {
+  /** Absent: every setting is off. */
+  readonly settings?: Settings | undefined;
+  readonly runtime: Runtime;
+  readonly region: string;
+  /** Under which this region writes. */
+  readonly origin: Origin;
+  readonly directory: Directory;
+  readonly host: PartitionHost;
+  readonly forwarder: Forwarder;
+  /** Absent in an account with one shard. */
+  readonly otherShards?: OtherShards | undefined;
+  readonly gate: LevelGate;
+  /** What runs the scripts of users. */
+  readonly runner: ScriptRunner;
+  /** Whether this region decides conflicts of the partition that a merge procedure is for, as of now. */
+  readonly decidesConflicts: (partition: PartitionReader) => boolean;
+  /** The other regions of the account, and how far they are in the partition. */
+  readonly peersOf: (partition: PartitionReader) => ReadonlyMap<Origin, Peer>;
+  /** The region can go on no longer. */
+  readonly onFailed: (reason: unknown) => void;
+  /** How long a request waits for its session token before another region is asked, in milliseconds. */
+  readonly sessionTimeoutMs: number;
+  /** When a request stops waiting for its session token: just below `operationTimeoutMs`. */
+  readonly sessionDeadlineMs: number;
+  /** How long a write waits while the store lags too far behind, in milliseconds. */
+  readonly backpressureTimeoutMs: number;
+  /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
+  readonly rolledBack?: () => Promise<void> | undefined;
+  /** Resolves when the region has checked its clock and finished a takeover; undefined when it has. */
+  readonly readyToWrite?: () => Promise<void> | undefined;
+  /** Upper bound of every operation on items, in milliseconds. */
+  readonly operationTimeoutMs: number;
+}

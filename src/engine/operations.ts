@@ -1,0 +1,70 @@
+/** The one list of the item operations. Each layer around `Items` derives its methods from it. */
+
+import type { PartitionKey } from '../resource/index.ts';
+import type { ContainerPath, Items, RequestContext, ResultHead, TriggerNames } from './engine.ts';
+
+interface OperationTraits {
+  /** It changes nothing: another region may serve it, and a router may repeat it after an unknown outcome. */
+  readonly isRead: boolean;
+  /** It may run for many turns of the event loop, and then checks its own deadline. */
+  readonly isLongRunning: boolean;
+}
+
+export const OPERATIONS = {
+  read: { isRead: true, isLongRunning: false },
+  list: { isRead: true, isLongRunning: true },
+  query: { isRead: true, isLongRunning: true },
+  changes: { isRead: true, isLongRunning: true },
+  scan: { isRead: true, isLongRunning: true },
+  readMany: { isRead: true, isLongRunning: true },
+  snapshot: { isRead: true, isLongRunning: true },
+  create: { isRead: false, isLongRunning: false },
+  upsert: { isRead: false, isLongRunning: false },
+  replace: { isRead: false, isLongRunning: false },
+  patch: { isRead: false, isLongRunning: false },
+  delete: { isRead: false, isLongRunning: false },
+  modify: { isRead: false, isLongRunning: false },
+  transact: { isRead: false, isLongRunning: false },
+  batch: { isRead: false, isLongRunning: true },
+  deletePartitionKey: { isRead: false, isLongRunning: true },
+} as const satisfies Record<keyof Items, OperationTraits>;
+
+export type ReadName = {
+  [N in keyof Items]: (typeof OPERATIONS)[N]['isRead'] extends true ? N : never;
+}[keyof Items];
+
+/** What a layer may rely on in the first argument of any operation. */
+export interface OperationRequest extends RequestContext {
+  readonly path: ContainerPath;
+  readonly partitionKey?: PartitionKey | undefined;
+  readonly triggers?: TriggerNames;
+}
+
+/** Any operation, as a layer sees it. `argument` is the body or the callback, if the operation has one. */
+export type Operation<R extends ResultHead = ResultHead> = (
+  request: OperationRequest,
+  argument?: unknown,
+) => Promise<R>;
+
+const NAMES = Object.keys(OPERATIONS) as (keyof Items)[];
+
+/** The reads of `Items`, and those of a container's usage and conflicts feed. */
+const READS: ReadonlySet<string> = new Set([
+  ...NAMES.filter((name) => OPERATIONS[name].isRead),
+  ...['usage', 'listConflicts', 'readConflict'],
+]);
+
+/** Whether the operation changes nothing. */
+export function isReadOperation(name: string): boolean {
+  return READS.has(name);
+}
+
+/** Calls `implement` once for each operation. The result must keep the operation's own types. */
+export function defineItems(implement: (name: keyof Items) => Operation): Items {
+  return Object.fromEntries(NAMES.map((name) => [name, implement(name)])) as unknown as Items;
+}
+
+/** One operation of `items`. The result of `read` may be synchronous, so `await` it. */
+export function operationOf<R extends ResultHead>(items: Items, name: keyof Items): Operation<R> {
+  return items[name] as unknown as Operation<R>;
+}

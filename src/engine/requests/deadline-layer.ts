@@ -1,0 +1,40 @@
+import type { Conflicts } from '../conflicts/conflict-feed.ts';
+import type { Items } from '../engine.ts';
+import { defineItems, OPERATIONS, operationOf } from '../operations.ts';
+import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
+import type { OperationRunner } from './operation-runner.ts';
+
+/** Admits, times and counts every operation of `inner`. */
+export function withDeadlines(inner: Items, runner: OperationRunner): Items {
+  const timed = defineItems((name) => {
+    const { isRead, isLongRunning } = OPERATIONS[name];
+    const operation = operationOf(inner, name);
+    return (request, argument) => {
+      const dated = isLongRunning || request.triggers !== undefined ? runner.dated(request) : request;
+      return runner.run(name, dated, (inward) => operation(inward, argument), isRead);
+    };
+  });
+  return {
+    ...timed,
+    read: (target) => runner.read(inner, target),
+    // A shard that reads from another has already admitted and translated its client's request.
+    snapshot: inner.snapshot,
+    changes: (request) => (request.roomBytes === undefined ? timed : inner).changes(request),
+    scan(request) {
+      // A later page waits for its budget: otherwise a scan that costs more than the budget could never end.
+      const refill = request.continuation === undefined ? undefined : runner.awaitBudget(request);
+      return refill?.then(() => timed.scan(request)) ?? timed.scan(request);
+    },
+    modify: (target, change) => timed.modify(target, wrappingErrors(change)).catch(rethrowUnwrapped),
+    transact: (scope, body) => timed.transact(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
+  };
+}
+
+/** The conflicts feed under the same deadlines. It is charged as metadata. */
+export function timedConflicts(runner: OperationRunner, inner: Conflicts): Conflicts {
+  return {
+    list: (path, withDetails) => runner.runUncharged('listConflicts', () => inner.list(path, withDetails)),
+    read: (path, id, key) => runner.runUncharged('readConflict', () => inner.read(path, id, key)),
+    delete: (path, id, key) => runner.runUncharged('deleteConflict', () => inner.delete(path, id, key)),
+  };
+}

@@ -1,0 +1,107 @@
+/**
+ * What each kind of caller may do with a partition. Only the code that opens, configures and ends
+ * partitions takes the class itself. Replication has `ReplicatedPartition`.
+ */
+
+import type { VersionVector } from '../causality/index.ts';
+import type { Indexer } from '../index/index.ts';
+import type { Lsn, PartitionNumber } from '../log/index.ts';
+import type { Incarnation, StoredPut } from '../merge/index.ts';
+import type { EffectivePartitionKey } from '../resource/index.ts';
+import type { DirtyItem, DirtyItems } from './cache/dirty-item.ts';
+import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
+import type { Positions } from './changes/positions.ts';
+import type { PartitionHistory } from './checkpoint/partition-history.ts';
+import type { ItemKey } from './codec/item-key.ts';
+import type { Position } from './codec/record.ts';
+import type { CollectionHorizon, Horizon } from './gc/horizon.ts';
+import type { UnsettledItems } from './gc/unsettled-items.ts';
+import type { IndexRuns } from './indexing/index-runs.ts';
+import type { VectorViews } from './indexing/vector-views.ts';
+import type { ReplicatedPartition } from './replicated-partition.ts';
+import type { DueItems } from './ttl/due-items.ts';
+import type { ExpiryRule } from './ttl/expiry.ts';
+import type { UniqueKeyChanges } from './unique/key-changes.ts';
+import type { AppliedPosition } from './write/applied-position.ts';
+import type { Intent, WriteOutcome } from './write/intent.ts';
+import type { Rollback } from './write/rollback.ts';
+import type { Transaction, TransactionHost } from './write/transaction.ts';
+import type { UniqueIndex } from './write/unique-index.ts';
+import type { Waiting } from './write/waiters.ts';
+
+/** For point reads, queries and change feeds. */
+export interface PartitionReader
+  extends Pick<ReplicatedPartition, 'number' | 'vector' | 'coveredLsn' | 'read'> {
+  /** The number in the rids of its items: that of its first ancestor, if it came from a split. */
+  readonly family: PartitionNumber;
+  /** The position of memory, writes in flight included. */
+  readonly applied: Position & Pick<AppliedPosition, 'copy'>;
+  readonly durableLsn: Lsn;
+  /** The position of the store. */
+  readonly flushed: Position;
+  /** The LSNs of each origin's writes. */
+  readonly positions: Positions;
+  readonly history: PartitionHistory;
+  readonly rollback: Pick<Rollback, 'fences' | 'isDue'>;
+  readonly dirty: Pick<DirtyItems, 'size' | 'has' | 'get' | 'keysWhere' | 'list'>;
+  readonly cache: PartitionCache;
+  readonly indexer: Indexer;
+  /** The runs of the index in the store. */
+  readonly index: IndexRuns;
+  /** Undefined if the policy has no vector index. */
+  readonly vectors: VectorViews | undefined;
+  /** Undefined if the container has no unique keys. */
+  readonly unique: UniqueIndex | undefined;
+  /** The items that have merge state besides their visible version. */
+  readonly unsettled: UnsettledItems;
+  readonly expiry: ExpiryRule;
+  /** The expired items that are still in the store. */
+  readonly due: DueItems;
+  readonly isEnded: boolean;
+  /** @throws DatabaseError the reason why the partition has ended, if it has. */
+  demandOpen(): void;
+  /** False for an ancestor's item that went to another child of the split. */
+  holds(key: ItemKey): boolean;
+  /** The newest state of an item, possibly still in flight: see `settled`. */
+  lookup(key: ItemKey): HeldItem | undefined;
+  /** What readers see of an item that `lookup` gave. */
+  shown(item: HeldItem | undefined): StoredPut | undefined;
+  /** The key of the visible item with this number, if any. Not for hot paths. */
+  keyOf(number: Incarnation): ItemKey | undefined;
+  /** Resolves once everything up to `lsn` is durable; undefined if it already is. */
+  settled(lsn: Lsn): Promise<void> | undefined;
+  /** Resolves once `demand` is applied and durable here; undefined if it is. Callers bound the wait. */
+  covering(demand: VersionVector): Waiting | undefined;
+}
+
+/** For this region's own writes. */
+export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 'commitPoint'> {
+  readonly modelKeys: UniqueKeyChanges;
+  /**
+   * Atomically shows `decide` the visible item and applies its intent; resolves when that is durable.
+   * An error of `decide` reaches the caller only after the state that it was based on is durable.
+   */
+  write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome>;
+  /** Begins a transaction on one logical partition. One that is never committed needs no clean-up. */
+  begin(epk: EffectivePartitionKey): Transaction;
+  /**
+   * Removes items for good in one entry; see merge's Expiry. Undefined, and without effect, if their
+   * conflicts make the entry too large.
+   */
+  expire(keys: readonly ItemKey[]): Promise<void> | undefined;
+}
+
+/** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
+export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'expire'> {
+  readonly dirty: PartitionReader['dirty'] & Pick<DirtyItems, 'feed'>;
+  readonly horizon: CollectionHorizon;
+  /** The store is now at `position`; `flushedItem` follows for each item of the batch. */
+  flushedUpTo(position: Position): void;
+  /** The store now holds `item` as it was given. */
+  flushedItem(item: DirtyItem): void;
+  /**
+   * Drops the item's merge state that no region needs once all have applied `stable`, and returns whether
+   * there was any. It follows from the log, so it is not logged.
+   */
+  collectItem(key: ItemKey, stable: Horizon): boolean;
+}

@@ -1,0 +1,74 @@
+import type { Origin } from '../../causality/index.ts';
+import { type Lease, LeaseHolder } from './lease-holder.ts';
+import { boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
+import type { LevelContext, LevelDemand } from './level-context.ts';
+
+export interface LeaseStatus {
+  readonly held: boolean;
+  readonly expiresInMs: number;
+}
+
+/** For each level that has leases, the part that decides their length in milliseconds. */
+type Grantors = Readonly<Record<'strong' | 'bounded', { grantLease(origin: Origin): number }>>;
+
+/** The read leases that this region holds from write regions, and those that it grants as one. */
+export class ReadLeases {
+  readonly #context: LevelContext;
+  readonly #grantors: Grantors;
+  readonly #holder = new LeaseHolder();
+
+  constructor(context: LevelContext, grantors: Grantors) {
+    this.#context = context;
+    this.#grantors = grantors;
+  }
+
+  /** Adopts the account's terms. At the start there is no `before`: they may have changed a moment ago. */
+  configure(before?: LevelDemand): void {
+    const { kind, operationsMax, lagMsMax, writers } = this.#context.demand();
+    const areTermsKept =
+      kind === before?.kind && operationsMax >= before.operationsMax && lagMsMax >= before.lagMsMax;
+    // Write regions hold back no writes for a region that is not a member.
+    if (!areTermsKept || !this.#isMember) this.#holder.renounce(this.revision);
+    const givers = kind === 'none' ? [] : writers.filter((origin) => origin !== this.#context.self);
+    this.#holder.need(givers, this.revision);
+  }
+
+  get #isMember(): boolean {
+    return this.#context.demand().members.includes(this.#context.self);
+  }
+
+  get areNeeded(): boolean {
+    return this.#context.demand().kind !== 'none';
+  }
+
+  /** Identifies the terms of the leases that are granted now. */
+  get revision(): number {
+    return this.#context.revision();
+  }
+
+  get isHeld(): boolean {
+    return this.#context.mayVouch() && this.#isMember && this.#context.nowMs() < this.#holder.untilMs;
+  }
+
+  /** The length in milliseconds of a lease for another region; 0 refuses it. */
+  grant(origin: Origin): number {
+    const { kind, members } = this.#context.demand();
+    if (!this.#context.mayVouch() || !this.#context.isWriter() || !members.includes(origin)) return 0;
+    return kind === 'none' ? 0 : this.#grantors[kind].grantLease(origin);
+  }
+
+  take(giver: Origin, lease: Lease): void {
+    // The giver may have heard of looser terms sooner than this region.
+    const { kind, lagMsMax } = this.#context.demand();
+    const longestMs = kind === 'strong' ? STRONG_LEASE_MS : boundedLeaseMs(0, lagMsMax);
+    this.#holder.take(giver, { ...lease, leaseMs: Math.min(lease.leaseMs, longestMs) });
+  }
+
+  /** Not held at levels that need no lease. */
+  status(): LeaseStatus {
+    if (!this.areNeeded) return { held: false, expiresInMs: 0 };
+    const leftMs = this.#holder.untilMs - this.#context.nowMs();
+    // The lease of a sole write region never expires, and JSON has no infinity.
+    return { held: leftMs > 0, expiresInMs: Math.max(0, Math.min(leftMs, Number.MAX_SAFE_INTEGER)) };
+  }
+}
