@@ -6,9 +6,9 @@ import { decodeEntry } from '../../src/partition/index.ts';
 import { seeds } from '../kit/properties.ts';
 import { PATH, RegionDeployment } from '../kit/region-deployment.ts';
 import { expectRefusal, haunt } from '../kit/troubles.ts';
+import { wrapped } from '../kit/wrapped.ts';
 import { nameOf } from './checks/model-item.ts';
 import type { SimulatedMachine } from './environment/simulated-runtime.ts';
-import { wrapped } from './faults/planted-faults.ts';
 
 /*
  * I15 for the hub. Priorities change and regions go offline while all write the same few items, links and

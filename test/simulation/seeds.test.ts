@@ -4,13 +4,10 @@ import { makeProductDeployment } from './environment/product-deployment.ts';
 import { type SimulationOptions, simulate } from './environment/simulation.ts';
 import { SCALES, type Swarm } from './workloads/swarm.ts';
 
-/*
- * A seed that once found a bug stays here for good, beside the hundreds that `npm run sim` plays in every
- * `npm test`.
- */
+/* Seeds that once found a bug. A seed's history changes with the code, so each bug has its own test too. */
 
 const REGRESSIONS: readonly number[] = [232, 3855, 93122];
-/** The same for worlds of full size. `npm test` plays the last quarter, `npm run test:long` all of them. */
+/** The same for worlds of full size. CI plays the last quarter, `npm run test:long` all of them. */
 const FULL_REGRESSIONS: readonly number[] = [
   119, 140, 314, 705, 88042, 10000746, 10005930, 10007946, 10013566, 10015339, 10019905,
 ];

@@ -89,9 +89,8 @@ test('of many that try at once exactly one gets it', async () => {
   await held[0]?.();
 });
 
-test('what is locked is a file, which containers share, and it stays so when others of this process ask', async () => {
-  // Only Linux tells who holds what.
-  if (process.platform !== 'linux') return;
+// Only Linux lists its file locks.
+test.runIf(process.platform === 'linux')('a file lock survives a second attempt by its process', async () => {
   const path = join(directory, 'lock');
   const isHeld = async () => {
     const { ino } = await stat(join(path, 'LOCK'));

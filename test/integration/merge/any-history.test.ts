@@ -533,41 +533,48 @@ test('any history of everything', () => {
 });
 
 /** Each is a mistake that somebody could make in good faith, or made. */
-const PLANTED: Record<string, Partial<Rules>> = {
+const PLANTED: Record<string, Partial<Rules> & { breaks: string }> = {
   'merged patches become one write where their item may give way': {
+    breaks: 'collection changes no conflict',
     collect: (state, isStable) => collect(state, isStable),
   },
   'what is alone needs no mark that it was referred': {
+    breaks: 'collection changes no conflict',
     collect: (state, isStable, mayGiveWay) => {
       const { referred, ...rest } = collect(state, isStable, mayGiveWay) ?? EMPTY_ITEM;
       return rest.siblings.length === 1 || referred === undefined ? rest : { ...rest, referred };
     },
   },
   'heads that compete no more are forgotten': {
+    breaks: 'equal vectors, equal states',
     apply: (state, operation) => {
       const { withdrawn: _, ...rest } = applyOperation(state, operation);
       return rest;
     },
   },
   'whole writes that compete no more are forgotten': {
+    breaks: 'equal vectors, equal states',
     apply: (state, operation) => {
       const { wholes: _, ...rest } = applyOperation(state, operation);
       return rest;
     },
   },
   'that a lineage was contested is forgotten': {
+    breaks: 'visible = reference',
     apply: (state, operation) => {
       const { contested: _, ...rest } = applyOperation(state, operation);
       return rest;
     },
   },
   'losers that are carried along are not read': {
+    breaks: 'conflicts = reference',
     apply: (state, operation) => {
       if (operation.kind === 'settle' || operation.kind === 'refer') return applyOperation(state, operation);
       return applyOperation(state, { ...operation, losers: undefined });
     },
   },
   'kept losers go when they are stable': {
+    breaks: 'collection changes no conflict',
     collect: (state, isStable, mayGiveWay) =>
       collect(
         state.siblings.every(({ dot }) => isStable(dot)) && !isMerged(state)
@@ -578,6 +585,7 @@ const PLANTED: Record<string, Partial<Rules>> = {
       ),
   },
   'what a concurrent delete ended is no conflict': {
+    breaks: 'conflicts = reference',
     apply: (state, operation) => {
       const { buried: _, ...rest } = applyOperation(state, operation);
       return rest;
@@ -603,4 +611,5 @@ test.each(Object.keys(PLANTED))('found when planted: %s', (name) => {
     { numRuns: 5000, seed: 3, endOnFailure: true },
   );
   expect(result.failed, `survived ${result.numRuns} histories`).toBe(true);
+  expect(result.errorInstance.cause.message).toContain(`${rules.breaks}: expected`);
 });

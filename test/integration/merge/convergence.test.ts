@@ -370,23 +370,27 @@ test.each(Object.keys(FOUND))('%s', (name) => {
   simulate({ regions: 3, steps: steps ?? [], rest: [0] }, SOUND);
 });
 
-/** Each is a mistake that somebody could make in good faith. */
-const PLANTED: Record<string, Partial<Rules>> = {
+/** Plausible mistakes, each with the check that must find it. */
+const PLANTED: Record<string, Partial<Rules> & { breaks: string }> = {
   'the winner is decided on arrival': {
+    breaks: 'visible = reference',
     apply: (state, operation) => {
       const next = applyOperation(state, operation);
       return { siblings: next.siblings.slice(0, 1), tombstones: next.tombstones };
     },
   },
   'losers are dropped before they are stable': {
+    breaks: 'equal after equal collection',
     collect: (state, isStable) =>
       collect({ siblings: state.siblings.slice(0, 1), tombstones: state.tombstones }, isStable),
   },
   'a delete does not name incarnations': {
+    breaks: 'visible = reference',
     apply: (state, operation) =>
       applyOperation(state, operation.kind === 'delete' ? { ...operation, incarnations: [] } : operation),
   },
   'a put of a dead incarnation is ignored altogether': {
+    breaks: 'visible = reference',
     apply: (state, operation) => {
       const isDead =
         operation.kind === 'put' && state.tombstones.some((one) => one.incarnation === operation.incarnation);
@@ -394,6 +398,7 @@ const PLANTED: Record<string, Partial<Rules>> = {
     },
   },
   'marks of the dead are dropped by age': {
+    breaks: 'equal after equal collection',
     collect: (state, isStable, now) => {
       const isOld = (dot: Dot) => isStable(dot) || now > 15;
       return collect({ siblings: [], tombstones: state.tombstones }, isOld) === undefined
@@ -402,15 +407,24 @@ const PLANTED: Record<string, Partial<Rules>> = {
     },
   },
   'stable means that all members reported it, whatever is still under way': {
+    breaks: 'equal after equal collection',
     stable: (tracker, applied) => tracker.stable(LIMITLESS).meet(applied),
   },
-  'stable means that some members have it': { stable: (_, applied) => applied },
-  'delivery follows each origin, but not causality': { isDeliverable: () => true },
+  'stable means that some members have it': {
+    breaks: 'stable is known to all',
+    stable: (_, applied) => applied,
+  },
+  'delivery follows each origin, but not causality': {
+    breaks: 'equal vectors, equal states',
+    isDeliverable: () => true,
+  },
   'patches are whole writes': {
+    breaks: 'visible = reference',
     apply: (state, operation) =>
       applyOperation(state, operation.kind === 'put' ? { ...operation, patch: undefined } : operation),
   },
   'increments are values': {
+    breaks: 'visible = reference',
     apply: (state, operation) => {
       if (operation.kind !== 'put' || operation.patch === undefined) return applyOperation(state, operation);
       const item = withoutSystem(operation);
@@ -422,10 +436,12 @@ const PLANTED: Record<string, Partial<Rules>> = {
     },
   },
   'edits are forgotten before they are stable': {
+    breaks: 'equal after equal collection',
     collect: (state, isStable) =>
       collect({ siblings: state.siblings, tombstones: state.tombstones }, isStable),
   },
   'merged patches become one write before they are stable': {
+    breaks: 'collection changes nothing',
     collect: (state, isStable) => {
       const visible = visiblePut(state);
       if (visible?.patch?.merged === undefined) return collect(state, isStable);
@@ -448,5 +464,6 @@ describe('planted faults are found', () => {
       { numRuns: 5000, seed: 20_260_727, endOnFailure: true },
     );
     expect(result.failed, `survived ${result.numRuns} histories`).toBe(true);
+    expect(result.errorInstance.message).toContain(`${rules.breaks}: expected`);
   });
 });

@@ -253,8 +253,7 @@ export class Observer {
         }
       }
     }
-    // The toy gives its items none.
-    const rids = visible.flatMap(({ body }) => (JSON.parse(body) as { _rid?: string })._rid ?? []);
+    const rids = visible.map(({ body }) => (JSON.parse(body) as { _rid: string })._rid);
     const twins = rids.filter((rid, place) => rids.indexOf(rid) < place);
     if (twins.length > 0) {
       const message = `${name} has several items with the rid ${twins[0]}`;

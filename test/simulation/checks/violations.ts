@@ -1,4 +1,4 @@
-/** Invariants of facts/global-distribution.md, section 2.15, and a few of the simulation's own. */
+/** The invariants of docs/ARCHITECTURE.md, and a few of the simulation's own. */
 export type Invariant =
   | 'I1 equal vectors, equal state'
   | 'I2 quiet regions have equal vectors'

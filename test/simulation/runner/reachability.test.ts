@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import manifest from '../../../package.json' with { type: 'json' };
-import { excusedTooOften, reachedTooSeldom } from './reachability.ts';
+import { describeChecks, excusedTooOften, reachedTooSeldom } from './reachability.ts';
 
-test('every test run plays enough worlds to be held to what they must have met', () => {
+test('the slow tier plays enough worlds to be held to what they must have met', () => {
   const [, seeds] = /--seeds (\d+) --scale brief/.exec(manifest.scripts['test:sim-seeds']) ?? [];
   const missing = reachedTooSeldom(new Map([['account multi', 1_000]]), {
     seeds: Number(seeds),
@@ -14,6 +14,16 @@ test('every test run plays enough worlds to be held to what they must have met',
   expect(names).not.toContain('account multi');
   // However rare: once at least.
   expect(names).toContain('ranges split without waiting for a region');
+});
+
+test.each([
+  { seeds: 100, scale: 'full', common: 'fault isolate' },
+  { seeds: 24, scale: 'brief', common: 'queries judged' },
+])('$seeds $scale seeds must reach common paths, and report what they skip', ({ common, ...run }) => {
+  const names = reachedTooSeldom(new Map(), run).map(({ name }) => name);
+  expect(names).toContain(common);
+  expect(names).not.toContain('ranges split without waiting for a region');
+  expect(describeChecks(run)).toMatch(new RegExp(` ${names.length} of \\d+ floors checked.* need 200 seeds`));
 });
 
 test('a run that leaves much unjudged is told so', () => {

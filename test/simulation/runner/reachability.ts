@@ -213,8 +213,42 @@ const PER_THOUSAND: Readonly<Record<ScaleName, Readonly<Record<string, number>>>
   },
 };
 
-/** Fewer say nothing about what is rare. */
+/** From so many seeds on, a run is held to every floor and ceiling. */
 const SEEDS_MIN = 200;
+
+/**
+ * The floors that so many seeds must meet. Events come in clusters, and a short run may lack a whole kind
+ * of world, so it must only reach each common event once.
+ */
+function floorsOf({ seeds, scale }: Run): [name: string, least: number][] {
+  const shares = Object.entries(PER_THOUSAND[scale]).map(
+    ([name, rate]) => [name, (rate * seeds) / 1000] as const,
+  );
+  if (seeds >= SEEDS_MIN) return shares.map(([name, share]) => [name, Math.max(1, Math.floor(share))]);
+  const isCommon = ([name, share]) =>
+    seeds >= COMMON.seedsMin
+      ? share >= COMMON.floorMin
+      : seeds >= BASIC.seedsMin && BASIC.names.includes(name);
+  return shares.filter(isCommon).map(([name]) => [name, 1]);
+}
+
+/** In a run of `seedsMin` or more, an event is common if its scaled floor is at least `floorMin`. */
+const COMMON = { seedsMin: 100, floorMin: 3 };
+/** A still shorter run must at least give the checkers something to judge. */
+const BASIC = { seedsMin: 10, names: ['queries judged', 'states judged', 'changes shown'] };
+
+interface Run {
+  readonly seeds: number;
+  readonly scale: ScaleName;
+}
+
+/** Says which of these checks a run gets, so that none is skipped in silence. */
+export function describeChecks(run: Run): string {
+  const all = Object.keys(PER_THOUSAND[run.scale]).length;
+  const floors = all === 0 ? 'this scale has no floors' : `${floorsOf(run).length} of ${all} floors checked`;
+  if (run.seeds >= SEEDS_MIN) return `reachability: ${floors}`;
+  return `reachability: ${floors}; rates, rare paths and unjudged answers need ${SEEDS_MIN} seeds`;
+}
 
 export interface Shortfall {
   readonly name: string;
@@ -223,18 +257,10 @@ export interface Shortfall {
 }
 
 /** What was reached less often than it should be in so many seeds. */
-export function reachedTooSeldom(
-  totals: ReadonlyMap<string, number>,
-  { seeds, scale }: { readonly seeds: number; readonly scale: ScaleName },
-): Shortfall[] {
-  const missing: Shortfall[] = [];
-  if (seeds < SEEDS_MIN) return missing;
-  for (const [name, perThousand] of Object.entries(PER_THOUSAND[scale])) {
-    const least = Math.max(1, Math.floor((perThousand * seeds) / 1000));
-    const count = totals.get(name) ?? 0;
-    if (count < least) missing.push({ name, count, least });
-  }
-  return missing;
+export function reachedTooSeldom(totals: ReadonlyMap<string, number>, run: Run): Shortfall[] {
+  return floorsOf(run)
+    .map(([name, least]) => ({ name, count: totals.get(name) ?? 0, least }))
+    .filter(({ count, least }) => count < least);
 }
 
 /** What lets some answers go unjudged, and how often at most in a thousand seeds. */

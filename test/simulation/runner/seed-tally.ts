@@ -1,5 +1,5 @@
 import { SCALES } from '../workloads/swarm.ts';
-import { excusedTooOften, reachedTooSeldom } from './reachability.ts';
+import { describeChecks, excusedTooOften, reachedTooSeldom } from './reachability.ts';
 import type { SeedRange, SeedReport } from './seed-workers.ts';
 
 /** A tally as plain data. */
@@ -112,6 +112,7 @@ export class SeedTally {
     return [
       `${this.#size} seeds from ${this.#range.from}: ${passed} passed, ${failed.length} failed, ${seconds} s`,
       ...Object.entries(counts).map(([name, count]) => `  ${name.padEnd(60)} ${count}`),
+      `  ${describeChecks({ seeds: this.#size, scale: this.#range.scale })}`,
       ...this.#flaws().map((line) => `  ${line}`),
       `  stories ${stories}`,
     ];

@@ -1,46 +1,34 @@
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
+import { makeProductDeployment } from '../environment/product-deployment.ts';
 import { simulate } from '../environment/simulation.ts';
-import { type Mistake, makeToyDeployment, TOY_WORLD } from '../environment/toy-deployment.ts';
+import { writingWhenRefused } from '../faults/refused-writes.ts';
 import { SCALES, type Swarm } from '../workloads/swarm.ts';
 import { formatExcerpt, parseExcerpt } from './excerpt.ts';
 import { shrink } from './shrinking.ts';
 
-const adjust = (swarm: Swarm): Swarm => ({ ...swarm, ...TOY_WORLD });
+const adjust = (swarm: Swarm): Swarm => ({ ...swarm, items: 2, mix: { ...swarm.mix, create: 1 } });
 
-function player(seed: number, mistake?: Mistake) {
-  return (excerpt: Parameters<typeof simulate>[0]['excerpt'] = {}) =>
-    simulate({
-      ...{ seed, excerpt, adjust, scale: SCALES.brief },
-      makeDeployment: async (context) => makeToyDeployment(context, mistake),
-    });
-}
-
-async function failingSeed(mistake: Mistake): Promise<number> {
-  for (let seed = 0; seed < 60; seed++)
-    if ((await player(seed, mistake)()).violations.length > 0) return seed;
-  return expect.unreachable('no seed fails');
-}
-
-describe('a failing seed', () => {
-  const mistakes: Mistake[] = ['the winner is decided on arrival', 'a refused write happens all the same'];
-  test.each(mistakes)('becomes short: %s', async (mistake) => {
-    const seed = await failingSeed(mistake);
-    const play = player(seed, mistake);
-    const whole = await play();
-    const shrunk = await shrink({ play });
-    expect(shrunk?.result.violations.map(({ invariant }) => invariant)).toContain(
-      whole.violations[0]?.invariant,
-    );
-    expect(shrunk?.excerpt.acts?.size).toBeLessThan(12);
-    expect(shrunk?.excerpt.acts?.size).toBeLessThan(whole.acts.length / 10);
-    expect(shrunk?.result.story().some((line) => line.includes('!!'))).toBe(true);
-
-    // What is printed plays the same story again.
-    const again = await play(parseExcerpt(formatExcerpt(shrunk?.excerpt ?? {})));
-    expect(again.digest).toBe(shrunk?.result.digest);
+const player = (planted) => (excerpt) =>
+  simulate({
+    ...{ seed: 0, excerpt, adjust, scale: SCALES.brief },
+    makeDeployment: (context) => makeProductDeployment(context, planted),
   });
 
-  test('one that does not fail stays as it is', async () => {
-    expect(await shrink({ play: player(1) })).toBeUndefined();
-  });
+test('a failing seed shrinks to a few requests, which the printed excerpt replays', async () => {
+  const play = player({ wrapRegion: writingWhenRefused });
+  const whole = await play({});
+  const shrunk = await shrink({ play });
+  expect(shrunk.result.violations.map(({ invariant }) => invariant)).toContain(
+    'I4 nothing out of thin air, nothing twice',
+  );
+  expect(shrunk.excerpt.acts.size).toBeLessThan(Math.min(12, whole.acts.length / 10));
+  expect(shrunk.result.story().some((line) => line.includes('!!'))).toBe(true);
+
+  const again = await play(parseExcerpt(formatExcerpt(shrunk.excerpt)));
+  expect(again.digest).toBe(shrunk.result.digest);
+  expect(again.digest).not.toBe(whole.digest);
+});
+
+test('a passing seed is not shrunk', async () => {
+  expect(await shrink({ play: player({}) })).toBeUndefined();
 });

@@ -1,6 +1,6 @@
-import { afterEach, describe, expect, test, vi } from 'vitest';
-import { expectFound, firstViolation, SEEDS_MAX, uproot } from './faults/planted-faults.ts';
-import type { Fault, Swarm } from './workloads/swarm.ts';
+import { afterEach, describe, test } from 'vitest';
+import type { Fault, Swarm } from '../workloads/swarm.ts';
+import { expectFound, expectNothingFound, plant, uproot } from './planted-faults.ts';
 
 /* Faults in what readers of changes are told, in splits and merges of ranges, and where regions come and go. */
 
@@ -12,22 +12,22 @@ describe('in change feeds', () => {
     readonly regained: (place: Place, fate: object) => Place;
     readonly advanced: (place: Place, to: object, restsOn: { clone(): unknown }, fate: object) => Place;
   }
-  const plant = (change: (places: Places) => Partial<Places>) =>
-    vi.doMock('../../src/engine/change-feed/change-position.ts', async (original) => {
+  const plantInPlaces = (change: (places: Places) => Partial<Places>) =>
+    plant('engine/change-feed/change-position.ts', async (original) => {
       const places = await original<Places>();
       return { ...places, ...change(places) };
     });
 
   test('a reader is taken to have seen whatever its region had', async () => {
-    plant(({ advanced }) => ({
+    plantInPlaces(({ advanced }) => ({
       advanced: (place, to, restsOn, fate) =>
         advanced(place, { ...to, seen: restsOn.clone() }, restsOn, fate),
     }));
-    expect((await firstViolation())?.invariant).toBe('I17 change feeds miss nothing');
+    await expectFound('I17 change feeds miss nothing');
   });
 
   test('nobody goes back when a region is lost', async () => {
-    plant(({ regained }) => ({
+    plantInPlaces(({ regained }) => ({
       regained: (place, fate) => regained({ ...place, footings: [] }, fate),
     }));
     // Links are slow, so a disk takes writes with it; few items are written again after that.
@@ -40,7 +40,7 @@ describe('in change feeds', () => {
       faults: new Map([['wipe', 2_000]]),
       faultMs: 200,
     });
-    expect((await firstViolation({}, SEEDS_MAX, wiped))?.invariant).toBe('I17 change feeds miss nothing');
+    await expectFound('I17 change feeds miss nothing', {}, wiped);
   });
 });
 
@@ -59,9 +59,9 @@ describe('in splits', () => {
       collectItem(key: string, horizon: unknown): void;
       recover(pause: unknown, chunkBytes?: number): Promise<void>;
     }
-    vi.doMock('../../src/partition/partition.ts', async (original) => {
+    plant('partition/partition.ts', async (original) => {
       const { Partition, ...others } = await original<{ Partition: { prototype: Growing } }>();
-      const { VersionVector } = await import('../../src/causality/index.ts');
+      const { VersionVector } = await import('../../../src/causality/index.ts');
       const vector = new VersionVector(Array.from({ length: 100 }, (_, place) => [place + 1, 1e9]));
       const { recover } = Partition.prototype;
       Partition.prototype.recover = async function (this: Growing, ...how) {
@@ -76,11 +76,11 @@ describe('in splits', () => {
       };
       return { ...others, Partition };
     });
-    await expectFound({}, splitting);
+    await expectFound('I9 what was deleted is never visible again', {}, splitting);
   });
 
   test("a child begins before its parent's last write is in it", async () => {
-    vi.doMock('../../src/partition/partition.ts', async (original) => {
+    plant('partition/partition.ts', async (original) => {
       const { Partition, ...others } = await original<{ Partition: { prototype: object } }>();
       const seal = Reflect.get(Partition.prototype, 'seal') as (reason: unknown) => unknown;
       Object.assign(Partition.prototype, {
@@ -90,11 +90,11 @@ describe('in splits', () => {
       });
       return { ...others, Partition };
     });
-    await expectFound({}, splitting);
+    await expectFound(/The partition was split/, {}, splitting);
   });
 
   test('children number new items as if each were alone', async () => {
-    vi.doMock('../../src/partition/write/applied-position.ts', async (original) => {
+    plant('partition/write/applied-position.ts', async (original) => {
       type Position = new (start: unknown, origin: unknown, descent: unknown) => object;
       const { AppliedPosition, ...others } = await original<{ AppliedPosition: Position }>();
       return {
@@ -106,11 +106,11 @@ describe('in splits', () => {
         },
       };
     });
-    await expectFound({}, splitting);
+    await expectFound('I4 nothing out of thin air, nothing twice', {}, splitting);
   });
 
   test('what waits for other regions is let go when its range is split', async () => {
-    vi.doMock('../../src/replication/consistency/commit-positions.ts', async (original) => {
+    plant('replication/consistency/commit-positions.ts', async (original) => {
       const { CommitPositions, ...others } = await original<{ CommitPositions: new () => object }>();
       Object.assign(CommitPositions.prototype, { moveOn: () => new CommitPositions() });
       return { ...others, CommitPositions };
@@ -121,7 +121,7 @@ describe('in splits', () => {
       leavesLinksCut: false,
       mix: { ...swarm.mix, delete: 0 },
     });
-    await expectFound({}, strong);
+    await expectFound('I11 session token promise', {}, strong);
   });
 });
 
@@ -137,9 +137,9 @@ describe('in merges', () => {
   });
 
   test('a merge does not wait until all regions have what older tokens name', async () => {
-    vi.doMock('../../src/region/jobs/merges.ts', async (original) => {
+    plant('region/jobs/merges.ts', async (original) => {
       const { Merges } = await original<{ Merges: new (options: object) => object }>();
-      const { VersionVector } = await import('../../src/causality/index.ts');
+      const { VersionVector } = await import('../../../src/causality/index.ts');
       return {
         Merges: class extends Merges {
           constructor(options: object) {
@@ -148,23 +148,23 @@ describe('in merges', () => {
         },
       };
     });
-    await expectFound({}, merging);
+    await expectFound('I11 session token promise', {}, merging);
   });
 
   test('the lanes of a token ask for nothing', async () => {
-    vi.doMock('../../src/causality/merged-token.ts', async (original) => ({
+    plant('causality/merged-token.ts', async (original) => ({
       ...(await original<object>()),
       withoutLanes: (header: string) => header.replaceAll(/#\d{5,}=\d+/g, ''),
     }));
-    await expectFound({}, merging);
+    await expectFound('session guarantees', {}, merging);
   });
 
   test('partitions that never were one are read as if their items had different numbers', async () => {
-    vi.doMock('../../src/scan/joined-source.ts', async (original) => {
+    plant('scan/joined-source.ts', async (original) => {
       const sources = await original<{ JoinedSource: unknown }>();
       return { ...sources, SourcesApart: sources.JoinedSource };
     });
-    await expectFound({}, merging);
+    await expectFound('I7 visible is a function of the set of operations', {}, merging);
   });
 });
 
@@ -194,26 +194,34 @@ describe('where regions come and go', () => {
       'takeOffline',
       'restartServer',
     );
-    expect(await firstViolation({}, 4, everything)).toBeUndefined();
+    await expectNothingFound([0, 1, 2, 3], everything);
   });
 
   test('one is listed before it has caught up', async () => {
-    await expectFound({ admitsAtOnce: true }, busy('multi', 'addRegion', 'removeRegion'));
+    await expectFound(
+      'I18 only what everybody has is collected',
+      { admitsAtOnce: true },
+      busy('multi', 'addRegion', 'removeRegion'),
+    );
   });
 
   test('one is removed before the others have what it wrote', async () => {
-    vi.doMock('../../src/region/catching-up.ts', async (original) => ({
+    plant('region/catching-up.ts', async (original) => ({
       ...(await original<object>()),
       hasAllOf: () => true,
     }));
-    await expectFound({}, busy('multi', 'addRegion', 'removeRegion'));
+    await expectFound(
+      'I3 acknowledged writes are visible, covered or beaten',
+      {},
+      busy('multi', 'addRegion', 'removeRegion'),
+    );
   });
 
   test('regions write that are not to', async () => {
-    vi.doMock('../../src/account/topology/region-roles.ts', async (original) => ({
+    plant('account/topology/region-roles.ts', async (original) => ({
       ...(await original<object>()),
       demandWriteRole: () => undefined,
     }));
-    await expectFound({}, busy('single', 'failOver'));
+    await expectFound('I15 one region writes at a time', {}, busy('single', 'failOver'));
   });
 });

@@ -1,7 +1,8 @@
-import { afterEach, describe, test, vi } from 'vitest';
-import type { ScanRange, Store } from '../../src/store/index.ts';
-import { expectFound, expectSoundWithout, uproot, wrapped } from './faults/planted-faults.ts';
-import type { Swarm } from './workloads/swarm.ts';
+import { afterEach, describe, test } from 'vitest';
+import type { ScanRange, Store } from '../../../src/store/index.ts';
+import { wrapped } from '../../kit/wrapped.ts';
+import type { Swarm } from '../workloads/swarm.ts';
+import { expectFound, expectSoundWithout, plant, uproot } from './planted-faults.ts';
 
 /* Faults in what the store tells of items that few ask for: to be forgotten, to be decided, or expired. */
 
@@ -32,22 +33,22 @@ function without(kind: string): { wrapStore(store: Store): Store } {
 
 describe('of what is left over', () => {
   test('the store does not say which items it is about', async () => {
-    await expectFound(without('u'), withProcedure);
+    await expectFound('I20 siblings and marks go away', without('u'), withProcedure);
   });
 });
 
 describe('of what has expired', () => {
   test('the store does not say whose time is over', async () => {
-    await expectFound(without('e'), timed);
+    await expectFound('a read shows what the region had', without('e'), timed);
   });
 
   test('what comes to the store after its time is not noticed', async () => {
-    vi.doMock('../../src/partition/ttl/due-items.ts', async (original) => {
+    plant('partition/ttl/due-items.ts', async (original) => {
       const { DueItems, ...others } = await original<{ DueItems: { prototype: object } }>();
       Object.assign(DueItems.prototype, { flushed: () => undefined });
       return { ...others, DueItems };
     });
-    await expectFound({}, timed);
+    await expectFound('I20 siblings and marks go away', {}, timed);
   });
 });
 

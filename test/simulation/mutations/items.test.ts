@@ -1,20 +1,22 @@
-import { afterEach, describe, expect, test, vi } from 'vitest';
-import type * as Causality from '../../src/causality/index.ts';
-import type { Log } from '../../src/log/index.ts';
-import type * as Merge from '../../src/merge/index.ts';
-import type { Claim, ItemOperation, ItemState } from '../../src/merge/index.ts';
-import type { Store } from '../../src/store/index.ts';
-import { runs } from '../kit/properties.ts';
-import type { RegionUnderTest } from './environment/region-under-test.ts';
+import { afterEach, describe, test } from 'vitest';
+import type * as Causality from '../../../src/causality/index.ts';
+import type { Log } from '../../../src/log/index.ts';
+import type * as Merge from '../../../src/merge/index.ts';
+import type { Claim, ItemOperation, ItemState } from '../../../src/merge/index.ts';
+import type { Store } from '../../../src/store/index.ts';
+import { runs } from '../../kit/properties.ts';
+import { wrapped } from '../../kit/wrapped.ts';
+import type { RegionUnderTest } from '../environment/region-under-test.ts';
+import { writingWhenRefused } from '../faults/refused-writes.ts';
+import { SCALES, type Swarm } from '../workloads/swarm.ts';
 import {
   expectFound,
+  expectNothingFound,
   expectSoundWithout,
-  firstViolation,
-  SEEDS_MAX,
+  knownSeed,
+  plant,
   uproot,
-  wrapped,
-} from './faults/planted-faults.ts';
-import { SCALES, type Swarm } from './workloads/swarm.ts';
+} from './planted-faults.ts';
 
 /* Faults in what one item, one partition and the ways between regions are about; see planted-faults.ts. */
 
@@ -37,9 +39,9 @@ const strong = (swarm: Swarm): Swarm => ({
 });
 
 function plantForgetfulness({ takesIn }: { readonly takesIn: boolean }): void {
-  vi.doMock('../../src/replication/pull/reports.ts', async (original) => {
+  plant('replication/pull/reports.ts', async (original) => {
     const { Reports, ...others } = await original<{ Reports: new () => object }>();
-    const { VersionVector } = await import('../../src/causality/index.ts');
+    const { VersionVector } = await import('../../../src/causality/index.ts');
     return {
       ...others,
       Reports: class extends Reports {
@@ -49,7 +51,7 @@ function plantForgetfulness({ takesIn }: { readonly takesIn: boolean }): void {
       },
     };
   });
-  vi.doMock('../../src/partition/gc/horizon.ts', async (original) => {
+  plant('partition/gc/horizon.ts', async (original) => {
     const { CollectionHorizon, ...others } = await original<{ CollectionHorizon: { prototype: object } }>();
     // In place, since it loads itself.
     const planted = takesIn
@@ -61,14 +63,14 @@ function plantForgetfulness({ takesIn }: { readonly takesIn: boolean }): void {
 }
 
 function plantInMerge(change: (merge: typeof Merge) => Partial<typeof Merge>): void {
-  vi.doMock('../../src/merge/index.ts', async (original) => {
+  plant('merge/index.ts', async (original) => {
     const merge = await original<typeof Merge>();
     return { ...merge, ...change(merge) };
   });
 }
 
 function plantInCausality(change: (causality: typeof Causality) => Partial<typeof Causality>): void {
-  vi.doMock('../../src/causality/index.ts', async (original) => {
+  plant('causality/index.ts', async (original) => {
     const causality = await original<typeof Causality>();
     return { ...causality, ...change(causality) };
   });
@@ -82,7 +84,7 @@ describe('in merge', () => {
         return { siblings: next.siblings.slice(0, 1), tombstones: next.tombstones };
       },
     }));
-    await expectFound();
+    await expectFound('I18 only what everybody has is collected');
   });
 
   test('losers are dropped before they are stable', async () => {
@@ -90,7 +92,7 @@ describe('in merge', () => {
       collect: (state, isStable) =>
         collect({ siblings: state.siblings.slice(0, 1), tombstones: state.tombstones }, isStable),
     }));
-    await expectFound();
+    await expectFound('I18 only what everybody has is collected');
   });
 
   test('a delete ends what its origin saw, and nothing else', async () => {
@@ -98,7 +100,7 @@ describe('in merge', () => {
       applyOperation: (state, operation) =>
         applyOperation(state, operation.kind === 'delete' ? { ...operation, incarnations: [] } : operation),
     }));
-    await expectFound();
+    await expectFound('I9 what was deleted is never visible again');
   });
 
   test('a put of a deleted incarnation is ignored altogether', async () => {
@@ -110,14 +112,14 @@ describe('in merge', () => {
         return isDead ? state : applyOperation(state, operation);
       },
     }));
-    await expectFound();
+    await expectFound('I13 conflicts are what lost and was not dealt with');
   });
 
   test('tombstones are dropped, stable or not', async () => {
     plantInMerge(({ collect }) => ({
       collect: (state, isStable) => collect({ siblings: state.siblings, tombstones: [] }, isStable),
     }));
-    await expectFound();
+    await expectFound('I18 only what everybody has is collected');
   });
 
   test('tombstones are dropped by their age', async () => {
@@ -137,7 +139,7 @@ describe('in merge', () => {
         );
       },
     }));
-    await expectFound();
+    await expectFound('I9 what was deleted is never visible again');
   });
 
   test('winners are found by whole seconds, then by arrival', async () => {
@@ -151,7 +153,7 @@ describe('in merge', () => {
         };
       },
     }));
-    await expectFound();
+    await expectFound('I7 visible is a function of the set of operations');
   });
 
   test('a restart forgets losers and marks', async () => {
@@ -161,7 +163,7 @@ describe('in merge', () => {
         return { siblings: siblings.slice(0, 1), tombstones: [] };
       },
     }));
-    await expectFound();
+    await expectFound('I18 only what everybody has is collected');
   });
 });
 
@@ -177,7 +179,7 @@ describe('in causality', () => {
         },
       };
     });
-    await expectFound();
+    await expectFound(/ViewsForgetfulError/);
   });
 
   test('the hybrid clock ignores what it receives', async () => {
@@ -188,19 +190,19 @@ describe('in causality', () => {
         }
       },
     }));
-    await expectFound();
+    await expectFound('hybrid time follows causality');
   });
 
   test('session tokens are ignored', async () => {
     plantInCausality(() => ({ parseSessionTokens: () => undefined }));
-    await expectFound();
+    await expectFound('I11 session token promise');
   });
 });
 
 describe('in replication', () => {
   test('each region passes on its own entries only', async () => {
     type Session = new (options: { source: { origin: number } }, positions: unknown) => object;
-    vi.doMock('../../src/replication/pull/pull-session.ts', async (original) => {
+    plant('replication/pull/pull-session.ts', async (original) => {
       const { PullSession, ...others } = await original<{ PullSession: Session }>();
       return {
         ...others,
@@ -212,18 +214,18 @@ describe('in replication', () => {
         },
       };
     });
-    await expectFound();
+    await expectFound('I2 quiet regions have equal vectors');
   });
 });
 
 describe('in delivery and membership', () => {
   test('entries are delivered without what they saw', async () => {
     type Offer = (bytes: Uint8Array, head: { context: unknown }, owner: unknown, nowMs: number) => boolean;
-    vi.doMock('../../src/replication/pull/causal-buffer.ts', async (original) => {
+    plant('replication/pull/causal-buffer.ts', async (original) => {
       const { CausalBuffer, ...others } = await original<{
         CausalBuffer: new (applied: unknown) => { offer: Offer };
       }>();
-      const { VersionVector } = await import('../../src/causality/index.ts');
+      const { VersionVector } = await import('../../../src/causality/index.ts');
       return {
         ...others,
         CausalBuffer: class extends CausalBuffer {
@@ -238,11 +240,11 @@ describe('in delivery and membership', () => {
         },
       };
     });
-    await expectFound();
+    await expectFound(/AssertionError: causal delivery/);
   });
 
   test('who reads is not kept waiting for what is not durable yet', async () => {
-    vi.doMock('../../src/partition/partition.ts', async (original) => {
+    plant('partition/partition.ts', async (original) => {
       const { Partition, ...others } = await original<{ Partition: new (options: unknown) => object }>();
       return {
         ...others,
@@ -251,11 +253,11 @@ describe('in delivery and membership', () => {
         },
       };
     });
-    await expectFound();
+    await expectFound('a read shows what the region had');
   });
 
   test('read leases never end', async () => {
-    vi.doMock('../../src/replication/consistency/lease-holder.ts', async (original) => {
+    plant('replication/consistency/lease-holder.ts', async (original) => {
       const { LeaseHolder, ...others } = await original<{ LeaseHolder: new () => object }>();
       return {
         ...others,
@@ -266,20 +268,20 @@ describe('in delivery and membership', () => {
         },
       };
     });
-    await expectFound({}, strong);
+    await expectFound('I16 what the level promises', {}, strong);
   });
 
   test('refusals tell of writes that other regions do not have yet', async () => {
     type Answering = (answering: Promise<unknown>, context: unknown) => Promise<unknown>;
-    vi.doMock('../../src/engine/consistency/level-items.ts', async (original) => {
-      const { LevelItems, ...others } = await original<{ LevelItems: { prototype: object } }>();
-      const afterCommit = Reflect.get(LevelItems.prototype, 'afterCommit') as Answering;
-      Object.assign(LevelItems.prototype, {
+    plant('engine/consistency/consistency-guard.ts', async (original) => {
+      const { ConsistencyGuard, ...others } = await original<{ ConsistencyGuard: { prototype: object } }>();
+      const afterCommit = Reflect.get(ConsistencyGuard.prototype, 'afterCommit') as Answering;
+      Object.assign(ConsistencyGuard.prototype, {
         afterCommit(this: object, answering: Promise<unknown>, context: unknown): Promise<unknown> {
           return answering.then((answer) => afterCommit.call(this, Promise.resolve(answer), context));
         },
       });
-      return { ...others, LevelItems };
+      return { ...others, ConsistencyGuard };
     });
     // Many conditions that fail, and nothing else that could.
     const conditional = (swarm: Swarm): Swarm => ({
@@ -288,7 +290,7 @@ describe('in delivery and membership', () => {
       ...{ withIfMatch: 0.3, withBatch: 0, withLists: 0 },
       mix: { ...swarm.mix, delete: 0, create: 0.3 },
     });
-    await expectFound({}, conditional);
+    await expectFound('I16 what the level promises', {}, conditional);
   });
 
   test('tokens say the same version whatever the members are', async () => {
@@ -296,14 +298,14 @@ describe('in delivery and membership', () => {
       formatSessionToken: (rangeId, token, origins) =>
         formatSessionToken(rangeId, { ...token, version: 1 }, origins),
     }));
-    await expectFound();
+    await expectFound('I11 session token promise');
   });
 
   test('writes do not ask which version they replace', async () => {
     const wrapRegion = (region: RegionUnderTest): RegionUnderTest =>
       wrapped(region, { call: (request) => region.call({ ...request, ifMatch: undefined }) });
     const single = (swarm: Swarm): Swarm => ({ ...swarm, account: 'single', withIfMatch: 0.3 });
-    await expectFound({ wrapRegion }, single);
+    await expectFound('I16 what the level promises', { wrapRegion }, single);
   });
 
   test('what a transaction reads is not of the moment at which it writes', async () => {
@@ -322,13 +324,12 @@ describe('in delivery and membership', () => {
       ...{ account: 'single', conflicts: 'lastWriter', uniqueValues: 0, defaultTtl: undefined },
       ...{ withLists: 0.5, withBatch: 0 },
     });
-    const violation = await firstViolation({ wrapRegion }, SEEDS_MAX, listed);
-    expect(violation?.invariant).toBe('transactions on lists are serializable');
+    await expectFound('transactions on lists are serializable', { wrapRegion }, listed);
   });
 
   test('an entry that comes twice is received twice', async () => {
     type Deliverable = (applied: unknown, entries: readonly Uint8Array[]) => readonly unknown[];
-    vi.doMock('../../src/partition/write/delivery.ts', async (original) => {
+    plant('partition/write/delivery.ts', async (original) => {
       const { deliverable, ...others } = await original<{ deliverable: Deliverable }>();
       let calls = 0;
       // Not each time: regions would double what they pass on until nobody has memory left.
@@ -336,20 +337,20 @@ describe('in delivery and membership', () => {
         deliverable(...call).flatMap((entry) => (++calls % 20 === 0 ? [entry, entry] : [entry]));
       return { ...others, deliverable: twice };
     });
-    await expectFound();
+    await expectFound(/AssertionError: operations of one origin arrive once/);
   });
 
   test('a region with an empty disk answers before it has caught up', async () => {
-    await expectFound({ admitsAtOnce: true });
+    await expectFound('I18 only what everybody has is collected', { admitsAtOnce: true });
   });
 
   test('a region with an empty disk goes on under its old origin', async () => {
-    await expectFound({ keepsOrigins: true });
+    await expectFound('I18 only what everybody has is collected', { keepsOrigins: true });
   });
 
   test('nobody remembers what others had, and a region does not mind who has unknown writes of it', async () => {
     plantForgetfulness({ takesIn: false });
-    vi.doMock('../../src/replication/pull/sent-watermarks.ts', async (original) => {
+    plant('replication/pull/sent-watermarks.ts', async (original) => {
       const { SentWatermarks, ...others } = await original<{
         SentWatermarks: new (self: number) => object;
       }>();
@@ -360,26 +361,29 @@ describe('in delivery and membership', () => {
         },
       };
     });
-    await expectFound({}, aged);
+    await expectFound('I2 quiet regions have equal vectors', {}, aged);
   });
 
   test('a region does not mind that others know it to have had more', async () => {
-    vi.doMock('../../src/replication/pull/sent-watermarks.ts', async (original) => ({
+    plant('replication/pull/sent-watermarks.ts', async (original) => ({
       ...(await original<object>()),
       lossOf: () => undefined,
     }));
-    await expectFound({}, aged);
+    await expectFound('I2 quiet regions have equal vectors', {}, aged);
   });
 
   test('nobody remembers what others had, and views take in what they have forgotten too much for', async () => {
     plantForgetfulness({ takesIn: true });
-    await expectFound({}, aged, SCALES.small);
+    await expectFound('I1 equal vectors, equal state', {}, aged, SCALES.small);
   });
 
   test('nobody remembers what others had: nothing is found, for views are made anew', async () => {
     plantForgetfulness({ takesIn: false });
     // The one before is noticed in the first of these worlds.
-    expect(await firstViolation({}, runs(3), aged, SCALES.small)).toBeUndefined();
+    const seed = knownSeed(
+      'nobody remembers what others had, and views take in what they have forgotten too much for',
+    );
+    await expectNothingFound([seed, 0, 1].slice(0, runs(3)), aged, SCALES.small);
   });
 
   test('increments are overwritten', async () => {
@@ -392,7 +396,7 @@ describe('in delivery and membership', () => {
             : operation,
         ),
     }));
-    await expectFound();
+    await expectFound('I3 acknowledged writes are visible, covered or beaten');
   });
 
   test('a patch is a whole write while a loser is kept', async () => {
@@ -400,7 +404,11 @@ describe('in delivery and membership', () => {
       patchBase: (state) => (state.siblings.length > 1 && !isMerged(state) ? undefined : patchBase(state)),
     }));
     const counting = { account: 'multi', conflicts: 'lastWriter', uniqueValues: 0, withCount: 0.5 } as const;
-    await expectFound({}, (swarm) => ({ ...swarm, ...counting, defaultTtl: undefined }));
+    await expectFound('I3 acknowledged writes are visible, covered or beaten', {}, (swarm) => ({
+      ...swarm,
+      ...counting,
+      defaultTtl: undefined,
+    }));
   });
 });
 
@@ -409,7 +417,7 @@ describe('in unique keys', () => {
 
   test('items that lost their values stay visible', async () => {
     plantInMerge(() => ({ losingClaims: () => new Set<string>() }));
-    await expectFound({}, unique);
+    await expectFound('I10 one visible item for each unique value', {}, unique);
   });
 
   test('items lose to items that have lost themselves', async () => {
@@ -420,22 +428,22 @@ describe('in unique keys', () => {
         return new Set(losers.map(({ key }) => key));
       },
     }));
-    await expectFound({}, unique);
+    await expectFound('I10 one visible item for each unique value', {}, unique);
   });
 
   test('what was seen to lose comes back with the next write', async () => {
-    vi.doMock('../../src/partition/write/cascaded-deletes.ts', async (original) => ({
+    plant('partition/write/cascaded-deletes.ts', async (original) => ({
       ...(await original<object>()),
       endSuppressedBy: () => undefined,
       cascadedDeletesOf: () => [],
     }));
-    await expectFound({}, unique);
+    await expectFound('I10 one visible item for each unique value', {}, unique);
   });
 
   test('the store has no claims', async () => {
     const wrapStore = (store: Store): Store =>
       wrapped(store, { get: (key) => (key[4] === 'q'.charCodeAt(0) ? undefined : store.get(key)) });
-    await expectFound({ wrapStore }, unique);
+    await expectFound('I10 one visible item for each unique value', { wrapStore }, unique);
   });
 });
 
@@ -449,7 +457,7 @@ describe('in the time to live', () => {
 
   test('items are shown after their time', async () => {
     type Rule = new (nowMs: () => number) => object;
-    vi.doMock('../../src/partition/ttl/expiry.ts', async (original) => {
+    plant('partition/ttl/expiry.ts', async (original) => {
       const { ExpiryRule, ...others } = await original<{ ExpiryRule: Rule }>();
       return {
         ...others,
@@ -460,7 +468,7 @@ describe('in the time to live', () => {
         },
       };
     });
-    await expectFound({}, timed);
+    await expectFound('a read shows what the region had', {}, timed);
   });
 
   test('what has expired is taken away whatever others wrote meanwhile', async () => {
@@ -471,7 +479,7 @@ describe('in the time to live', () => {
         return applyOperation(state, isExpiry ? { ...operation, kind: 'delete', incarnations } : operation);
       },
     }));
-    await expectFound({}, timed);
+    await expectFound('I1 equal vectors, equal state', {}, timed);
   });
 });
 
@@ -482,13 +490,16 @@ describe('in conflicts for people and procedures', () => {
 
   test('a write forgets what its origin saw lose', async () => {
     plantInMerge(() => ({ losersOf: () => [] }));
-    await expectFound({}, decided('feed'));
+    await expectFound('I13 conflicts are what lost and was not dealt with', {}, decided('feed'));
   });
 
   test('what gives way for its unique values has not lost', async () => {
     plantInMerge(({ losersOf }) => ({ losersOf: (state) => losersOf(state) }));
     const rivals = (swarm: Swarm): Swarm => ({ ...decided('feed')(swarm), uniqueValues: 3 });
-    await expectFound({}, (swarm) => ({ ...rivals(swarm), defaultTtl: undefined }));
+    await expectFound('I13 conflicts are what lost and was not dealt with', {}, (swarm) => ({
+      ...rivals(swarm),
+      defaultTtl: undefined,
+    }));
   });
 
   test('a restart forgets conflicts, and that they were for people', async () => {
@@ -499,19 +510,19 @@ describe('in conflicts for people and procedures', () => {
         referred: undefined,
       }),
     }));
-    await expectFound({}, decided('procedure'));
+    await expectFound('I13 conflicts are what lost and was not dealt with', {}, decided('procedure'));
   });
 
   test('marks of conflicts that were dealt with are dropped, stable or not', async () => {
     plantInMerge(({ collect }) => ({
       collect: (state, isStable) => collect({ ...state, settled: undefined }, isStable),
     }));
-    await expectFound({}, decided('feed'));
+    await expectFound('I13 conflicts are what lost and was not dealt with', {}, decided('feed'));
   });
 
   test('a merge procedure runs twice', async () => {
     type Run = (options: unknown, conflict: unknown, procedure: unknown, mayDecide: () => boolean) => unknown;
-    vi.doMock('../../src/engine/conflicts/merge-procedure.ts', async (original) => {
+    plant('engine/conflicts/merge-procedure.ts', async (original) => {
       const { runMergeProcedure, ...others } = await original<{ runMergeProcedure: Run }>();
       const run: Run = async (options, conflict, procedure) => {
         await runMergeProcedure(options, conflict, procedure, () => true);
@@ -519,16 +530,43 @@ describe('in conflicts for people and procedures', () => {
       };
       return { ...others, runMergeProcedure: run };
     });
-    await expectFound({}, decided('procedure'));
+    await expectFound('I12 a merge procedure decides once', {}, decided('procedure'));
   });
 
   test('a merge procedure that throws over what has changed meanwhile is believed', async () => {
-    vi.doMock('../../src/partition/write/transaction.ts', async (original) => {
+    plant('partition/write/transaction.ts', async (original) => {
       const { Transaction, ...others } = await original<{ Transaction: { prototype: object } }>();
       Object.defineProperty(Transaction.prototype, 'isOutdated', { get: () => false });
       return { ...others, Transaction };
     });
-    await expectFound({}, decided('procedure'));
+    await expectFound('I12 a merge procedure decides once', {}, decided('procedure'));
+  });
+});
+
+describe('in responses', () => {
+  test('a refused write takes effect', async () => {
+    await expectFound('I4 nothing out of thin air, nothing twice', { wrapRegion: writingWhenRefused });
+  });
+
+  test('reads are served from a stale cache', async () => {
+    const wrapRegion = (region: RegionUnderTest): RegionUnderTest => {
+      const cache = new Map();
+      const call: RegionUnderTest['call'] = async (request) => {
+        const result = await region.call(request);
+        if (request.kind !== 'read') return result;
+        const key = JSON.stringify(request.item);
+        if (!cache.has(key)) cache.set(key, result);
+        return { ...cache.get(key), sessionToken: result.sessionToken };
+      };
+      return wrapped(region, { call });
+    };
+    await expectFound('a read shows what the region had', { wrapRegion });
+  });
+
+  test('queries miss an item', async () => {
+    const wrapRegion = (region: RegionUnderTest): RegionUnderTest =>
+      wrapped(region, { find: async (value) => (await region.find(value)).slice(0, -1) });
+    await expectFound('I7 visible is a function of the set of operations', { wrapRegion });
   });
 });
 
@@ -541,7 +579,7 @@ describe('below', () => {
           return Promise.resolve(expectedTail + entries.length);
         },
       });
-    await expectFound({ wrapLog });
+    await expectFound('I11 session token promise', { wrapLog });
   });
 
   test('the store keeps its position and loses an item', async () => {
@@ -558,7 +596,7 @@ describe('below', () => {
           return { set, commit: () => batch.commit(), abandon: () => batch.abandon() };
         },
       });
-    await expectFound({ wrapStore });
+    await expectFound('I7 visible is a function of the set of operations', { wrapStore });
   });
 });
 
