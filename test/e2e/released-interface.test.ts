@@ -3,14 +3,16 @@ import { expect, test } from 'vitest';
 import { recordInterface } from '../fixtures/recorded-interface.ts';
 import { ownServers } from './kit/own-servers.ts';
 
-const FIXTURE = new URL('../fixtures/3a69bcc-interface.json', import.meta.url);
 const own = ownServers();
 
-test('the routes, flags, commands, ready line and metrics of 3a69bcc still exist', async () => {
-  const released: Record<string, string[]> = JSON.parse(readFileSync(FIXTURE, 'utf8'));
+test('the routes, flags, commands, ready line and metrics of every release still exist', async () => {
   const current = await recordInterface(own.data);
-  for (const [subject, names] of Object.entries(released)) {
-    const missing = names.filter((name) => !current[subject]?.includes(name));
-    expect.soft(missing, subject).toEqual([]);
+  for (const commit of ['3a69bcc', 'f91c152']) {
+    const fixture = new URL(`../fixtures/${commit}-interface.json`, import.meta.url);
+    const released: Record<string, string[]> = JSON.parse(readFileSync(fixture, 'utf8'));
+    for (const [subject, names] of Object.entries(released)) {
+      const missing = names.filter((name) => !current[subject]?.includes(name));
+      expect.soft(missing, `${commit}: ${subject}`).toEqual([]);
+    }
   }
 });
