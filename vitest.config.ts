@@ -1,10 +1,69 @@
 import { defineConfig } from 'vitest/config';
+import { SlowestFiles } from './scripts/slowest-files.js';
+import { tiered } from './test/tiers.ts';
+
+/** The slow tier of each project: stress tests, exhaustive searches, and long series of restarts. */
+const SLOW: Record<string, string[]> = {
+  unit: [
+    'src/index/vector/vector-index.test.ts',
+    'src/partition/indexing/index-conversion.test.ts',
+    'src/partition/write/unique-index.test.ts',
+    'src/regex/backtracking-matcher.test.ts',
+    'src/sql/eval/evaluate.test.ts',
+    'src/sql/eval/long-work.test.ts',
+    'src/sql/execution/column-scan.test.ts',
+    'src/sql/execution/execute.test.ts',
+    'src/sql/execution/group-order.test.ts',
+    'src/sql/execution/page-rows.test.ts',
+    'src/sql/execution/ranked-execution.test.ts',
+    'src/sql/functions/function-table.test.ts',
+    'test/integration/api/mongo/index-plans.test.ts',
+    'test/integration/index/many-points.test.ts',
+    'test/integration/merge/any-history.test.ts',
+    'test/integration/partition/indexed-queries.test.ts',
+    'test/integration/server/compound-faults.test.ts',
+    'test/integration/server/conflict-hub.test.ts',
+    'test/integration/server/hub-under-load.test.ts',
+    'test/integration/server/strong-expiry.test.ts',
+    'test/integration/sql/gathering.test.ts',
+    'test/integration/sql/kept-pieces.test.ts',
+    'test/integration/sql/memory-bounds.test.ts',
+    'test/integration/sql/selective-filters.test.ts',
+    'test/integration/sql/spatial-turns.test.ts',
+    'test/integration/sql/turns.test.ts',
+  ],
+  sim: [
+    'test/simulation/mutations/*.test.ts',
+    'test/simulation/apis/*.test.ts',
+    'test/simulation/cluster/cluster-faults.test.ts',
+    'test/simulation/cluster/move-stories.test.ts',
+    'test/simulation/cluster/placement-stories.test.ts',
+    'test/simulation/cluster/shard-stories.test.ts',
+    'test/simulation/cluster/spread-reads.test.ts',
+    'test/simulation/hubs.test.ts',
+    'test/simulation/levels.test.ts',
+    'test/simulation/runner/shrinking.test.ts',
+    'test/simulation/seeds.test.ts',
+    'test/simulation/workloads/transfers.test.ts',
+  ],
+  e2e: [
+    'test/e2e/backup.test.ts',
+    'test/e2e/cluster-nodes.test.ts',
+    'test/e2e/log-crash.test.ts',
+    'test/e2e/processes.test.ts',
+    'test/e2e/promises.test.ts',
+    'test/e2e/recovery.test.ts',
+    'test/e2e/start-and-stop.test.ts',
+    'test/e2e/store-damage.test.ts',
+    'test/e2e/trimming.test.ts',
+  ],
+};
 
 const project = (name: string, include: string[], extra: Record<string, unknown> = {}) => ({
   // Without the module cache, a run of one test file spends most of its time transforming the source.
   test: {
     name,
-    include,
+    ...tiered(new URL('.', import.meta.url), include, SLOW[name] ?? []),
     environment: 'node',
     expect: { poll: { timeout: 30_000 } },
     experimental: { fsModuleCache: true },
@@ -20,6 +79,7 @@ export default defineConfig({
   test: {
     // By itself the runner leaves one core to itself: half of two.
     maxWorkers: '100%',
+    reporters: ['default', new SlowestFiles()],
     projects: [
       // Generous: what hangs is found all the same, and a loaded machine fails nothing.
       project('unit', ['src/**/*.test.ts', 'test/{integration,semantics,checkers}/**/*.test.ts'], {

@@ -1,5 +1,8 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { SlowestFiles } from '../scripts/slowest-files.js';
+import { tiered } from '../test/tiers.ts';
 import { NAMESPACE_POOL } from './chaos/namespace-pool.ts';
 
 const common = {
@@ -14,10 +17,31 @@ const common = {
 /** Those that take longest begin first, so that none of them goes on when all else is done. */
 const LONG = ['chaos', 'changing-regions', 'durability', 'ranges', 'consistency', 'regions'];
 
-/** What could depend on whether regions share a process runs both ways. The server reads the variable too. */
-const BOTH_WAYS = ['regions', 'durability', 'consistency', 'ranges', 'changing-regions'].map(
-  (name) => `suites/${name}.test.ts`,
+const ROOT = new URL('.', import.meta.url);
+const suites = (...names: string[]) => names.map((name) => `suites/${name}.test.ts`);
+
+/** Suites that could depend on whether regions share a process. They run both ways, each with one SDK. */
+const SLOW_BOTH_WAYS = suites('durability', 'consistency', 'ranges', 'changing-regions');
+const BOTH_WAYS = [...suites('regions'), ...SLOW_BOTH_WAYS];
+
+const SLOW = suites(
+  ...['shards', 'query-clauses', 'search', 'command-line', 'default-client', 'merge-procedures'],
+  ...['mongo/replica-set', 'cassandra/regions', 'table/endpoints', 'provider/accounts', 'provider/resources'],
 );
+
+/** The suites that have cases for each SDK version. */
+const VERSIONED = readdirSync(new URL('suites', ROOT), { recursive: true })
+  .map((name) => `suites/${name}`.replaceAll('\\', '/'))
+  .filter(
+    (path) => path.endsWith('.test.ts') && readFileSync(new URL(path, ROOT), 'utf8').includes('.each(SDKS)'),
+  );
+
+const CHAOS = ['chaos/**/*.test.ts'];
+const globalSetup = 'harness/shared-server.ts';
+
+const project = (name: string, files: ReturnType<typeof tiered>, extra: object) => ({
+  test: { ...common, name, ...files, ...extra },
+});
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -29,32 +53,32 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
-// Every file has its own server process, so files may run beside each other. They wait for processes, disks
-// and clocks more than they work: three at a time keep two cores busy.
+// Files wait for processes, disks and clocks more than they work: three at a time keep two cores busy.
 export default defineConfig(({ mode }) => ({
   test: {
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
+    reporters: ['default', new SlowestFiles()],
     projects: [
-      {
-        test: { ...common, name: 'conformance', include: ['suites/**/*.test.ts'], exclude: BOTH_WAYS },
-      },
-      {
-        test: { ...common, name: 'one-process', include: BOTH_WAYS, env: { ORRERY_ISOLATION: 'none' } },
-      },
-      {
-        test: { ...common, name: 'processes', include: BOTH_WAYS, env: { ORRERY_ISOLATION: 'process' } },
-      },
-      {
-        // Each trouble once at each level in every test run; `npm run test:chaos` goes on for ten minutes.
-        test: {
-          ...common,
-          name: 'chaos',
-          pool: NAMESPACE_POOL,
-          include: ['chaos/**/*.test.ts'],
-          env: { CHAOS_SECONDS: process.env.CHAOS_SECONDS ?? (mode === 'chaos' ? '600' : '60') },
-        },
-      },
+      project('conformance', tiered(ROOT, suites('**/*'), SLOW, BOTH_WAYS), {
+        globalSetup,
+        env: { TEST_SDK: 'newest' },
+      }),
+      project('older-sdk', tiered(ROOT, VERSIONED, VERSIONED, BOTH_WAYS), {
+        globalSetup,
+        env: { TEST_SDK: 'oldest' },
+      }),
+      project('one-process', tiered(ROOT, BOTH_WAYS, BOTH_WAYS), {
+        env: { TEST_SDK: 'oldest', ORRERY_ISOLATION: 'none' },
+      }),
+      project('processes', tiered(ROOT, BOTH_WAYS, SLOW_BOTH_WAYS), {
+        env: { TEST_SDK: 'newest', ORRERY_ISOLATION: 'process' },
+      }),
+      // The slow tier plays each fault once at each level; `npm run test:chaos` goes on for ten minutes.
+      project('chaos', tiered(ROOT, CHAOS, CHAOS), {
+        pool: NAMESPACE_POOL,
+        env: { CHAOS_SECONDS: process.env.CHAOS_SECONDS ?? (mode === 'chaos' ? '600' : '60') },
+      }),
     ],
   },
 }));

@@ -13,7 +13,8 @@ import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
 const ORDER = [
   ...['cli', 'cluster', 'server', 'backup', 'deployment', 'region', 'config', 'api', 'monitor'],
   ...['engine', 'account', 'replication', 'partition', 'merge', 'sql'],
-  ...['scan', 'index', 'script', 'resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
+  ...['regex', 'scan', 'index', 'script'],
+  ...['resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
 ];
 
 const below = (module: string): string[] => ORDER.slice(ORDER.indexOf(module) + 1);
@@ -33,6 +34,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'account',
     'replication',
     'sql',
+    'regex',
     'scan',
     'index',
     'resource',
@@ -44,6 +46,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'account',
     'partition',
     'sql',
+    'regex',
     'scan',
     'index',
     'script',
@@ -56,7 +59,8 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   replication: ['partition', 'log', 'causality', 'runtime'],
   partition: ['merge', 'scan', 'index', 'resource', 'log', 'store', 'causality', 'runtime'],
   merge: ['resource', 'causality'],
-  sql: ['scan', 'index', 'script', 'resource'],
+  sql: ['regex', 'scan', 'index', 'script', 'resource'],
+  regex: [],
   scan: ['index', 'resource'],
   index: ['resource'],
   script: ['resource', 'runtime'],
@@ -105,7 +109,7 @@ const BANNED: readonly Ban[] = [
   { text: /\bprocess\.env\b/, only: ['config'], use: 'an option of src/config' },
   {
     text: /\bprocess\.exit\(/,
-    only: ['cli', 'cluster/setup', 'deployment/region-process.ts'],
+    only: ['cli', 'server', 'cluster/setup', 'deployment/region-process.ts'],
     use: 'an error that reaches the composition root',
   },
   { text: /\bnew Error\(/, only: ['base', 'errors'], use: 'DatabaseError, assert, or a named class' },
@@ -296,8 +300,8 @@ describe('banned', () => {
   });
 
   test('no machine-specific path', () => {
-    const files = ['src', 'test', 'conformance', 'bench', 'docs', '.ci']
-      .flatMap((folder) => listFiles(folder, /\.(ts|mjs|md|json|sh)$|^run$/))
+    const files = ['src', 'test', 'conformance', 'bench', 'docs', 'scripts', '.ci']
+      .flatMap((folder) => listFiles(folder, /\.(ts|m?js|md|json|sh)$|^run$/))
       .filter((path) => !path.endsWith('package-lock.json'))
       .map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
     const pattern = /(?<![\w.:/)}])\/(home|root|work|tmp|Users|mnt|farm)\/\w/;

@@ -1,4 +1,4 @@
-// Runs the Python driver's tests against a built server: `npm run test:cassandra-python`.
+// Runs the Python driver's tests against a built server: `npm run test:external cassandra-python`.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { startOrreryWithApis } from '../../bench/lib/api-bench.mjs';

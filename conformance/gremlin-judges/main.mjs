@@ -1,4 +1,4 @@
-// Runs public Gremlin test data against a built server: `npm run test:gremlin -- FOLDER [3.4|3.8]`.
+// Runs public Gremlin test data against a built server: `npm run test:external gremlin -- FOLDER [3.4|3.8]`.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -13,15 +13,12 @@ interface SdkVersion {
 const NEWEST: SdkVersion = { version: '4.10.1', module: '@azure/cosmos', sdk: current };
 const OLDEST: SdkVersion = { version: '4.9.3', module: 'cosmos-4-9', sdk: previous as unknown as Sdk };
 
-/**
- * The unmodified client in both versions that we promise to serve. Suites that run in both isolation modes,
- * of which clients see nothing, have one version in each: see vitest.config.ts.
- */
-export const SDKS: readonly [SdkVersion, ...SdkVersion[]] = versionsFor(process.env.ORRERY_ISOLATION);
+/** The unmodified client in both supported versions, unless a project of vitest.config.ts picks one. */
+export const SDKS: readonly [SdkVersion, ...SdkVersion[]] = versionsFor(process.env.TEST_SDK);
 
-function versionsFor(isolation: string | undefined): [SdkVersion, ...SdkVersion[]] {
-  if (isolation === undefined) return [NEWEST, OLDEST];
-  return isolation === 'process' ? [NEWEST] : [OLDEST];
+function versionsFor(choice: string | undefined): [SdkVersion, ...SdkVersion[]] {
+  if (choice === undefined) return [NEWEST, OLDEST];
+  return choice === 'oldest' ? [OLDEST] : [NEWEST];
 }
 
 /** The emulator's well-known key, which is our default. */

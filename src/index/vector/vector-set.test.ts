@@ -57,5 +57,5 @@ test('distances stay right when memory grows and when the slot of the probe is r
 });
 
 test('the committed kernel is compiled from distance.wat', () => {
-  expect(() => execFileSync(process.execPath, ['build-wasm.js', '--check'])).not.toThrow();
+  expect(() => execFileSync(process.execPath, ['scripts/build-wasm.js', '--check'])).not.toThrow();
 });

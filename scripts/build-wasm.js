@@ -3,8 +3,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import loadWabt from 'wabt';
 
-const SOURCE = new URL('src/index/vector/distance.wat', import.meta.url);
-const TARGET = new URL('src/index/vector/distance-wasm.ts', import.meta.url);
+const SOURCE = new URL('../src/index/vector/distance.wat', import.meta.url);
+const TARGET = new URL('../src/index/vector/distance-wasm.ts', import.meta.url);
 
 const parsed = (await loadWabt()).parseWat('distance.wat', await readFile(SOURCE, 'utf8'), { simd: true });
 parsed.validate();
