@@ -151,10 +151,6 @@ export class MoveRun {
       await this.#copy.copyEntries();
       return;
     }
-    assert(
-      this.#present === undefined || goal.coversAll(partition.vector),
-      'a copy holds no write beyond the sealed positions',
-    );
     // True by the time the copy serves. BoundedStaleness would otherwise count all earlier writes as lag.
     partition.horizon.hear({ vector: goal, origins: directory.state.regions.map((region) => region.origin) });
     if (!move.ready.includes(origin)) await this.#report(move);

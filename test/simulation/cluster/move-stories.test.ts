@@ -7,7 +7,7 @@ import { openRegion } from '../../../src/region/index.ts';
 import { createMemoryStore } from '../../../src/store/index.ts';
 import { ClusterHistory } from '../../kit/cluster-history.ts';
 import { SimulatedDisk } from '../environment/simulated-disk.ts';
-import { DOCS, KEY, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
+import { DOCS, KEY, NODES, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
 
 const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`);
 /** Large enough for a round of writes to cause checkpoints. */
@@ -410,7 +410,7 @@ test('no range moves while a node of a release without moves is known, even if i
     await cluster.until(() => placement(cluster) === '0011');
   }));
 
-test('a write that reaches a sealed source stops the source and the target', () =>
+test('a write that reaches a sealed source stops its node', () =>
   play('Session', async (cluster) => {
     await writeAll(cluster, 1);
     const { account: directory, local } = cluster.running.get(cluster.leader('A')).node.shards.get(0).term;
@@ -424,8 +424,39 @@ test('a write that reaches a sealed source stops the source and the target', () 
     });
     cluster.manage('B1', 'POST', '/move', { container: 'c', range: '0', shard: 1 }).catch(ignore);
     await cluster.until(() => cluster.fatal.length > 0);
-    await cluster.sleep(100);
     expect(new Set(cluster.fatal.splice(0).map(({ message }) => message))).toEqual(
-      new Set(['a sealed source takes no write', 'a copy holds no write beyond the sealed positions']),
+      new Set(['a sealed source takes no write']),
     );
+  }));
+
+test('a region that hears late of an abort survives the writes that follow it', () =>
+  play('Session', async (cluster) => {
+    const { coordinator, network } = cluster;
+    const [late, writing] = REGIONS.filter((region) => region !== coordinator[0]);
+    const from = cluster.leader(coordinator[0], 0) === coordinator ? 1 : 0;
+    const lateNodes = NODES.filter((node) => node[0] === late);
+    const peers = NODES.filter((node) => node !== coordinator && node[0] !== late);
+    const link = (action, others) => {
+      for (const [one, other] of lateNodes.flatMap((node) => others.map((other) => [node, other]))) {
+        network[action](one, other);
+        network[action](other, one);
+      }
+    };
+    const stepAt = (node) => cluster.running.get(node).node.account.move?.step;
+    const writer = cluster.client(cluster.leader(writing, from));
+
+    void cluster.manage(coordinator, 'POST', '/move', { container: 'c', range: `${from}`, shard: 1 - from });
+    for (let n = 0; stepAt(coordinator) !== 'sealing'; await cluster.sleep(1))
+      if (stepAt(coordinator)) void writer.upsert({ id: `early-${n++}` });
+    link('cut', peers);
+    while (lateNodes.some((node) => stepAt(node) !== 'draining')) await cluster.sleep(1);
+    link('cut', [coordinator]);
+    await cluster.until(() => stepAt(coordinator) === undefined);
+    await Promise.all(IDS.map((id) => writer.upsert({ id, value: 2 })));
+    link('heal', peers);
+    await cluster.sleep(8_000);
+    expect(lateNodes.map(stepAt)).toEqual(['draining', 'draining']);
+    link('heal', [coordinator]);
+    await cluster.sleep(8_000);
+    expect(valuesOf(await cluster.items(lateNodes[0])).filter(Boolean)).toEqual(IDS.map(() => 2));
   }));
