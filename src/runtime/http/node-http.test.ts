@@ -5,7 +5,7 @@ import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { connect, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as tlsConnect } from 'node:tls';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createDevelopmentCertificates } from '../tls/node-tls-certificates.ts';
 import type { HttpHandler, HttpListener, HttpRequest, HttpResponse } from './http.ts';
 import { listenHttp } from './node-http.ts';
@@ -562,4 +562,23 @@ test.each([
     unsubscribe('http.server.request.start', count);
   }
   expect(parsed).toBe(expected);
+});
+
+test('without the fast path, closing does not wait for a silent TLS client', async () => {
+  const listener = await listenHttp({
+    host: '127.0.0.1',
+    port: 0,
+    handler: mirror,
+    tls: TLS,
+    bodyBytesMax: BODY_MAX,
+    fastPath: false,
+  });
+  const client = tlsConnect({ host: 'localhost', port: listener.port, ca: authority.cert }).resume();
+  // The server sends a session ticket once its side of the handshake is done.
+  await once(client, 'session');
+  // The timer that would cut the connection after the grace period never fires.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => vi.useRealTimers());
+  await Promise.all([listener.close(), once(client, 'close')]);
+  expect(client.destroyed).toBe(true);
 });

@@ -86,7 +86,9 @@ class NodeHttpListener {
     if (options.tls === undefined) return;
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
       this.#greeting.delete(peerOf(socket));
-      this.#accept(socket);
+      // node:http would let a client that has sent nothing yet delay `close`.
+      if (options.fastPath === false) this.#greet(socket);
+      else this.#accept(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
   }
@@ -148,7 +150,7 @@ class NodeHttpListener {
       socket.off('end', give);
       socket.pause();
       socket.unshift(chunk);
-      if (chunk[0] === TLS_HANDSHAKE && this.#tls !== undefined) {
+      if (chunk[0] === TLS_HANDSHAKE && this.#tls !== undefined && !('encrypted' in socket)) {
         this.#tls.emit('connection', socket);
       } else {
         forget();
