@@ -1,6 +1,6 @@
 /**
- * Every test file is in one of two tiers. `npm test` runs the quick tier and `npm run test:slow` the other.
- * Without TEST_TIER, a suite runs all of its files.
+ * The unit, end-to-end, conformance and simulation suites have two tiers. `npm test` runs the quick one and
+ * `npm run test:slow` the other. Without TEST_TIER, a suite runs all of its files.
  */
 import { existsSync } from 'node:fs';
 

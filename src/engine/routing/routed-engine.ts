@@ -5,8 +5,9 @@ import { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { createResources } from '../catalog/resources.ts';
 import { createScriptResources } from '../catalog/script-resources.ts';
-import type { Engine, Items } from '../engine.ts';
+import type { Engine, Items, ResultHead } from '../engine.ts';
 import { modifyBy } from '../models/model-writes.ts';
+import { defineItems } from '../operations.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
 import { demandShallow } from './message-size.ts';
 import { listConflicts, readMany, usage, whereFound } from './scatter-gather.ts';
@@ -61,26 +62,18 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
 }
 
 function routedItems(router: ShardRouter): Items {
+  const call = router.call.bind(router) as (name: keyof Items, ...all: unknown[]) => Promise<ResultHead>;
   return {
-    read: (target) => router.call('read', target),
-    list: (scope) => router.call('list', scope),
+    ...defineItems((name) => call.bind(undefined, name)),
     async query(request) {
       demandShallow(request.spec.parameters);
       return router.call('query', request);
     },
-    changes: (request) => router.call('changes', request),
     async scan(request) {
       demandShallow(request.filter);
       return router.call('scan', request);
     },
-    snapshot: (request) => router.call('snapshot', request),
     readMany: (request) => throughSplits(() => readMany(router, request)),
-    create: (write) => router.call('create', write),
-    upsert: (write) => router.call('upsert', write),
-    replace: (target, body) => router.call('replace', target, body),
-    patch: (target, body) => router.call('patch', target, body),
-    delete: (target) => router.call('delete', target),
-    deletePartitionKey: (scope) => router.call('deletePartitionKey', scope),
     transact: (scope, body) => router.transact(scope, body),
     modify: (target, decide) => modifyBy((body) => router.transact(target, body), target, decide),
     async batch(request) {
