@@ -18,7 +18,8 @@ let everybody: SqlClient[];
 beforeAll(async () => {
   data = await mkdtemp(join(tmpdir(), 'orrery-e2e-'));
   const flags = ['--regions', 'One,Two,Three', '--isolation', 'process', '--apis', 'sql', '--data', data];
-  ({ server, ready } = await ServerProcess.start(...flags));
+  // A write of the consistency prober would end the convergence that a test has waited for.
+  ({ server, ready } = await ServerProcess.start(...flags, '--probe-seconds', '0'));
   everybody = [ready.endpoint, ...ready.regions.map(({ endpoint }) => endpoint)].map(
     (endpoint) => new SqlClient(endpoint),
   );
@@ -251,7 +252,7 @@ test('a paused region cannot collect, and that is said at once', async () => {
   expect(status).toBe(409);
 });
 
-test('regions that are equal are so also for who has no time to wait', async () => {
+test('quiesce with timeout 0 succeeds after convergence', async () => {
   await quiesce();
   for (let round = 0; round < 20; round++) await post('/faults/quiesce', { timeoutMs: 0 });
 });
