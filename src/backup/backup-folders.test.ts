@@ -41,3 +41,29 @@ test.each([1000, undefined])('a restore to %s does not bring a revoked key back'
   expect(keysOf(restored, 'leaked')).toEqual(keysOf(rotated, 'leaked'));
   expect(restored.tokenSecret).not.toBe('old');
 });
+
+test('a continuous backup outlasts an outage during its first pass', async () => {
+  const to = await mkdtemp(`${tmpdir()}/orrery-backup-`);
+  onTestFinished(() => rm(to, { recursive: true }));
+  const listing = {
+    origin: 1,
+    logs: [],
+    bases: [],
+    newest: [],
+    unreached: [],
+    atMs: 1,
+    account: { changes: [] },
+  };
+  const events = [];
+  const isDown = () => events.length < 3;
+  await backUpToFolder({
+    to,
+    ask: async () =>
+      isDown() ? Promise.reject(new RangeError('down')) : Buffer.from(JSON.stringify(listing)),
+    goesOn: isDown,
+    onProgress: ignore,
+    onPass: () => events.push('pass'),
+    onRetry: () => events.push('retry'),
+  });
+  expect(events).toEqual(['retry', 'retry', 'retry', 'pass']);
+});

@@ -47,7 +47,7 @@ function throttled(report: (progress: BackupProgress) => void): (progress: Backu
   };
 }
 
-/** @throws BackupError, and whatever fails a first or last pass repeatedly. */
+/** @throws BackupError, and whatever fails the last pass repeatedly. */
 export async function backUpToFolder({
   to,
   ask,
@@ -66,15 +66,14 @@ export async function backUpToFolder({
       { blobs, ask, onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }) },
       runtime.uuid(),
     );
-    for (let failures = 0, hasPassed = false; ; await sleep(runtime, PASS_EVERY_MS)) {
+    for (let failures = 0; ; await sleep(runtime, PASS_EVERY_MS)) {
       const isLast = !goesOn();
       try {
         onPass(await writer.pass());
         if (isLast) return;
-        hasPassed = true;
       } catch (error) {
         if (error instanceof BackupError) throw error;
-        if (hasPassed && !isLast) onRetry(error);
+        if (!isLast) onRetry(error);
         else if (++failures === ATTEMPTS_MAX) throw error;
       }
     }
