@@ -1,8 +1,9 @@
 /** Bearer tokens: those of the configured OpenID issuer, or else those of the development issuer. */
-import { createRemoteJWKSet, type JWTPayload, type JWTVerifyGetKey, jwtVerify, SignJWT } from 'jose';
+import { type JWTPayload, jwtVerify, SignJWT } from 'jose';
 import type { Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import { IssuerKeys } from './issuer-keys.ts';
 
 /** A token of the development issuer is valid for one plane only. */
 export type Plane = 'data' | 'management';
@@ -17,14 +18,13 @@ export interface Identity {
 
 const LIFETIME_SECONDS = 3600;
 const CLOCK_TOLERANCE_SECONDS = 60;
-const DISCOVERY_TIMEOUT_MS = 5000;
 const DEVELOPMENT_ISSUER = 'orrery';
 
 export class Tokens {
   readonly #runtime: Runtime;
   readonly #secret: Uint8Array;
   readonly #oidc: Settings['oidc'];
-  #keySet: Promise<JWTVerifyGetKey> | undefined;
+  #keys: IssuerKeys | undefined;
 
   constructor(runtime: Runtime, secret: string, oidc: Settings['oidc']) {
     this.#runtime = runtime;
@@ -47,7 +47,7 @@ export class Tokens {
     return { token_type: 'Bearer', expires_in: LIFETIME_SECONDS, access_token: token };
   }
 
-  /** @throws DatabaseError `Unauthorized`, or `ServiceUnavailable` if the issuer cannot be discovered. */
+  /** @throws DatabaseError `Unauthorized`, or `ServiceUnavailable` if the issuer's keys cannot be found. */
   async verify(token: string, plane: Plane): Promise<Identity> {
     const { oid, sub, groups, roles, key } = await this.#claims(token, plane).catch((cause: Error) => {
       if (cause instanceof DatabaseError) throw cause;
@@ -71,23 +71,9 @@ export class Tokens {
       return (await jwtVerify(token, this.#secret, own)).payload;
     }
     const { issuer, audiences } = this.#oidc;
-    const keyOf: JWTVerifyGetKey = async (...parts) => (await this.#keysOf(issuer))(...parts);
-    return (await jwtVerify(token, keyOf, { ...checks, issuer, audience: [...audiences] })).payload;
+    this.#keys ??= new IssuerKeys(this.#runtime, issuer);
+    return (await jwtVerify(token, this.#keys.find, { ...checks, issuer, audience: [...audiences] })).payload;
   }
-
-  #keysOf(issuer: string): Promise<JWTVerifyGetKey> {
-    this.#keySet ??= discoverKeys(issuer).catch((cause: unknown) => {
-      this.#keySet = undefined;
-      throw new DatabaseError('ServiceUnavailable', `OpenID discovery at ${issuer} failed.`, { cause });
-    });
-    return this.#keySet;
-  }
-}
-
-async function discoverKeys(issuer: string): Promise<JWTVerifyGetKey> {
-  const url = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-  const response = await fetch(url, { signal: AbortSignal.timeout(DISCOVERY_TIMEOUT_MS) });
-  return createRemoteJWKSet(new URL(Object(await response.json()).jwks_uri));
 }
 
 function textsOf(claim: unknown): string[] {
