@@ -21,6 +21,8 @@ export type ApiPorts = Readonly<Partial<Record<ApiName, number>>>;
 export interface ApiListenOptions {
   readonly host: string;
   readonly tls: { readonly key: string; readonly cert: string };
+  /** Those of `--cors`. */
+  readonly origins?: readonly string[];
   readonly fastPath?: boolean | undefined;
   readonly ports: readonly ApiPort[];
   /** Ports that other listeners of the server need, now or later. */
@@ -44,7 +46,7 @@ export async function listenApis(
   options: ApiListenOptions,
   target: () => ApiTarget | undefined,
 ): Promise<ApiListeners> {
-  const { host, tls } = options;
+  const { host, tls, origins } = options;
   const bound = new Map<Connection, ApiTarget | undefined>();
   const accept = (api: ApiName, connection: Connection): ConnectionHandler => {
     const region = target();
@@ -64,7 +66,14 @@ export async function listenApis(
   const listeners = await listenEach(options, (api, port) => {
     const transport = TRANSPORTS[api];
     if (transport !== 'http')
-      return listenConnections({ host, port, tls, transport, accept: (client) => accept(api, client) });
+      return listenConnections({
+        host,
+        port,
+        tls,
+        origins,
+        transport,
+        accept: (client) => accept(api, client),
+      });
     return listenHttp({
       host,
       port,

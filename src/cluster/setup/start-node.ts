@@ -56,8 +56,8 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const tls = own?.certificate ?? { cert: cluster.tls.cert, key: cluster.tls.key };
   let opened: ClusterNode | undefined;
   const reserved = [port, managementPort, portOf(address)];
-  const fastPath = flags.start.settings.httpFastPath;
-  const apis = await listenApis({ host, tls, fastPath, ports: flags.start.apis, reserved }, () =>
+  const { httpFastPath: fastPath, cors: origins } = flags.start.settings;
+  const apis = await listenApis({ host, tls, fastPath, origins, ports: flags.start.apis, reserved }, () =>
     opened?.router.apis(),
   );
   const options = await nodeOptions(context, apis);

@@ -7,6 +7,8 @@ import { type ListenAddress, listenTcp, type TcpListener } from './tcp-listener.
 
 export interface ConnectionListenOptions extends ListenAddress {
   readonly transport: 'stream' | 'websocket';
+  /** The web pages, besides those on loopback, that may open a WebSocket; `*` admits all. */
+  readonly origins?: readonly string[] | undefined;
   /** PEM key and certificate. */
   readonly tls: { readonly key: string; readonly cert: string };
   /** Called once the client has sent its first bytes. */
@@ -20,8 +22,7 @@ const TLS_HANDSHAKE = 0x16;
 
 /** Rejects with the platform's error when the address cannot be bound. */
 export function listenConnections(options: ConnectionListenOptions): Promise<TcpListener> {
-  const serve =
-    options.transport === 'stream' ? streamServer(options.accept) : webSocketServer(options.accept);
+  const serve = options.transport === 'stream' ? streamServer(options.accept) : webSocketServer(options);
   let tls: TlsServer | undefined;
   const serveTls = (socket: Socket) => {
     tls ??= createTlsServer(options.tls, (secured) => {
@@ -43,10 +44,10 @@ function streamServer(accept: AcceptConnection): (socket: Socket) => void {
   };
 }
 
-function webSocketServer(accept: AcceptConnection): (socket: Socket) => void {
+function webSocketServer({ accept, origins = [] }: ConnectionListenOptions): (socket: Socket) => void {
   let loading: Promise<(socket: Socket) => void> | undefined;
   return (socket) => {
-    loading ??= import('./web-sockets.ts').then((module) => module.serveWebSockets(accept));
+    loading ??= import('./web-sockets.ts').then((module) => module.serveWebSockets(accept, origins));
     void loading.then((serve) => {
       if (!socket.destroyed) serve(socket);
     });

@@ -11,12 +11,15 @@ const HANDSHAKE_TIMEOUT_MS = 60_000;
 const LOOPBACK_ORIGIN = /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
 
 /** Returns a function that serves a socket as a WebSocket, at any path. */
-export function serveWebSockets(accept: AcceptConnection): (socket: Socket) => void {
+export function serveWebSockets(
+  accept: AcceptConnection,
+  origins: readonly string[],
+): (socket: Socket) => void {
   const upgrader = new WebSocketServer({
     noServer: true,
     clientTracking: false,
     maxPayload: MESSAGE_BYTES_MAX,
-    verifyClient: ({ req }, done) => done(!isForeignPage(req), 403),
+    verifyClient: ({ req }, done) => done(!isForeignPage(req, origins), 403),
   });
   const http = createServer((_request, response) => {
     response.writeHead(426, { upgrade: 'websocket', connection: 'close', 'content-type': 'text/plain' });
@@ -46,7 +49,9 @@ export function serveWebSockets(accept: AcceptConnection): (socket: Socket) => v
  * The same-origin policy does not cover WebSockets, so any web page could sign in with the well-known key.
  * Some drivers send an `Origin` too; a page cannot change its browser's `User-Agent`.
  */
-function isForeignPage({ headers }: IncomingMessage): boolean {
+function isForeignPage({ headers }: IncomingMessage, origins: readonly string[]): boolean {
   const isBrowser = headers['user-agent']?.startsWith('Mozilla/') === true;
-  return isBrowser && headers.origin !== undefined && !LOOPBACK_ORIGIN.test(headers.origin);
+  const { origin } = headers;
+  if (!isBrowser || origin === undefined || LOOPBACK_ORIGIN.test(origin)) return false;
+  return !origins.includes(origin) && !origins.includes('*');
 }

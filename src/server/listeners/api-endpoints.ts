@@ -34,8 +34,8 @@ export class ApiEndpoints {
     const sqlPorts = port === 0 ? [] : Array.from({ length: SQL_PORT_COUNT }, (_, offset) => port + offset);
     const required = apis.filter((api) => api.isRequired).map((api) => api.port);
     this.#directory = directory;
-    const fastPath = options.settings.httpFastPath;
-    this.#global = { host, tls, fastPath, ports: apis, reserved: [...sqlPorts, ...required] };
+    const { httpFastPath: fastPath, cors: origins } = options.settings;
+    this.#global = { host, tls, fastPath, origins, ports: apis, reserved: [...sqlPorts, ...required] };
     this.#publicKey = key === WELL_KNOWN_KEY ? key : undefined;
   }
 
