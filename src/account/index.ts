@@ -40,6 +40,7 @@ export {
   rangesOf,
 } from './ranges.ts';
 export { isRateLimited } from './rate-limit.ts';
+export { CLOUD_FENCE, cloudFence, cloudOf, demandSameCloud, SOVEREIGN_CLOUDS } from './security/clouds.ts';
 export {
   demandWithinFences,
   describeViolation,

@@ -16,8 +16,8 @@ export interface Settings {
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */
   readonly oidc?: { readonly issuer: string; readonly audiences: readonly string[] };
-  /** For a tenant: the signing key of the server's development issuer. */
-  readonly issuerSecret?: string;
+  /** For a tenant, whose regions stay in the server's process: the default account as token issuer. */
+  readonly issuer?: { readonly secret: string; readonly hasKey: (fingerprint: string) => boolean };
   /** Gives any bearer token full access to the SQL API. */
   readonly acceptAnyToken?: boolean;
   /** A proxy on this machine applies the IP rules to its clients, so the machine's addresses are exempt. */

@@ -34,11 +34,11 @@ export async function askManagement(
   method: string,
   path: string,
   body?: unknown,
+  key: string | undefined = environment().ORRERY_KEY,
 ): Promise<ManagementResult> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
   let response = await fetchManagement(base, path, { method, ...content });
-  const key = environment().ORRERY_KEY;
   if (response.status === 401 && key !== undefined) {
     const headers = { ...content.headers, authorization: `Bearer ${key}` };
     response = await fetchManagement(base, path, { method, ...content, headers });
@@ -58,8 +58,9 @@ export async function demandManagement(
   method: string,
   path: string,
   body?: unknown,
+  key: string | undefined = environment().ORRERY_KEY,
 ): Promise<unknown> {
-  const answer = await askManagement(base, method, path, body);
+  const answer = await askManagement(base, method, path, body, key);
   if (answer.status < 400) return answer.body;
   const said = answer.body as { message?: unknown } | undefined;
   const detail = typeof said?.message === 'string' ? said.message : JSON.stringify(answer.body ?? {});

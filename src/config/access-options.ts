@@ -17,6 +17,16 @@ export const ACCESS_OPTIONS = {
     default: false,
     help: 'For development: any Entra token has full access to the SQL API.',
   },
+  requireSignIn: {
+    type: 'switch',
+    default: false,
+    help: 'Management asks loopback callers to sign in too; needs --key.',
+  },
+  allowPublicKey: {
+    type: 'switch',
+    default: false,
+    help: 'Let a data directory that has had its own key listen beyond loopback with the public one.',
+  },
 } as const satisfies OptionTable;
 
 /** The entries of a comma-separated list. */
@@ -28,7 +38,7 @@ export function readList(text = ''): string[] {
 }
 
 export function readTokenSettings(
-  { oidcIssuer: issuer, oidcAudience, acceptAnyToken }: Values<typeof ACCESS_OPTIONS>,
+  { oidcIssuer: issuer, oidcAudience, acceptAnyToken, requireSignIn }: Values<typeof ACCESS_OPTIONS>,
   isKeyPublic: boolean,
   problems: string[],
 ): Pick<Settings, 'oidc' | 'acceptAnyToken'> {
@@ -37,6 +47,7 @@ export function readTokenSettings(
     problems.push('--oidc-issuer and --oidc-audience must be given together');
   if (acceptAnyToken && (!isKeyPublic || issuer !== undefined))
     problems.push('--accept-any-token admits every client, so it cannot go with --key or --oidc-issuer');
+  if (requireSignIn && isKeyPublic) problems.push('--require-sign-in needs --key: the default key is public');
   if (issuer === undefined) return acceptAnyToken ? { acceptAnyToken } : {};
   if (!URL.canParse(issuer) || !/^(https:|http:\/\/(localhost|127\.0\.0\.1)(:\d+)?(\/|$))/.test(issuer))
     problems.push('--oidc-issuer must be an https URL, or an http URL on loopback');

@@ -22,6 +22,8 @@ describe('what is given', () => {
       given: [],
       tls: { names: [] },
       singleEndpoint: false,
+      requireSignIn: false,
+      allowPublicKey: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
       settings: { strict: false, probeSeconds: 10, cors: [] },

@@ -31,6 +31,8 @@ export interface StartOptions {
   readonly allowedRegions?: readonly string[] | undefined;
   readonly seed: string | undefined;
   readonly singleEndpoint: boolean;
+  readonly requireSignIn: boolean;
+  readonly allowPublicKey: boolean;
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -126,6 +128,8 @@ export function readOptions(
     allowedRegions:
       values.allowedRegions === undefined ? undefined : Object.freeze(readList(values.allowedRegions)),
     singleEndpoint: values.singleEndpoint,
+    requireSignIn: values.requireSignIn,
+    allowPublicKey: values.allowPublicKey,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,
     topology: Object.freeze(topology),

@@ -6,4 +6,4 @@ export { readConsoleFile } from './listeners/console-files.ts';
 export { withProbes } from './listeners/emulator-front.ts';
 export type { RunningServer } from './running-server.ts';
 export { type ServerConsole, startServer } from './start-server.ts';
-export { ACCOUNT_ID, checkSameAccount, newAccount } from './stored-account.ts';
+export { ACCOUNT_ID, checkNewRegions, checkSameAccount, newAccount } from './stored-account.ts';

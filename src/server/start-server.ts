@@ -37,13 +37,14 @@ import { readConsoleFile } from './listeners/console-files.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
+import { guardPublicKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
 import { hostAccount, withFirewall } from './service/hosted-account.ts';
 import { openService } from './service/service.ts';
 import { createTenantHost } from './service/tenants.ts';
 import {
   applyAllowedRegions,
-  checkAllowedRegions,
+  checkNewRegions,
   checkSameAccount,
   ignoredFlags,
   newAccount,
@@ -207,7 +208,7 @@ class Server {
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
     const { logger, entry } = this.#around.terminal;
-    const { port, settings } = this.#options;
+    const { port, settings, requireSignIn } = this.#options;
     const { hosted, access, deployment, certificates, endpoints } = await this.#openAccount();
     const tenants = createTenantHost({
       disk,
@@ -227,6 +228,7 @@ class Server {
       folder,
       access,
       settings,
+      requireSignIn,
       defaultAccount: hosted,
       tenants,
     });
@@ -403,7 +405,7 @@ class Server {
     const { runtime, data, tenant } = this.#around;
     this.#closers.push(() => log.close());
     // Before a new account is stored with regions that its next start would refuse too.
-    if (log.tail(DIRECTORY_PARTITION) === 0) checkAllowedRegions(this.#options, this.#options.regions);
+    if (log.tail(DIRECTORY_PARTITION) === 0) checkNewRegions(this.#options);
     const directory = await openEmbeddedDirectory({
       admit: this.#space.admit,
       raiseFormat: (format) => data.raiseFormat(format),
@@ -421,6 +423,7 @@ class Server {
       if (!isClosing) this.#fail(reason);
     });
     checkSameAccount(directory.state, this.#options);
+    if (tenant === undefined) await guardPublicKey(directory, this.#options, this.#around.terminal.logger);
     await applyAllowedRegions(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     const { workers: count } = this.#options;

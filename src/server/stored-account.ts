@@ -3,13 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   type AccountState,
   type Directory,
+  demandSameCloud,
   demandWithinFences,
   FLAG_FENCE,
   type GeoFence,
   initialAccountState,
   servingRegions,
 } from '../account/index.ts';
-import { flagOf, type StartOptions } from '../config/index.ts';
+import { flagOf, type StartOptions, WELL_KNOWN_KEY } from '../config/index.ts';
 import { DataDirectoryError } from '../region/index.ts';
 
 export const ACCOUNT_ID = 'orrery';
@@ -78,6 +79,7 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
       options.isolation === 'none' &&
       (options.workers > 1 || state.shards !== undefined) &&
       'workers are processes',
+    allowPublicKey: options.key !== WELL_KNOWN_KEY && '--key is given',
     restored: options.data === undefined && 'an ephemeral server starts empty',
     tlsNames: options.tls.files !== undefined && 'the names are those of --tls-cert',
   };
@@ -89,8 +91,14 @@ export function ignoredFlags(state: AccountState, options: StartOptions): string
   );
 }
 
+/** @throws DatabaseError `Forbidden` if a new account would span clouds, or break `--allowed-regions`. */
+export function checkNewRegions(options: StartOptions): void {
+  checkAllowedRegions(options, options.regions);
+  demandSameCloud(options.regions.slice(0, 1), options.regions);
+}
+
 /** The fence of `--allowed-regions`, if given. @throws DatabaseError `Forbidden` for a region outside it. */
-export function checkAllowedRegions(
+function checkAllowedRegions(
   { allowedRegions: allowed }: StartOptions,
   regions: readonly string[],
 ): GeoFence[] {

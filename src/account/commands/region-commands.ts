@@ -23,6 +23,7 @@ import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
+import { demandSameCloud } from '../security/clouds.ts';
 import { demandWithinFences } from '../security/geo-fence.ts';
 import type { AccountState, Handover, RegionPhase, RegionRecord } from '../state.ts';
 import { displayedRegionName, foldedRegionName, regionNameProblem } from '../topology/region-name.ts';
@@ -79,6 +80,10 @@ function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>):
   }
   demandNoHandover(state);
   demandWithinFences(state.geoFences ?? [], [name]);
+  demandSameCloud(
+    state.regions.map((one) => one.name),
+    [name],
+  );
   checkBounds(state);
   const place = freePlace(state);
   if (placesMax !== undefined && place >= placesMax) {

@@ -37,6 +37,8 @@ export interface Security {
   readonly disableLocalAuth: boolean;
   readonly roles: readonly RoleDefinition[];
   readonly assignments: readonly RoleAssignment[];
+  /** A server has run the account with another key than the public one. */
+  readonly hasHadOwnKey?: boolean;
 }
 
 const DEFAULTS: Security = {

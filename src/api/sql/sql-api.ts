@@ -81,6 +81,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         activityId,
         startedMs,
         isReadOnly: grant !== 'all',
+        tokenKey: route.type === 'permissions' ? authentication.signerOf(request) : undefined,
       };
       let verdict: Promise<void> | undefined;
       if (grant !== 'all') verdict = authorize(exchange, grant);

@@ -9,7 +9,7 @@ import {
 import type { StartOptions } from '../../config/index.ts';
 import type { Durability } from '../../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
-import { checkSameAccount, newAccount } from '../../server/index.ts';
+import { checkNewRegions, checkSameAccount, newAccount } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import type { Bindings } from '../coordinator.ts';
 import { LoggedValue } from '../logged-value.ts';
@@ -53,7 +53,10 @@ export async function initCluster(plan: ClusterPlan): Promise<string[]> {
     endpoints,
   };
   const context = { runtime, disk, cluster, owner: 'init', data: folder };
-  if (from === undefined) return publish(context, withShards(newAccount(start, runtime.uuid()), plan), {});
+  if (from === undefined) {
+    checkNewRegions(start);
+    return publish(context, withShards(newAccount(start, runtime.uuid()), plan), {});
+  }
   const source = await ImportSource.open(context, from);
   try {
     checkSameAccount(source.account, { ...start, given: start.given.filter((name) => name !== 'regions') });

@@ -22,6 +22,8 @@ export interface AccessPath {
   readonly user?: string | undefined;
   /** The lifetime of the tokens in returned permissions; one hour by default. */
   readonly tokenSeconds?: number | undefined;
+  /** The account key that obtains those tokens. Without it, permissions carry no token. */
+  readonly tokenKey?: string | undefined;
 }
 
 interface AccessWrite {
@@ -41,7 +43,6 @@ interface AccessOptions {
 
 type TokenClaims = [rid: string, scopeDigest: string, expiresMs: number];
 
-const TOKEN_PURPOSE = 'resource token';
 const TOKEN_SECONDS_DEFAULT = 3600;
 
 export class AccessResources {
@@ -86,13 +87,17 @@ export class AccessResources {
 
   /**
    * What the `sig` of a resource token grants. Deleting its permission or changing the scope revokes it.
-   * @throws DatabaseError `Unauthorized` if it is forged, `Forbidden` if it is no longer valid.
+   * @throws DatabaseError `Unauthorized` unless one of `accountKeys` obtained it, `Forbidden` if it ended.
    */
-  scopeOfToken(signature: string): PermissionScope {
+  scopeOfToken(signature: string, accountKeys: readonly string[]): PermissionScope {
     const { directory, runtime, seal } = this.#options;
-    const claims = seal.open(TOKEN_PURPOSE, signature);
+    let claims: Buffer | undefined;
+    for (const key of accountKeys) claims ??= seal.open(tokenPurpose(key), signature);
     if (claims === undefined)
-      throw new DatabaseError('Unauthorized', 'The resource token was not issued by this account.');
+      throw new DatabaseError(
+        'Unauthorized',
+        'The resource token was not issued by this account with a current key.',
+      );
     const [rid, digest, expiresMs] = JSON.parse(claims.toString()) as TokenClaims;
     if (runtime.nowMs() >= expiresMs) {
       throw new DatabaseError(
@@ -122,19 +127,26 @@ export class AccessResources {
     throw new DatabaseError('NotFound', 'Entity with the specified id does not exist in the system.');
   }
 
-  #resource(record: AccessRecord, { tokenSeconds = TOKEN_SECONDS_DEFAULT }: AccessPath): JsonObject {
+  #resource(
+    record: AccessRecord,
+    { tokenSeconds = TOKEN_SECONDS_DEFAULT, tokenKey }: AccessPath,
+  ): JsonObject {
     const { runtime, seal } = this.#options;
     const { kind, id, properties, ownerRid, rid, etag, ts } = record;
     const self = `${selfLink(ownerRid)}${kind}/${rid}/`;
     const resource: JsonObject = { id, ...properties, _rid: rid, _self: self, _etag: etag, _ts: ts };
     if (kind === 'users') resource._permissions = 'permissions/';
-    if (kind === 'permissions') {
+    if (kind === 'permissions' && tokenKey !== undefined) {
       const claims: TokenClaims = [rid, scopeDigest(record), runtime.nowMs() + tokenSeconds * 1000];
-      const signature = seal.seal(TOKEN_PURPOSE, Buffer.from(JSON.stringify(claims)));
+      const signature = seal.seal(tokenPurpose(tokenKey), Buffer.from(JSON.stringify(claims)));
       resource._token = `type=resource&ver=1.0&sig=${signature}`;
     }
     return resource;
   }
+}
+
+function tokenPurpose(accountKey: string): string {
+  return `resource token ${accountKey}`;
 }
 
 function scopeDigest({ properties }: AccessRecord): string {

@@ -5,15 +5,16 @@ import {
   type Directory,
   deriveSecret,
   fingerprint,
+  KEY_KINDS,
   type KeyKind,
   keysOf,
   type Security,
   securityOf,
 } from '../../account/index.ts';
 import type { AccessControl } from '../../api/protocol/index.ts';
-import type { Settings } from '../../base/index.ts';
-import { sameSecret } from '../../base/index.ts';
+import { type Settings, sameSecret } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { addressMatcher, isLoopback, ownAddresses, type Runtime } from '../../runtime/index.ts';
 import type { Tokens } from './tokens.ts';
 
@@ -36,10 +37,12 @@ export class AccountAccess implements AccessControl {
   readonly isKeyPublic: boolean;
   readonly #options: AccountAccessOptions;
   #derived: Derived | undefined;
+  #issuer: Settings['issuer'];
   #tokens: Promise<Tokens> | undefined;
 
   constructor(options: AccountAccessOptions) {
     this.#options = options;
+    this.#issuer = options.settings?.issuer;
     this.isKeyPublic = options.keys.primary === WELL_KNOWN_KEY;
   }
 
@@ -78,23 +81,34 @@ export class AccountAccess implements AccessControl {
     return !token.includes('.') && sameSecret(token, this.providerToken);
   }
 
-  /** The signing key of the development issuer. Tenants share that of the default account. */
-  get issuerSecret(): string {
-    return this.#options.settings?.issuerSecret ?? this.secret('issuer');
+  /** Which of the current keys has this fingerprint, if any. */
+  kindOfFingerprint(given: string): KeyKind | undefined {
+    return KEY_KINDS.find((kind) => this.fingerprint(this.keys()[kind]) === given);
+  }
+
+  /** The development issuer. Tenants share that of the default account. */
+  get issuer(): NonNullable<Settings['issuer']> {
+    this.#issuer ??= {
+      secret: this.secret('issuer'),
+      hasKey: (given) => this.kindOfFingerprint(given) !== undefined,
+    };
+    return this.#issuer;
   }
 
   /** Loads the JWT library at the first token. */
   tokens(): Promise<Tokens> {
     const { runtime, settings } = this.#options;
     this.#tokens ??= import('./tokens.ts').then(
-      ({ Tokens }) => new Tokens(runtime, this.issuerSecret, settings?.oidc),
+      ({ Tokens }) => new Tokens(runtime, this.issuer.secret, settings?.oidc),
     );
     return this.#tokens;
   }
 
   async principalsOf(token: string): Promise<readonly string[] | 'any'> {
     if (this.#options.settings?.acceptAnyToken) return 'any';
-    const { principal, groups } = await (await this.tokens()).verify(token, 'data');
+    const { principal, groups, key } = await (await this.tokens()).verify(token, 'data');
+    if (key !== undefined && !this.issuer.hasKey(key))
+      throw new DatabaseError('Unauthorized', 'The key that obtained this token was regenerated.');
     return [principal, ...groups];
   }
 

@@ -9,12 +9,14 @@ import type { AccountAccess } from '../../region/index.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { serveIssuer } from './development-issuer.ts';
 import type { ServiceFiles } from './service-files.ts';
-import { anonymousCaller, identify } from './sign-in.ts';
+import { identify } from './sign-in.ts';
 
 export interface GateOptions {
   /** Of the default account, whose keys sign in. */
   readonly access: AccountAccess;
   readonly settings?: Settings | undefined;
+  /** Loopback callers need a credential too. */
+  readonly requireSignIn: boolean;
   readonly files: ServiceFiles;
   /** The management API. */
   readonly manage: HttpHandler;
@@ -43,7 +45,7 @@ export function withSignIn(options: GateOptions): HttpHandler {
     try {
       const issued = !options.settings?.oidc && (await serveIssuer(options.access, request, path));
       if (issued) return issued;
-      caller = await admit(options.access, request, path);
+      caller = await admit(options, request, path);
       response = await dispatch(options, request, path, caller);
     } catch (error) {
       response = refusal(error, request, isProvider);
@@ -56,9 +58,15 @@ export function withSignIn(options: GateOptions): HttpHandler {
   };
 }
 
-async function admit(access: AccountAccess, request: HttpRequest, path: string): Promise<Caller> {
+async function admit(
+  { access, requireSignIn }: GateOptions,
+  request: HttpRequest,
+  path: string,
+): Promise<Caller> {
   const isProvider = PROVIDER_PATH.test(path);
-  const caller = await (isProvider ? identify : identifyLeniently)(access, request);
+  // A tenant's backup request has its signature in place of a credential.
+  const isBackup = request.method === 'POST' && DATA_PATH.exec(path)?.at(-1) === 'backup';
+  const caller = await identify(access, request, !requireSignIn || isBackup);
   if (caller.isAnonymous && caller.rights.length === 0) {
     throw new DatabaseError(
       'Unauthorized',
@@ -68,14 +76,6 @@ async function admit(access: AccountAccess, request: HttpRequest, path: string):
   if (caller.isAnonymous && (isProvider || CONFIDENTIAL_PATH.test(path))) refuseReboundPage(request);
   if (caller.isAnonymous || request.headers.origin !== urlOf(request).origin) refuseForeignPage(request);
   return caller;
-}
-
-/** On loopback, the management API works whatever Authorization header comes with a request. */
-async function identifyLeniently(access: AccountAccess, request: HttpRequest): Promise<Caller> {
-  const anonymous = anonymousCaller(access, request);
-  if (anonymous.rights.length === 0) return identify(access, request);
-  const caller = await identify(access, request).catch(() => anonymous);
-  return caller.rights.includes('write') ? caller : anonymous;
 }
 
 async function dispatch(
@@ -122,9 +122,11 @@ function refusal(error: unknown, request: HttpRequest, isProvider: boolean): Htt
     error instanceof DatabaseError ? error.kind : { status: 500, name: 'InternalServerError' };
   const code = isProvider && status === 401 ? 'AuthenticationFailed' : name;
   const body = { code, message: error instanceof Error ? error.message : String(error) };
-  const challenge = isProvider
-    ? `Bearer authorization_uri="${urlOf(request).href}adfs"`
-    : 'Basic realm="Orrery"';
+  // A Basic challenge would open the browser's password dialog over the console's own form.
+  const challenge =
+    isProvider || /^bearer /i.test(String(request.headers.authorization))
+      ? `Bearer authorization_uri="${urlOf(request).href}adfs"`
+      : 'Basic realm="Orrery"';
   return jsonResponse(
     isProvider ? { error: body } : body,
     status,

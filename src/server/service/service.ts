@@ -4,7 +4,9 @@ import type { HttpHandler } from '../../runtime/index.ts';
 import { type GateOptions, withSignIn } from './management-gate.ts';
 import { ServiceFiles, type ServiceFilesOptions } from './service-files.ts';
 
-export interface ServiceOptions extends ServiceFilesOptions, Pick<GateOptions, 'access' | 'settings'> {
+export interface ServiceOptions
+  extends ServiceFilesOptions,
+    Pick<GateOptions, 'access' | 'settings' | 'requireSignIn'> {
   readonly defaultAccount: HostedAccount;
   readonly tenants?: TenantHost | undefined;
 }

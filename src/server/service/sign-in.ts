@@ -9,6 +9,7 @@ import { type HttpRequest, isLoopback } from '../../runtime/index.ts';
 
 const OWNER: readonly Right[] = ['read', 'readOnlyKeys', 'write', 'administer'];
 const OPERATOR: readonly Right[] = ['read', 'write'];
+const PROXY_HEADER = /^(forwarded|via|x-real-ip|x-forwarded-.*)$/;
 
 /** By the values of a token's `roles` claim. */
 const ROLES = new Map<string, readonly Right[]>([
@@ -26,24 +27,33 @@ export function rightsOfKey(kind: KeyKind): readonly Right[] {
   return kind === 'primary' || kind === 'secondary' ? OWNER : ['read', 'readOnlyKeys'];
 }
 
-/** What a request may do without a credential. */
-export function anonymousCaller(access: AccountAccess, { peer = '' }: HttpRequest): Caller {
-  const withOwnKey = isLoopback(peer) ? OPERATOR : [];
-  return { name: 'anonymous', isAnonymous: true, rights: access.isKeyPublic ? OWNER : withOwnKey };
+/** A reverse proxy on this machine connects from loopback, on behalf of any client. */
+function isDirectFromLoopback({ peer = '', headers }: HttpRequest): boolean {
+  return isLoopback(peer) && !Object.keys(headers).some((name) => PROXY_HEADER.test(name));
 }
 
-/** @throws DatabaseError `Unauthorized` for a credential that is not valid. */
-export async function identify(access: AccountAccess, request: HttpRequest): Promise<Caller> {
+/**
+ * A credential is judged as itself, on loopback too.
+ * @throws DatabaseError `Unauthorized` for one that is not valid.
+ */
+export async function identify(
+  access: AccountAccess,
+  request: HttpRequest,
+  trustsLoopback: boolean,
+): Promise<Caller> {
+  if (access.isKeyPublic) return anonymous(OWNER);
   const secret = credentialOf(request);
-  if (secret === undefined || access.isKeyPublic) return anonymousCaller(access, request);
+  if (secret === undefined) return anonymous(trustsLoopback && isDirectFromLoopback(request) ? OPERATOR : []);
   if (!secret.includes('.')) return keyHolder(kindOfKey(access, secret));
   const { principal, roles, key } = await (await access.tokens()).verify(secret, 'management');
   if (key === undefined) return { name: principal, rights: roles.flatMap((role) => ROLES.get(role) ?? []) };
   // Regenerating a key revokes the tokens that it obtained.
-  const { name, rights } = keyHolder(
-    KEY_KINDS.find((kind) => access.fingerprint(access.keys()[kind]) === key),
-  );
+  const { name, rights } = keyHolder(access.kindOfFingerprint(key));
   return { name: `${principal} (${name})`, rights };
+}
+
+function anonymous(rights: readonly Right[]): Caller {
+  return { name: 'anonymous', isAnonymous: true, rights };
 }
 
 function keyHolder(kind: KeyKind | undefined): Caller {

@@ -49,6 +49,6 @@ function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): St
       isRequired: false,
     })),
     key: access.secret(`tenant ${plan.instanceId}`),
-    settings: { ...options.settings, issuerSecret: access.issuerSecret },
+    settings: { ...options.settings, issuer: access.issuer },
   };
 }

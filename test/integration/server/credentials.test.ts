@@ -1,8 +1,11 @@
 /** Tries every management and provider route, and every kind of SQL request, with every kind of credential. */
+
 import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { WebSocket } from 'ws';
 import { DATA_ACTIONS } from '../../../src/account/index.ts';
 import { MANAGEMENT_ROUTES } from '../../../src/api/management/index.ts';
 import { accountResourceId, jsonResponse } from '../../../src/api/protocol/index.ts';
@@ -56,7 +59,7 @@ async function manage(line, { token = KEY, body = '', peer = REMOTE, headers = {
 }
 
 /** `secret` is a key, a JWT or a resource token. */
-function sql(secret, line, body?, more = {}) {
+function sql(secret, line, body?, more = {}, on = server) {
   const [method, path] = line.split(' ');
   const segments = path.split('/').filter(Boolean);
   const type = (segments.length % 2 === 1 ? segments.pop() : segments.at(-2)) ?? '';
@@ -68,7 +71,7 @@ function sql(secret, line, body?, more = {}) {
     : `type=master&ver=1.0&sig=${signature}`;
   const authorization = secret.startsWith('type=') ? secret : signed;
   const headers = { authorization, 'x-ms-date': date, 'x-ms-documentdb-partitionkey': '["x"]', ...more };
-  return fetch(new URL(path, server.endpoint), { method, headers, body: JSON.stringify(body) });
+  return fetch(new URL(path, on.endpoint), { method, headers, body: JSON.stringify(body) });
 }
 
 beforeAll(async () => {
@@ -198,9 +201,38 @@ test.each([
 
 test('loopback operates without a credential, but gets no keys', async () => {
   expect(await wrongManagementResults('read change', { token: '', peer: '::ffff:127.0.0.1' })).toEqual([]);
-  expect((await fetch(`${server.management}faults`, { headers: { authorization: 'Bearer x' } })).status).toBe(
-    200,
-  );
+});
+
+test.each([
+  ['a wrong key', () => 'x', ''],
+  ['a read-only key', () => keys.primaryReadonlyMasterKey, 'read readKeys'],
+  ['a Reader', () => jwt({ roles: ['Reader'] }), 'read'],
+])('%s gains nothing on loopback', async (_, secretOf, rights) => {
+  expect(await wrongManagementResults(rights, { token: await secretOf(), peer: '127.0.0.1' })).toEqual([]);
+});
+
+test.each(['x-forwarded-for', 'x-forwarded-proto', 'forwarded', 'x-real-ip', 'via'])(
+  'a request with %s is not from loopback',
+  async (name) => {
+    const proxied = { peer: '127.0.0.1', headers: { [name]: '127.0.0.1' } };
+    expect(await wrongManagementResults('', { ...proxied, token: '' })).toEqual([]);
+    expect((await manage('DELETE /faults', proxied)).status).toBe(200);
+  },
+);
+
+test('--require-sign-in asks loopback callers too', async ({ onTestFinished }) => {
+  expect(readOptions(['--require-sign-in'], {}).problems).toEqual([expect.stringContaining('needs --key')]);
+  const on = await start('--require-sign-in');
+  onTestFinished(() => on.close());
+  const local = { on, peer: '127.0.0.1' };
+  expect(await wrongManagementResults('', { ...local, token: '' })).toEqual([]);
+  expect((await manage('DELETE /faults', local)).status).toBe(200);
+  const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
+  const backUp = async (key) => {
+    const headers = { authorization: signBackupRequest(key, body) };
+    return (await manage(`POST ${A}/management/backup`, { ...local, body, headers })).status;
+  };
+  expect([await backUp(KEY), await backUp(WELL_KNOWN_KEY)]).toEqual([200, 401]);
 });
 
 test("a browser signs in with a password, and only for the listener's own pages", async () => {
@@ -298,4 +330,82 @@ test('a development token has the rights of its key, in its own plane, until the
   expect((await listKeys(await grant(KEY, on.endpoint))).status).toBe(401);
   await manage(`POST ${A}/regenerateKey`, { on, body: { keyKind: 'primary' } });
   expect([(await listKeys(owner)).status, (await listKeys(KEY)).status]).toEqual([401, 401]);
+});
+
+test('a resource token ends with the key that obtained it, and with no other', async ({ onTestFinished }) => {
+  const flags = ['--data', `${server.dataPath}/tokens`, '--regions', 'West US', '--key'];
+  let on = await startWith(...flags, KEY);
+  onTestFinished(() => on.close());
+  const ask = (secret, line, body?) => sql(secret, line, body, {}, on);
+  await ask(KEY, 'POST /dbs', { id: 'd' });
+  await ask(KEY, 'POST /dbs/d/colls', { id: 'c', partitionKey: { paths: ['/id'] } });
+  await ask(KEY, 'POST /dbs/d/users', { id: 'u' });
+  await ask(KEY, 'POST /dbs/d/users/u/permissions', { id: 'p', permissionMode: 'All', resource: C });
+  const tokens = [];
+  for (const key of [KEY, (await manage(`POST ${A}/listKeys`, { on })).json().secondaryMasterKey])
+    tokens.push((await (await ask(key, 'GET /dbs/d/users/u/permissions/p')).json())._token);
+  const statuses = () => Promise.all(tokens.map(async (token) => (await ask(token, `GET ${C}/docs`)).status));
+  expect(await statuses()).toEqual([200, 200]);
+  await manage(`POST ${A}/regenerateKey`, { on, body: { keyKind: 'primary' } });
+  expect(await statuses()).toEqual([401, 200]);
+  for (const [rootKey, status] of [
+    [KEY, 200],
+    [Buffer.alloc(64, 8).toString('base64'), 401],
+  ]) {
+    await on.close();
+    on = await startWith(...flags, rootKey);
+    expect(await statuses()).toEqual([401, status]);
+  }
+});
+
+test('a development token for data ends with its key, in a tenant too', async ({ onTestFinished }) => {
+  const on = await start();
+  onTestFinished(() => on.close());
+  const id = accountResourceId('tenant');
+  await manage(`PUT ${id}`, { on, body: { properties: { locations: [{ locationName: 'East US' }] } } });
+  await vi.waitUntil(async () => (await manage(`POST ${id}/listKeys`, { on })).status === 200, 30_000);
+  const { port } = new URL((await manage(`GET ${id}`, { on })).json().properties.documentEndpoint);
+  const form = { grant_type: 'client_credentials', client_id: 'a', client_secret: KEY, scope: on.endpoint };
+  const granted = await manage('POST /adfs/oauth2/token', { on, body: String(new URLSearchParams(form)) });
+  const statusAt = async (endpoint) =>
+    (await sql(granted.json().access_token, 'GET /dbs', undefined, {}, { endpoint })).status;
+  const statuses = () => Promise.all([on.endpoint, `http://127.0.0.1:${port}`].map(statusAt));
+  expect(await statuses(), 'valid, but without a role').toEqual([403, 403]);
+  await manage(`POST ${A}/regenerateKey`, { on, body: { keyKind: 'primary' } });
+  expect(await statuses()).toEqual([401, 401]);
+});
+
+test('a directory that has had its own key keeps the public one on loopback', async () => {
+  const flags = ['--data', `${server.dataPath}/keyed`, '--regions', 'West US'];
+  await (await startWith(...flags, '--key', KEY)).close();
+  await (await startWith(...flags)).close();
+  await expect(startWith(...flags, '--host', '0.0.0.0')).rejects.toThrow('--allow-public-key');
+});
+
+test.each(['China North', 'usgovtexas', 'Germany Central'])(
+  'a public account cannot have %s',
+  async (region) => {
+    const added = await manage('POST /regions/add', { body: { region } });
+    expect([added.status, added.body]).toEqual([403, expect.stringContaining('sovereign-cloud:Public')]);
+    await expect(startWith('--ephemeral', '--regions', `West US,${region}`)).rejects.toThrow(
+      'sovereign-cloud',
+    );
+  },
+);
+
+test.each([
+  ['https://app.example.test', 'open'],
+  ['*', 'open'],
+  ['https://other.example.test', 'Unexpected server response: 403'],
+])('with --cors %s, the Gremlin WebSocket of a page gives: %s', async (origins, expected) => {
+  const on = await start('--cors', origins);
+  const headers = { 'user-agent': 'Mozilla/5.0', origin: 'https://app.example.test' };
+  const socket = new WebSocket(on.apis.gremlin, { headers });
+  const outcome = await once(socket, 'open').then(
+    () => 'open',
+    ({ message }) => message,
+  );
+  socket.terminate();
+  await on.close();
+  expect(outcome).toBe(expected);
 });

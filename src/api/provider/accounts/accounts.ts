@@ -1,13 +1,13 @@
 /** The life cycle of accounts: which exist, which run, and which geo-fences each one has. */
 import { isDeepStrictEqual } from 'node:util';
-import { FLAG_FENCE, type GeoFence } from '../../../account/index.ts';
+import { CLOUD_FENCE, cloudFence, FLAG_FENCE, type GeoFence } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
 import { accountResourceId } from '../../protocol/index.ts';
 import type { HostedAccount, ProviderOptions, TenantPlan } from '../hosted-account.ts';
 import { badRequest, found, ProviderError } from '../http/errors.ts';
 import { sameName } from '../http/route.ts';
 import type { AccountRecord, ProviderStore } from '../store.ts';
-import { CLOUD_FENCE, cloudFence, policyFences } from '../subscription/policies.ts';
+import { policyFences } from '../subscription/policies.ts';
 
 /** A running account. */
 export interface Account {
@@ -141,7 +141,7 @@ export class Accounts {
     for (const { record, hosted } of this.running()) {
       const stored = hosted.directory.state.geoFences ?? [];
       const isCloud = ({ name }: GeoFence) => name.startsWith(CLOUD_FENCE);
-      // Outside the provider, the default account may have any region, unless it is a restored tenant.
+      // The default account may use names that Azure lacks, unless it is a restored tenant.
       const staysInCloud = record.plan !== undefined || stored.some(isCloud);
       const geoFences = this.fencesOf(record).filter((fence) => staysInCloud || !isCloud(fence));
       if (!isDeepStrictEqual(geoFences, stored))

@@ -1,5 +1,11 @@
 /** The catalogue of regions, with each one's cloud and data residency boundary. */
-import { coordinatesOf, displayedRegionName, REGION_NAMES } from '../../../account/index.ts';
+import {
+  cloudOf,
+  coordinatesOf,
+  displayedRegionName,
+  REGION_NAMES,
+  SOVEREIGN_CLOUDS,
+} from '../../../account/index.ts';
 import { ProviderError } from '../http/errors.ts';
 
 export type Location = {
@@ -10,10 +16,7 @@ export type Location = {
   readonly boundary: string;
 };
 
-/** Each sovereign cloud is also a boundary. */
-const SOVEREIGN_CLOUDS = { China: /^China/, Germany: /^Germany (Central|Northeast)$/, USGov: /^US Gov/ };
-
-/** The boundaries that are not the first word of their regions' names. */
+/** The boundaries that are not the first word of their regions' names. Each sovereign cloud is one. */
 const BOUNDARIES = {
   ...SOVEREIGN_CLOUDS,
   US: / US\b/,
@@ -28,10 +31,8 @@ const BOUNDARIES = {
 
 export const LOCATIONS: readonly Location[] = REGION_NAMES.map((name) => {
   const [latitude, longitude] = coordinatesOf(name);
-  const within = (areas: Record<string, RegExp>) =>
-    Object.keys(areas).find((area) => areas[area]?.test(name));
-  const boundary = within(BOUNDARIES) ?? name.replace(/ .*/, '');
-  return { name, latitude, longitude, cloud: within(SOVEREIGN_CLOUDS) ?? 'Public', boundary };
+  const area = Object.entries(BOUNDARIES).find(([, pattern]) => pattern.test(name))?.[0];
+  return { name, latitude, longitude, cloud: cloudOf(name), boundary: area ?? name.replace(/ .*/, '') };
 });
 
 export function findLocation(given: string): Location | undefined {

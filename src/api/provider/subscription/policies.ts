@@ -5,7 +5,7 @@ import { groupId } from '../../protocol/index.ts';
 import { badRequest, ProviderError } from '../http/errors.ts';
 import { object, required, text, texts } from '../http/fields.ts';
 import { sameName } from '../http/route.ts';
-import { findLocation, LOCATIONS, locationNamed } from './locations.ts';
+import { LOCATIONS, locationNamed } from './locations.ts';
 
 export interface PolicyDefinition {
   readonly name: string;
@@ -43,20 +43,11 @@ export const DEFINITIONS: readonly PolicyDefinition[] = [
   },
 ];
 
-/** Begins the name of a cloud's fence. An assignment's name has no colon. */
-export const CLOUD_FENCE = 'sovereign-cloud:';
-
 function regionsIn(area: 'cloud' | 'boundary', given: string): string[] {
   const regions = LOCATIONS.filter((location) => sameName(location[area], given)).map(({ name }) => name);
   if (regions.length > 0) return regions;
   const known = [...new Set(LOCATIONS.map((location) => location[area]))].join(', ');
   throw badRequest(`There is no ${area} '${given}'; there are ${known}.`);
-}
-
-/** An account stays in the cloud of its location. */
-export function cloudFence(location: string): GeoFence {
-  const cloud = findLocation(location)?.cloud ?? 'Public';
-  return { name: CLOUD_FENCE + cloud, allowed: regionsIn('cloud', cloud) };
 }
 
 /** Undefined for an assignment that denies nothing. @throws ProviderError 400 for an invalid one. */

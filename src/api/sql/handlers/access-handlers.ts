@@ -52,8 +52,8 @@ function put(exchange: Exchange, target: { readonly id: string } | { readonly is
     .then(({ isNew, resource }) => resourceResponse(exchange, isNew ? 201 : 200, resource));
 }
 
-function accessPath({ request, route }: Exchange): AccessPath {
-  const path = { kind: route.type as AccessKind, database: route.database, user: route.user };
+function accessPath({ request, route, tokenKey }: Exchange): AccessPath {
+  const path = { kind: route.type as AccessKind, database: route.database, user: route.user, tokenKey };
   const expiry = headerOf(request, EXPIRY_HEADER);
   if (expiry === undefined) return path;
   if (!/^[1-9]\d*$/.test(expiry) || Number(expiry) > TOKEN_SECONDS_MAX)

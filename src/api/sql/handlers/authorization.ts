@@ -26,7 +26,7 @@ export async function authorize(exchange: Exchange, grant: Exclude<Grant, 'all'>
       'The account key of this request is read-only: it permits no writes.',
     );
   }
-  const scope = exchange.service.engine.access.scopeOfToken(grant.resourceToken);
+  const scope = exchange.service.engine.access.scopeOfToken(grant.resourceToken, grant.keys);
   const isCovered = await covers(scope, exchange).catch((error: unknown) => {
     // The holder of a token must not learn which other resources exist.
     if (error instanceof DatabaseError && ['NotFound', 'OwnerNotFound'].includes(error.code)) return false;

@@ -11,8 +11,8 @@ export interface AccountKeys {
   readonly secondaryReadOnly?: string;
 }
 
-/** The rights of an account key, or a resource token that `authorize` has yet to verify. */
-export type Grant = 'all' | 'read' | { readonly resourceToken: string };
+/** The rights of an account key, or a resource token that `authorize` has yet to verify against `keys`. */
+export type Grant = 'all' | 'read' | { readonly resourceToken: string; readonly keys: readonly string[] };
 
 /** Percent-encoded or not; the signature is base64url, which needs no escapes. */
 const RESOURCE_TOKEN = /^type(?:=|%3d)resource(?:&|%26)ver(?:=|%3d)1\.0(?:&|%26)sig(?:=|%3d)(.*)$/i;
@@ -36,11 +36,15 @@ interface Verified {
   readonly date: string;
   readonly isStandard: boolean;
   readonly grant: Grant;
+  /** In base64. */
+  readonly key: string;
 }
 
 interface SigningKey {
   readonly secret: KeyObject;
   readonly grant: Grant;
+  /** In base64. */
+  readonly key: string;
 }
 
 /**
@@ -81,7 +85,10 @@ export class Authentication {
     const authorization = headers.authorization;
     if (typeof authorization !== 'string' || authorization === '') throw missing();
     const resourceToken = RESOURCE_TOKEN.exec(authorization)?.[1];
-    if (resourceToken !== undefined) return { resourceToken };
+    if (resourceToken !== undefined) {
+      const { primary, secondary = primary } = this.#keys();
+      return { resourceToken, keys: [primary, secondary] };
+    }
     const date = headers['x-ms-date'] ?? headers.date;
     if (typeof date !== 'string') {
       // Other kinds of token carry no date, and must be told what is wrong with them.
@@ -100,6 +107,13 @@ export class Authentication {
     const grant = isKnown ? known.grant : this.#verify({ request, route, date, isStandard }, authorization);
     this.#checkDate(date);
     return grant;
+  }
+
+  /** The key that signed the request that `check` has just accepted; the primary key for a bearer token. */
+  signerOf({ headers }: HttpRequest): string {
+    const authorization = String(headers.authorization);
+    const known = this.#verified.get(authorization) ?? this.#verifiedBefore.get(authorization);
+    return known?.key ?? this.#keys().primary;
   }
 
   #remember(authorization: string, verified: Verified): void {
@@ -126,7 +140,7 @@ export class Authentication {
     const signature = signatureOf(authorization);
     const payloads = payloadsOf(signed);
     for (const payload of payloads) {
-      for (const { secret, grant } of this.#signingKeys) {
+      for (const { secret, grant, key } of this.#signingKeys) {
         const expected = createHmac('sha256', secret).update(payload).digest('base64');
         if (!isSameText(signature, expected)) continue;
         const { request, date, isStandard } = signed;
@@ -136,6 +150,7 @@ export class Authentication {
           date,
           isStandard,
           grant,
+          key,
         });
         return grant;
       }
@@ -190,7 +205,7 @@ function payloadsOf({ request, route, date, isStandard }: SignedRequest): string
 }
 
 function signingKey(key: string | undefined, grant: Grant): SigningKey[] {
-  return key === undefined ? [] : [{ secret: createSecretKey(Buffer.from(key, 'base64')), grant }];
+  return key === undefined ? [] : [{ secret: createSecretKey(Buffer.from(key, 'base64')), grant, key }];
 }
 
 /**

@@ -26,6 +26,8 @@ export interface Exchange {
   readonly route: Route;
   /** Whether the request was signed with a read-only key. */
   readonly isReadOnly?: boolean;
+  /** For a request about permissions: the account key to which their tokens are bound. */
+  readonly tokenKey?: string | undefined;
   readonly activityId: string;
   /** Reading of the monotonic clock. */
   readonly startedMs: number;
