@@ -217,7 +217,7 @@ test('ranges spread when --workers grows, and move by hand, under an SDK client'
   while (pages.hasMoreResults()) ids.push(...((await pages.fetchNext()).resources ?? []));
   expect(ids).toEqual(NUMBERS.map(String).sort());
   expect(await move(1, 2)).toMatchObject({ code: 1, stderr: expect.stringContaining('no shard 2') });
-  expect(await readFile(`${data}/format`, 'utf8')).toBe('3\n');
+  expect(await readFile(`${data}/format`, 'utf8')).toBe('4\n');
 });
 
 /** Below the range that other tests get for port 0. */

@@ -3,6 +3,7 @@ import { ORIGIN_MAX } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { NO_FENCING } from './commands/fencing.ts';
 import { CONSISTENCY_LEVELS, checkConsistencyPolicy } from './consistency-policy.ts';
+import { FEATURES } from './features.ts';
 import type { AccountState, Topology } from './state.ts';
 import { wholeQuorum } from './topology/quorum.ts';
 import { checkTopology } from './topology/topology.ts';
@@ -43,6 +44,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
     revision: 0,
     id: plan.id,
     tokenSecret: plan.tokenSecret,
+    features: FEATURES,
     epoch: 1,
     multipleWriteRegions: plan.multipleWriteRegions,
     // Bounds below the published minimum were permitted by whoever made the plan.

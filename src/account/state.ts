@@ -198,6 +198,8 @@ export interface AccountState {
   readonly tokenSecret: string;
   /** Of a restored account: the original's `tokenSecret`, so that revoked keys stay revoked. */
   readonly keySecret?: string;
+  /** Absent from the accounts of older releases; see features.ts. */
+  readonly features?: readonly Feature[];
   /** The membership epoch: increases when the set of origins changes. Also the session token version. */
   readonly epoch: number;
   readonly multipleWriteRegions: boolean;
@@ -271,3 +273,5 @@ export interface WriterTerm {
   /** The length of each partition's log at the failover, by partition number. */
   readonly afterLsns: Readonly<Record<PartitionNumber, number>>;
 }
+
+export type Feature = 'retryRecords' | 'mergingUpserts';

@@ -4,6 +4,7 @@ import {
   type AccountState,
   type Directory,
   DirectoryReplica,
+  FEATURES,
   findRegion,
   isGone,
   loggedAccount,
@@ -207,6 +208,7 @@ export class ClusterNode {
       apiPorts,
       leads,
       knowsMoves: true,
+      features: FEATURES,
       holdings: this.#balancer.holdings(),
     };
   }

@@ -2,6 +2,7 @@ import {
   type AccountState,
   type Command,
   type Directory,
+  enableFeatures,
   keysOf,
   loggedAccount,
   openEmbeddedDirectory,
@@ -26,6 +27,8 @@ import { consoleOptions } from './setup/console-backend.ts';
 /** Long enough for commits across continents, short enough for an election within the write lease. */
 export const COORDINATOR_LEASE_MS = 3_000;
 const POLL_MS = 500;
+/** A new coordinator has heard from every running node by then. */
+const DISCOVERY_MS = 5_000;
 const SPREAD_TIMEOUT_MS = 1_000;
 const SPREAD_POLL_MS = 5;
 
@@ -55,6 +58,7 @@ interface Term {
   readonly directory: Directory;
   readonly bindings: LoggedValue<Bindings>;
   readonly manage: HttpHandler;
+  readonly startedAtMs: number;
   /** When each region last got the write lease. */
   readonly grants: Map<string, number>;
 }
@@ -80,9 +84,12 @@ export class Coordinator {
   readonly handlers: Pick<NodeHandlers, 'heartbeat' | 'bind' | 'manage'> = {
     heartbeat: (caller) => {
       const { runtime, members } = this.#options;
-      const { directory, grants } = this.#leasedTerm();
+      const { directory, grants, startedAtMs } = this.#leasedTerm();
       grants.set(caller.region, runtime.monotonicMs());
       members.hear(caller);
+      // If the directory refuses, the next heartbeat tries again.
+      if (runtime.monotonicMs() - startedAtMs > DISCOVERY_MS)
+        enableFeatures(directory, members.all()).catch(() => undefined);
       return { revision: directory.state.revision, members: members.live() };
     },
     bind: ({ stream, identity }) =>
@@ -154,7 +161,7 @@ export class Coordinator {
     const listener = await network.listen(`${address}/${DIRECTORY_SERVICE}`, (channel) => {
       serveDirectory(directory, channel, (before) => this.#spread(before, directory.state));
     });
-    this.#term = { leadership, directory, bindings, manage, grants };
+    this.#term = { leadership, directory, bindings, manage, startedAtMs, grants };
     logger.info(`this node is the coordinator in term ${leadership.term}`);
     deployment.resume();
     if (this.#loop.isStopped) await directory.close();

@@ -1,3 +1,4 @@
+import type { Feature } from '../account/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
@@ -29,6 +30,8 @@ export interface Member {
   readonly holdings?: Holdings | undefined;
   /** Absent from releases that would look for a moved partition in its first shard. */
   readonly knowsMoves?: true;
+  /** The account features that the node's release can read. */
+  readonly features?: readonly Feature[];
   readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
 }
 

@@ -43,7 +43,6 @@ export interface LocalRegionOptions
     readonly root: string;
     readonly log: string;
     readonly store: string;
-    readonly data?: string;
   };
   readonly listenAddresses: RegionAddresses;
   readonly addressesOf: (region: string) => RegionAddresses | undefined;

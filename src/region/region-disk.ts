@@ -4,7 +4,6 @@ import { STORE_FORMAT } from '../partition/index.ts';
 import { retryWhenFull } from '../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
 import type { LocalRegionOptions } from './local-region.ts';
-import { allowTrimming } from './storage/data-directory.ts';
 import { DiskSpace } from './storage/disk-space.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
@@ -51,9 +50,6 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
     checkpointBytes,
     initialLogBytes: log.retention().usedBytes,
-    beforeTrim: async () => {
-      if (paths.data !== undefined) await allowTrimming(disk, paths.data, runtime.uuid());
-    },
     space,
   };
   return { log, storage };

@@ -2,7 +2,13 @@
 
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import { DIRECTORY_PARTITION, type Directory, findRegion, openEmbeddedDirectory } from '../account/index.ts';
+import {
+  DIRECTORY_PARTITION,
+  type Directory,
+  enableFeatures,
+  findRegion,
+  openEmbeddedDirectory,
+} from '../account/index.ts';
 import type { BackupEndpoint, ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
@@ -408,7 +414,6 @@ class Server {
     if (log.tail(DIRECTORY_PARTITION) === 0) checkNewRegions(this.#options);
     const directory = await openEmbeddedDirectory({
       admit: this.#space.admit,
-      raiseFormat: (format) => data.raiseFormat(format),
       runtime,
       log,
       initial: { ...newAccount(this.#options, runtime.uuid()), ...(tenant && { id: tenant.name }) },
@@ -423,14 +428,13 @@ class Server {
       if (!isClosing) this.#fail(reason);
     });
     checkSameAccount(directory.state, this.#options);
+    await data.raiseFormat();
+    await enableFeatures(directory);
     if (tenant === undefined) await guardPublicKey(directory, this.#options, this.#around.terminal.logger);
     await applyAllowedRegions(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     const { workers: count } = this.#options;
-    if (count > (directory.state.shards?.length ?? 1)) {
-      await data.raiseFormat(2);
-      await directory.execute({ kind: 'addShards', count });
-    }
+    if (count > (directory.state.shards?.length ?? 1)) await directory.execute({ kind: 'addShards', count });
     // Before a region opens its log and numbers writes.
     if (this.#options.restored) await directory.execute({ kind: 'renewAllOrigins' });
     return directory;

@@ -13,6 +13,7 @@ import type {
   AccountState,
   ContainerRecord,
   DatabaseRecord,
+  Feature,
   Handover,
   MergeRecord,
   OfferRecord,
@@ -32,6 +33,7 @@ import type { PolicyCommand } from './policies.ts';
  * record by the time the command applies.
  */
 export type Command =
+  | { readonly kind: 'enableFeatures'; readonly features: readonly Feature[] }
   | { readonly kind: 'addShards'; readonly count: number }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
@@ -235,13 +237,8 @@ export type RegionCommand =
     }
   | { readonly kind: 'changeAutomaticFailover'; readonly isOn: boolean };
 
-/** Whether the command stores a model, which versions without models would ignore. */
-export function storesModel(command: Command): boolean {
-  const holder = 'definition' in command ? command.definition : command;
-  return 'model' in holder && holder.model !== undefined;
-}
-
 export interface CommandResults {
+  readonly enableFeatures: undefined;
   readonly addShards: undefined;
   readonly inShard: unknown;
   readonly reportFailover: undefined;

@@ -28,6 +28,7 @@ export interface AccountChange {
     Pick<
       AccountState,
       | 'epoch'
+      | 'features'
       | 'regions'
       | 'retiredOrigins'
       | 'next'

@@ -3,7 +3,7 @@ import { ENTRY_BYTES_MAX, type Log, type Lsn } from '../../log/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { AccountView } from '../account-view.ts';
 import { decide } from '../commands/apply-command.ts';
-import { type Command, type CommandResult, storesModel } from '../commands/command.ts';
+import type { Command, CommandResult } from '../commands/command.ts';
 import type { AccountState } from '../state.ts';
 import { type AccountChange, withChanges } from './account-change.ts';
 import type { Directory } from './directory.ts';
@@ -32,8 +32,6 @@ export interface EmbeddedDirectoryOptions {
    * the state itself has: so snapshots never cost more than the changes did. Smaller ones are for tests.
    */
   readonly snapshotBytesMin?: number;
-  /** Awaited before anything is stored that older versions would misread. */
-  readonly raiseFormat?: (format: number) => Promise<void>;
   /** Throws to refuse a command before it is decided. */
   readonly admit?: (command: Command) => void;
 }
@@ -69,7 +67,6 @@ class EmbeddedDirectory extends AccountView implements Directory {
   readonly closed: Promise<unknown>;
   readonly #runtime: EmbeddedDirectoryOptions['runtime'];
   readonly #log: Log;
-  readonly #raiseFormat: EmbeddedDirectoryOptions['raiseFormat'];
   readonly #admit: EmbeddedDirectoryOptions['admit'];
   readonly #snapshotBytesMin: number;
   /** With every command that was accepted; the directory itself follows as they become durable. */
@@ -87,7 +84,6 @@ class EmbeddedDirectory extends AccountView implements Directory {
     super(recovered.state);
     this.#runtime = options.runtime;
     this.#log = options.log;
-    this.#raiseFormat = options.raiseFormat;
     this.#admit = options.admit;
     this.#snapshotBytesMin = options.snapshotBytesMin ?? SNAPSHOT_BYTES_MIN;
     this.#head = new AccountView(recovered.state);
@@ -105,9 +101,6 @@ class EmbeddedDirectory extends AccountView implements Directory {
 
   async execute<C extends Command>(command: C): Promise<CommandResult<C>> {
     this.#admit?.(command);
-    if (storesModel(command) || ['putAccess', 'changeSecurity', 'changeGeoFences'].includes(command.kind))
-      await this.#raiseFormat?.(2);
-    if (command.kind === 'beginMove' && this.state.shards !== undefined) await this.#raiseFormat?.(3);
     if (this.#isClosed) throw new DatabaseError('ServiceUnavailable', 'The account directory is closed.');
     const decision = this.#decide(command);
     await this.#durable;

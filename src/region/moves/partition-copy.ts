@@ -72,13 +72,12 @@ export class PartitionCopy {
 
   /** Copies the base, the log after it, and the newest checkpoint, from which the store is built. */
   async copyHistory(): Promise<void> {
-    const { log, beforeTrim, isStopped } = this.#context;
+    const { log, isStopped } = this.#context;
     const { head, checkpoints } = await this.#ask({ kind: 'describe' });
     if (head > 1 && log.tail(this.#number) === 0) {
       const [base] = checkpoints;
       if (base === undefined) throw new CopyFailedError('the source has lost its checkpoints');
       await this.#copyCheckpoint(base);
-      await beforeTrim?.();
       // A reopened shard may be using the same log by now.
       if (!isStopped()) await log.startAt(this.#number, base.lsn);
     }

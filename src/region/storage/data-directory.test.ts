@@ -2,7 +2,6 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { initialAccountState, openEmbeddedDirectory } from '../../account/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../../runtime/index.ts';
 import { DataDirectory, DataDirectoryError } from './data-directory.ts';
 
@@ -17,7 +16,7 @@ afterEach(() => rm(join(path, '..', '..'), { recursive: true, force: true }));
 
 test('is made, used by one at a time, and used again', async () => {
   const data = await DataDirectory.open(disk, path);
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('1\n');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('4\n');
   const first = await data.openAccount(runtime);
   const second = await DataDirectory.open(disk, path);
   await expect(second.openAccount(runtime)).rejects.toThrow(/in use by another process/);
@@ -25,32 +24,13 @@ test('is made, used by one at a time, and used again', async () => {
   await (await second.openAccount(runtime)).close();
 });
 
-test('the format rises with the first model, and not before', async () => {
+test('an older format stays until a server raises it', async () => {
+  await disk.makeDirectory(path);
+  await writeFile(join(path, 'format'), '3\n');
   const data = await DataDirectory.open(disk, path);
-  const log = await data.openAccount(runtime);
-  const consistency = { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 };
-  const initial = initialAccountState({
-    id: 'a',
-    tokenSecret: 's',
-    regions: ['A'],
-    multipleWriteRegions: false,
-    consistency,
-  });
-  const directory = await openEmbeddedDirectory({
-    runtime,
-    log,
-    initial,
-    raiseFormat: () => data.raiseFormat(2),
-  });
-  const create = (id, model) =>
-    directory.execute({ kind: 'createDatabase', id, model, timeMs: runtime.nowMs() });
-  await create('sql');
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('1\n');
-  await Promise.all(['table', 'mongo'].map((api) => create(api, { api })));
-  await directory.close();
-  await log.close();
-  await (await DataDirectory.open(disk, path)).raiseFormat(1);
-  expect(await readFile(join(path, 'format'), 'utf8')).toBe('2\n');
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('3\n');
+  await data.raiseFormat();
+  expect(await readFile(join(path, 'format'), 'utf8')).toBe('4\n');
 });
 
 test('a start that was cut short leaves nothing in the way', async () => {

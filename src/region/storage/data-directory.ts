@@ -19,8 +19,6 @@ export class DataDirectory {
   readonly path: string;
   readonly #disk: Disk;
   #format: number;
-  /** Serializes writes of the format file. */
-  #raising: Promise<void> = Promise.resolve();
 
   private constructor(path: string, disk: Disk, format: number) {
     this.#format = format;
@@ -65,16 +63,10 @@ export class DataDirectory {
     await disk.syncDirectory(path);
   }
 
-  /** Makes versions that do not know `format` refuse the directory. Await it before storing such data. */
-  raiseFormat(format: number): Promise<void> {
-    assert(format <= FORMAT, 'this version can open the format that it writes');
-    const raise = async () => {
-      if (this.#format >= format) return;
-      await writeFormat(this.#disk, this.path, format);
-      this.#format = format;
-    };
-    this.#raising = this.#raising.then(raise, raise);
-    return this.#raising;
+  /** Makes older releases refuse the directory. Await it after `openAccount`, before any region opens. */
+  async raiseFormat(): Promise<void> {
+    if (this.#format < FORMAT) await writeFormat(this.#disk, this.path, FORMAT);
+    this.#format = FORMAT;
   }
 
   /**
@@ -103,10 +95,9 @@ export class DataDirectory {
     readonly root: string;
     readonly log: string;
     readonly store: string;
-    readonly data: string;
   } {
     const root = `${this.path}/regions/${slug(name)}`;
-    return { root, log: `${root}/log`, store: `${root}/store`, data: this.path };
+    return { root, log: `${root}/log`, store: `${root}/store` };
   }
 
   /** Deletes the directory, once all in it is closed: for state that was ephemeral from the start. */
@@ -120,41 +111,36 @@ export class DataDirectoryError extends Error {
   override name = 'DataDirectoryError';
 }
 
-/** A directory keeps this format until it first holds data that needs a later one. */
-const FORMAT_INITIAL = 1;
-/** The latest format. 2: resources may have a model, and logs may be trimmed. 3: partitions may move. */
-const FORMAT = 3;
+/**
+ * 2: resources may have a model, and logs may be trimmed. 3: partitions may move.
+ * 4: log entries may hold retry records and merging upserts.
+ */
+const FORMAT = 4;
 
-const FORMAT_TRIMMED = 2;
 /** A folder that exists while a restore fills the directory. */
 const RESTORING = 'unfinished-orrery-restore';
-
-/** Makes releases without checkpoints refuse the directory. Processes may race, each with its own `uuid`. */
-export async function allowTrimming(disk: Disk, path: string, uuid: string): Promise<void> {
-  if ((await checkFormat(disk, path)) < FORMAT_TRIMMED) await writeFormat(disk, path, FORMAT_TRIMMED, uuid);
-}
 
 const MOVED = 'moved to a cluster';
 
 /** Replaces the format file atomically. */
-async function writeFormat(disk: Disk, path: string, format: number | string, suffix = 'new'): Promise<void> {
-  await disk.remove(`${path}/format.${suffix}`);
-  const file = await disk.open(`${path}/format.${suffix}`, 'create');
+async function writeFormat(disk: Disk, path: string, format: number | string): Promise<void> {
+  await disk.remove(`${path}/format.new`);
+  const file = await disk.open(`${path}/format.new`, 'create');
   try {
     await file.write(0, [Buffer.from(`${format}\n`)]);
     await file.sync();
   } finally {
     await file.close();
   }
-  await disk.rename(`${path}/format.${suffix}`, `${path}/format`);
+  await disk.rename(`${path}/format.new`, `${path}/format`);
   await disk.syncDirectory(path);
 }
 
 async function checkFormat(disk: Disk, path: string): Promise<number> {
   const names = await disk.list(path);
   if (!names.includes('format')) {
-    await writeFormat(disk, path, FORMAT_INITIAL);
-    return FORMAT_INITIAL;
+    await writeFormat(disk, path, FORMAT);
+    return FORMAT;
   }
   const file = await disk.open(`${path}/format`, 'read');
   const text = (await file.read(0, 64)).toString('utf8').trim();
@@ -194,7 +180,7 @@ export function slug(name: string): string {
   return whole.slice(0, NAME_BYTES_MAX - mark.length) + mark;
 }
 
-export type RegionPaths = Omit<ReturnType<DataDirectory['region']>, 'data'>;
+export type RegionPaths = ReturnType<DataDirectory['region']>;
 
 /** The folders of a region's shard. Shard 0 has those of the region. */
 export function shardPaths(region: RegionPaths, shard: number): RegionPaths {

@@ -126,7 +126,7 @@ export class Seeder {
     partition: PartitionNumber,
     { name, sizeBytes }: Extract<Offer, { kind: 'checkpoint' }>,
   ): Promise<void> {
-    const { blobs, beforeTrim } = this.#context;
+    const { blobs } = this.#context;
     const download = renamedCheckpoint(name, { partition, stage: 'download' });
     await this.removeDownloads(partition, download);
     const isCopied = await copyBlob({
@@ -137,7 +137,6 @@ export class Seeder {
       onProgress: (copiedBytes) => this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes }),
     });
     if (!isCopied) return;
-    await beforeTrim?.();
     await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
     this.#seeded.add(partition);
   }

@@ -13,8 +13,6 @@ export interface StorageOptions {
   readonly checkpointBytes: number;
   /** The size of the log that earlier processes left. */
   readonly initialLogBytes?: number;
-  /** Awaited before the log loses entries, from when on earlier releases cannot read the directory. */
-  readonly beforeTrim?: () => Promise<void>;
   readonly space?: DiskSpace;
 }
 

@@ -96,14 +96,13 @@ export class Trimmer {
 
   /** Trims the partition's own log. True when the partition needs nothing of its ancestors any more. */
   async trim(container: ContainerRecord, partition: PartitionReader): Promise<boolean> {
-    const { catalog, store, beforeTrim } = this.#context;
+    const { catalog, store } = this.#context;
     const { history, number, positions } = partition;
     const target = this.#target(container, partition);
     const isAhead = target !== undefined && target.position.lsn > history.base.lsn;
     if (isAhead && !this.#trimmedTo.has(target)) {
       // The checkpoint is about to become the only copy of these entries.
       if (!(await catalog.verify(target))) return false;
-      await beforeTrim?.();
       if (this.#target(container, partition) !== target) return false;
       history.expectBase(target.position);
       await history.log.trim(target.position.lsn);
