@@ -7,6 +7,7 @@ import {
   type StatementResult,
 } from '../protocol/index.ts';
 import { GremlinError } from './errors.ts';
+import { Locks } from './graph/locks.ts';
 import { ScanScheduler } from './graph/scan-scheduler.ts';
 import { checkValueSize, weigh } from './language/values.ts';
 import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
@@ -46,7 +47,8 @@ async function runStatement(execution: Execution, statement: Statement): Promise
 export function createGremlinApi(context: ApiContext): ConnectionApi {
   const pool: MemoryPool = { bytes: 0 };
   const scans = new ScanScheduler(context);
-  const createExecution = (): Execution => new Execution(context, pool, scans);
+  const locks = new Locks();
+  const createExecution = (): Execution => new Execution(context, pool, scans, locks);
   const statements = new Set<Execution>();
   return {
     accept: (connection) => new Session(context, connection, createExecution),

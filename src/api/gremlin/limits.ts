@@ -11,6 +11,8 @@ export const LIMITS = {
   traversalBytes: 256 * MIB,
   regionBytes: 384 * MIB,
   requestsPerConnection: 128,
+  /** How often a request or a step runs before a write conflict reaches the client. */
+  attempts: 32,
 } as const;
 
 /** The hosted service's lower limits, which `--strict` applies. */

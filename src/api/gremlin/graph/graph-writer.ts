@@ -1,67 +1,49 @@
-/** Writes vertices, edges and properties. Each write is one atomic item operation. */
-import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+/**
+ * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
+ * traversal's reads of that element against the stored version.
+ */
+import type { JsonObject } from '../../../base/index.ts';
 import type { Change, Item } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
-import { typeOf } from '../language/syntax.ts';
-import {
-  Edge,
-  Element,
-  elementKey,
-  isEqual,
-  isScalar,
-  type Property,
-  stringOf,
-  textOf,
-  type Value,
-  Vertex,
-  VertexProperty,
-} from '../language/values.ts';
+import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
+import { type Assignment, type Edit, Editor, storedValue } from './edits.ts';
 import type { Graph } from './graph.ts';
-import { entriesOf, fromJson, type ItemKey, RESERVED } from './layout.ts';
+import type { ItemKey } from './layout.ts';
+import type { Locks } from './locks.ts';
+import { changedAfterRead, WriteConflict } from './read-set.ts';
 
 const CONCURRENT_WRITES = 256;
+const KEEP: Change = { kind: 'keep' };
+const DELETE: Change = { kind: 'delete' };
 
-/** One `property()` call. A null value removes the property. */
-export interface Assignment {
-  readonly name: string;
-  readonly value: Value;
-  readonly cardinality?: string | undefined;
-  readonly meta?: readonly Assignment[];
-}
-
-function storedValue(value: Value): Json {
-  if (Array.isArray(value)) return value.map(storedValue);
-  if (typeof value === 'number' && !Number.isFinite(value)) fail('runtime', `${value} cannot be stored.`);
-  if (value === null || isScalar(value)) return value;
-  return fail('runtime', `Cannot create ValueField on non-primitive type ${typeOf(value)}.`);
-}
-
-function assignPlain(fields: JsonObject, { name, value, meta }: Assignment): void {
-  if (meta?.length) fail('runtime', `The property '${name}' cannot have meta-properties.`);
-  if (name === '__proto__') fail('runtime', `'${name}' cannot be a property key.`);
-  if (value === null) delete fields[name];
-  else fields[name] = storedValue(value);
-}
-
-function assignMeta(entry: JsonObject, assignments: readonly Assignment[]): void {
-  const meta = isJsonObject(entry._meta) ? entry._meta : {};
-  for (const assignment of assignments) assignPlain(meta, assignment);
-  if (Object.keys(meta).length > 0) entry._meta = meta;
-  else delete entry._meta;
+/** An element that was not written because the traversal's reads of it are outdated. */
+export interface StaleElement {
+  readonly element: Element;
+  /** The stored item; undefined if the element was dropped. */
+  readonly current: JsonObject | undefined;
 }
 
 export class GraphWriter {
+  /** Whether a write has taken effect, or may have. */
+  hasWritten = false;
+  readonly editor: Editor;
+  readonly created = new WeakSet<Element>();
   /** The properties that a `PartitionStrategy` gives to new elements. */
   readonly defaults: Assignment[] = [];
   readonly #graph: Graph;
   readonly #context: ApiContext;
   readonly #budget: Budget;
+  readonly #locks: Locks;
+  /** The etag of the traversal's last update, by element key. */
+  readonly #ownEtags = new Map<string, unknown>();
 
-  constructor(graph: Graph, context: ApiContext, budget: Budget) {
+  constructor(graph: Graph, context: ApiContext, budget: Budget, locks: Locks) {
+    this.editor = new Editor(graph.layout, context.runtime);
+    this.#locks = locks;
     this.#graph = graph;
     this.#context = context;
     this.#budget = budget;
@@ -101,55 +83,89 @@ export class GraphWriter {
       if (name === 'id') item.id = Number.isSafeInteger(value) ? String(value) : stringOf(value);
       else item[name] = name === 'label' ? stringOf(value) : storedValue(value);
     }
-    for (const assignment of all) if (!isIdentity(assignment)) this.#assign(item, assignment);
+    for (const assignment of all) if (!isIdentity(assignment)) this.editor.assign(item, assignment);
     const partitionKey = layout.partitionKeyOf(item);
     if (this.#context.strict && !ends && !layout.definition.systemKey && partitionKey.includes(undefined))
       fail('runtime', "Cannot add a vertex where the partition key property has value 'null'.");
-    const result = await graph.items.create({ path, partitionKey, body: this.#encode(item) });
+    const body = this.#encode(item);
+    const result = await graph.items.create({ path, partitionKey, body }).catch((error: unknown) => {
+      if (error instanceof DatabaseError && error.code === 'Conflict')
+        throw new WriteConflict(error.code, error.message, elementKey(partitionKey, String(item.id)));
+      this.hasWritten = true;
+      throw error;
+    });
+    this.hasWritten = true;
     graph.charge += result.charge;
     const text = String(result.body);
     const stored = JSON.parse(text) as JsonObject;
-    return graph.remember(
+    const element = graph.remember(
       ends ? new Edge(stored, partitionKey, ...ends) : new Vertex(stored, partitionKey),
       text.length,
     );
+    this.created.add(element);
+    graph.reads.addWrite(element);
+    return element;
   }
 
-  async setProperties(owner: Value, assignments: readonly Assignment[]): Promise<void> {
-    if (owner instanceof Element) {
-      return this.#update(
-        owner,
-        assignments.map(({ name }) => name),
-        (item) => {
-          for (const assignment of assignments) this.#assign(item, assignment);
-        },
-      );
+  /** Commits all edits of an element as one write. Returns the elements that it left unchanged as stale. */
+  async update(edits: readonly Edit[]): Promise<StaleElement[]> {
+    const groups = new Map<string, [Edit, ...Edit[]]>();
+    for (const edit of edits) {
+      const group = groups.get(edit.element.key);
+      if (group === undefined) groups.set(edit.element.key, [edit]);
+      else group.push(edit);
     }
-    if (!(owner instanceof VertexProperty)) fail('runtime', `'${textOf(owner)}' cannot have properties.`);
-    if (owner.key === 'ttl') fail('runtime', "The property 'ttl' cannot have meta-properties.");
-    return this.#updateEntries(owner, (entries) => {
-      for (const entry of entries.filter(({ id }) => String(id) === owner.id)) {
-        assignMeta(entry, assignments);
-        owner.meta = entry._meta as JsonObject | undefined;
-      }
-      return entries;
+    const { path } = this.#graph;
+    const stale = await this.each([...groups], ([key, group]) =>
+      this.#locks.hold({ purpose: 'write', path, keys: [key], isShared: true }, () => this.#update(group)),
+    );
+    return stale.flat();
+  }
+
+  /**
+   * Returns the elements that were gone already. Edges go before their vertices, so that a retry after a
+   * failure finds the rest. The lock keeps other traversals from updating a vertex in between.
+   */
+  dropElements(given: readonly Element[]): Promise<Element[]> {
+    const elements = [...new Map(given.map((element) => [element.key, element])).values()];
+    const vertices = elements.filter((element) => element instanceof Vertex);
+    const { path, reads } = this.#graph;
+    const gone = new Set<Element>();
+    const ifUnchanged = (change: Change) => async (element: Element) => {
+      const found = { isGone: false, isStale: false };
+      await this.#modify(element, (current) => {
+        found.isGone = current === undefined;
+        found.isStale =
+          current !== undefined && !this.#readsHold(element, JSON.parse(current.body.toString()));
+        return found.isStale ? KEEP : change;
+      });
+      if (found.isStale) throw changedAfterRead(element);
+      if (found.isGone) gone.add(element);
+      if (change === DELETE) this.#graph.forget(element.key);
+    };
+    return this.#locks.hold({ purpose: 'write', path, keys: vertices.map(({ key }) => key) }, async () => {
+      await this.each(
+        elements.filter((element) => element instanceof Edge),
+        ifUnchanged(DELETE),
+      );
+      const { multipleWriteRegions, regions } = this.#context.engine.account;
+      const needsTombstones = multipleWriteRegions && regions.length > 1;
+      await this.each(
+        vertices.filter((vertex) => needsTombstones || reads.includes(vertex)),
+        ifUnchanged(KEEP),
+      );
+      const present = vertices.filter((vertex) => !gone.has(vertex));
+      await this.#dropEdgesOf(present);
+      if (needsTombstones) await this.each(present, (vertex) => this.#writeTombstone(vertex));
+      await this.each(present, ifUnchanged(DELETE));
+      for (const element of given) element.exists = false;
+      for (const { key } of gone) this.#graph.forget(key);
+      return [...gone];
     });
   }
 
-  /** The partition key stays, so that `properties().drop()` clears a vertex of a partitioned graph. */
-  async dropProperty(property: Property): Promise<void> {
-    if (!(property instanceof VertexProperty))
-      await this.setProperties(property.owner, [{ name: property.key, value: null }]);
-    else if (!this.#isFixed(property.key))
-      await this.#updateEntries(property, (entries) =>
-        entries.filter(({ id }) => String(id) !== property.id),
-      );
-  }
-
-  /** Edges go before their vertices, so that a retry after a failure finds the rest. */
-  async dropElements(elements: readonly Element[]): Promise<void> {
+  async #dropEdgesOf(vertices: readonly Vertex[]): Promise<void> {
     const { layout } = this.#graph;
-    const vertices = elements.filter((element) => element instanceof Vertex);
     const dropped = new Set(vertices.map(({ key }) => key));
     for (const direction of vertices.length > 0 ? (['out', 'in'] as const) : []) {
       for await (const { rows } of this.#graph.edgeRows(vertices, direction, [])) {
@@ -163,11 +179,6 @@ export class GraphWriter {
         });
       }
     }
-    const { multipleWriteRegions, regions } = this.#context.engine.account;
-    if (multipleWriteRegions && regions.length > 1)
-      await this.each(vertices, (vertex) => this.#writeTombstone(vertex));
-    await this.each(elements, (element) => this.#delete(element));
-    for (const element of elements) element.exists = false;
   }
 
   /** Keeps an edge that another region adds meanwhile from attaching to a later vertex with the same id. */
@@ -183,72 +194,52 @@ export class GraphWriter {
   }
 
   async #delete(key: ItemKey): Promise<void> {
-    await this.#modify(key, () => ({ kind: 'delete' }));
+    await this.#modify(key, () => DELETE);
     this.#graph.forget(elementKey(key.partitionKey, key.id));
   }
 
-  #isFixed(name: string): boolean {
-    return name === '' || RESERVED.has(name) || this.#graph.layout.keyNames.includes(name);
-  }
-
-  #assign(item: JsonObject, assignment: Assignment): void {
-    const { name, value, cardinality = 'single', meta = [] } = assignment;
-    if (this.#isFixed(name)) {
-      if (item[name] !== value) fail('runtime', `The property '${name}' is read-only.`);
-    } else if (item._isEdge || name === 'ttl' || (value === null && cardinality === 'single')) {
-      assignPlain(item, assignment);
-    } else if (value !== null) {
-      const kept = cardinality === 'single' ? [] : entriesOf(item, name);
-      const same =
-        cardinality === 'set' && kept.find(({ _value = null }) => isEqual(fromJson(_value), value));
-      const entry = same || { id: this.#context.runtime.uuid(), _value: storedValue(value) };
-      assignMeta(entry, meta);
-      item[name] = same ? kept : [...kept, entry];
+  #readsHold(element: Element, current: JsonObject): boolean {
+    const { layout, reads } = this.#graph;
+    if (current._etag !== element.item._etag) {
+      // The traversal itself made this version, through another object for the same element.
+      if (current._etag === this.#ownEtags.get(element.key)) return true;
+      // A client that projects `_etag` handles conflicts itself, so this error is not a `WriteConflict`.
+      if (layout.systemProperties.has('_etag'))
+        throw new DatabaseError('PreconditionFailed', changedAfterRead(element).message);
     }
-  }
-
-  #updateEntries(
-    { owner, key }: VertexProperty,
-    change: (entries: JsonObject[]) => JsonObject[],
-  ): Promise<void> {
-    if (this.#isFixed(key)) fail('runtime', `The property '${key}' is read-only.`);
-    return this.#update(owner, [key], (item) => {
-      const entries = change(entriesOf(item, key));
-      if (entries.length > 0) item[key] = entries;
-      else delete item[key];
-    });
+    // An equal etag proves nothing: a merge with another region's edits keeps the winner's etag.
+    return reads.holds(element, current);
   }
 
   /** Reports one edit per field, so that regions merge concurrent updates of different keys. */
-  async #update(
-    element: Element,
-    names: readonly string[],
-    change: (item: JsonObject) => void,
-  ): Promise<void> {
-    const edited = [...new Set(names)].filter((name) => !this.#isFixed(name));
-    const body = await this.#modify(element, (current) => {
-      if (current === undefined)
-        throw new DatabaseError('NotFound', `The element '${element.id}' was dropped.`);
-      const item = JSON.parse(current.body.toString()) as JsonObject;
-      // A traversal that can test `_etag` relies on the version that it read.
-      if (this.#graph.layout.systemProperties.has('_etag') && item._etag !== element.item._etag)
-        throw new DatabaseError(
-          'PreconditionFailed',
-          `The element '${element.id}' changed after it was read.`,
-        );
-      change(item);
+  async #update(group: readonly [Edit, ...Edit[]]): Promise<StaleElement[]> {
+    const copies = [...new Set(group.map(({ element }) => element))];
+    const edited = [...new Set(group.flatMap(({ names }) => names))];
+    let stale: StaleElement[] = [];
+    const body = await this.#modify(group[0].element, (current) => {
+      const item = current && (JSON.parse(current.body.toString()) as JsonObject);
+      const isValid = item !== undefined && copies.every((element) => this.#readsHold(element, item));
+      stale = isValid ? [] : copies.map((element) => ({ element, current: item }));
+      if (!isValid) return KEEP;
+      for (const edit of group) edit.apply(item);
       const edits = edited.map(
         (name): PathEdit =>
           Object.hasOwn(item, name)
             ? { kind: 'set', path: [name], value: item[name] ?? null }
             : { kind: 'remove', path: [name] },
       );
-      return edits.length === 0 ? { kind: 'keep' } : { kind: 'put', body: this.#encode(item), edits };
+      return edits.length === 0 ? KEEP : { kind: 'put', body: this.#encode(item), edits };
     });
+    if (stale.length > 0) return stale;
     const text = String(body);
-    this.#budget.reserve(2 * Math.max(0, text.length - element.bytes));
-    element.item = JSON.parse(text) as JsonObject;
-    element.bytes = text.length;
+    for (const element of copies) {
+      this.#budget.reserve(2 * Math.max(0, text.length - element.bytes));
+      element.item = JSON.parse(text) as JsonObject;
+      element.bytes = text.length;
+      this.#ownEtags.set(element.key, element.item._etag);
+      this.#graph.reads.addWrite(element);
+    }
+    return [];
   }
 
   #encode(item: JsonObject): Buffer {
@@ -261,8 +252,14 @@ export class GraphWriter {
     { id, partitionKey }: ItemKey,
     change: (current: Item | undefined) => Change,
   ): Promise<Buffer | undefined> {
-    const result = await this.#graph.items.modify({ path: this.#graph.path, id, partitionKey }, change);
-    this.#graph.charge += result.charge;
-    return result.body;
+    try {
+      const result = await this.#graph.items.modify({ path: this.#graph.path, id, partitionKey }, change);
+      this.#graph.charge += result.charge;
+      if (result.status !== 304) this.hasWritten = true;
+      return result.body;
+    } catch (error) {
+      this.hasWritten = true;
+      throw error;
+    }
   }
 }

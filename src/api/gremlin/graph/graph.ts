@@ -17,6 +17,7 @@ import { Edge, type Element, elementKey, Vertex } from '../language/values.ts';
 import type { Budget } from '../traversal/budget.ts';
 import { type Condition, filtersOf, pinnedPartitions, pinnedValues } from './conditions.ts';
 import { type ItemKey, Layout } from './layout.ts';
+import { ReadSet } from './read-set.ts';
 import type { ScanScheduler } from './scan-scheduler.ts';
 
 const PAGE_ITEMS = 1_000;
@@ -42,6 +43,8 @@ export class Graph {
   readonly path: ContainerPath;
   /** The conditions of a `PartitionStrategy`, which every visible element meets. */
   readonly scope: Condition[] = [];
+  /** Empty unless `trackReads` was called. */
+  readonly reads = new ReadSet();
   /** Request units so far. */
   charge = 0;
   /** Keeps one object per element for the whole request, so that a traversal sees its own updates. */
@@ -58,6 +61,17 @@ export class Graph {
     this.items = engine.items;
     this.path = path;
     this.#budget = budget;
+  }
+
+  trackReads(): void {
+    this.layout.onRead = (element, names) => {
+      if (names.length === 0 || !names.every((name) => this.layout.keyNames.includes(name)))
+        this.reads.addProperties(element, names);
+    };
+  }
+
+  get #tracksReads(): boolean {
+    return this.layout.onRead !== undefined;
   }
 
   /** Pages of the vertices or edges that meet the conditions. `wanted` sizes the first page. */
@@ -79,12 +93,37 @@ export class Graph {
     }
     const terms = filtersOf(conditions, isEdge);
     if (ids === undefined) terms.push(isEdge ? IS_EDGE : IS_VERTEX);
-    for await (const { rows } of this.#scan(
-      terms,
-      partitions?.length === 1 ? partitions[0] : undefined,
-      wanted,
-    ))
-      yield (await this.#elements(isEdge, rows)).filter((element) => this.meets(element, own));
+    const pages = this.#scan(terms, partitions?.length === 1 ? partitions[0] : undefined, wanted);
+    yield* this.#matches(isEdge, pages, own, () => true);
+  }
+
+  /**
+   * The elements of an index search that meet its conditions. The index also proves that no other candidate
+   * meets them, so a search that ends within a page's worth of elements joins the read set.
+   */
+  async *#matches(
+    isEdge: boolean,
+    pages: AsyncIterable<ScanResult>,
+    conditions: readonly Condition[],
+    isCandidate: (element: Element) => boolean,
+  ): AsyncGenerator<Element[]> {
+    let isTracked = this.#tracksReads && conditions.some(({ name }) => !this.layout.isFixed(name));
+    const returned = new Set<string>();
+    for await (const { rows } of pages) {
+      const elements = await this.#elements(isEdge, rows);
+      isTracked &&= returned.size + elements.length <= PAGE_ITEMS;
+      if (isTracked) for (const { key } of elements) returned.add(key);
+      yield elements.filter((element) => this.meets(element, conditions));
+    }
+    if (!isTracked) return;
+    this.reads.addSearch((element, current) => {
+      if (element instanceof Edge !== isEdge || returned.has(element.key)) return false;
+      const version =
+        element instanceof Edge
+          ? new Edge(current, element.partitionKey, element.outV, element.inV)
+          : new Vertex(current, element.partitionKey);
+      return this.meets(version, conditions) && isCandidate(element);
+    });
   }
 
   /**
@@ -94,7 +133,7 @@ export class Graph {
    */
   async *findCovered(own: readonly Condition[], names: readonly string[]): AsyncGenerator<Element[]> {
     const conditions = [...own, ...this.scope];
-    if (this.keepsIdentity || pinnedValues(conditions, 'id')) return yield* this.find(false, own);
+    if (this.#tracksReads || pinnedValues(conditions, 'id')) return yield* this.find(false, own);
     const fields = new Set(['_isEdge', ...names, ...conditions.map(({ name }) => name)]);
     const columns = { paths: [...fields].map((name) => [name]) };
     const partitions = pinnedPartitions(conditions, this.layout);
@@ -137,13 +176,15 @@ export class Graph {
   }
 
   /** Pages of the edges of `vertices`; may include edges of vertices with the same id in other partitions. */
-  async *edgesOf(
+  edgesOf(
     vertices: readonly Vertex[],
     direction: Direction,
     conditions: readonly Condition[],
   ): AsyncGenerator<Edge[]> {
-    for await (const { rows } of this.edgeRows(vertices, direction, conditions))
-      yield (await this.#edges(rows)).filter((edge) => this.meets(edge, conditions));
+    const isAdjacent = (edge: Element): boolean =>
+      vertices.some(({ key }) => key === (edge as Edge)[direction === 'out' ? 'outV' : 'inV'].key);
+    const pages = this.edgeRows(vertices, direction, conditions);
+    return this.#matches(true, pages, conditions, isAdjacent) as AsyncGenerator<Edge[]>;
   }
 
   /** Like `edgesOf`, as stored: dangling edges are included. */

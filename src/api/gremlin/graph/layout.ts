@@ -58,6 +58,8 @@ export class Layout {
   /** The system properties that a `ProjectionStrategy` makes visible. */
   readonly systemProperties = new Set<string>();
   readonly definition: PartitionKeyDefinition;
+  /** Told of each read of an element's properties. No names mean all properties. */
+  onRead: ((element: Element, names: readonly string[]) => void) | undefined;
 
   constructor(definition: PartitionKeyDefinition) {
     const paths = definition.paths.map(splitPath);
@@ -65,6 +67,11 @@ export class Layout {
     this.keyNames = paths.filter((path) => path.length === 1).flat();
     this.isColocated =
       this.keyNames.length === paths.length && !this.keyNames.some((name) => RESERVED.has(name));
+  }
+
+  /** Whether no `property()` can change this field of a stored element. */
+  isFixed(name: string): boolean {
+    return name === '' || RESERVED.has(name) || this.keyNames.includes(name);
   }
 
   partitionKeyOf(item: JsonObject): PartitionKey {
@@ -128,6 +135,7 @@ export class Layout {
         `'${textOf(owner)}' has no properties: it is not a vertex, an edge or a vertex property.`,
       );
     const isElement = owner instanceof Element;
+    if (isElement) this.onRead?.(owner, names);
     const fields = isElement ? owner.item : (owner.meta ?? {});
     const properties: Property[] = [];
     for (const name of names.length > 0 ? names : Object.keys(fields)) {

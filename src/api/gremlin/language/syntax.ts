@@ -131,3 +131,10 @@ export function allCalls(args: readonly Argument[], found: Call[] = []): Call[] 
 
 /** The names of the steps that change the graph. */
 export const WRITING = /^(addV|addE|mergeV|mergeE|property|drop)$/;
+/** The steps that can add to a side effect. */
+export const RECORDING = /^(aggregate|store|group|groupCount|tree)$/;
+
+/** Whether a child traversal among the arguments has one of the steps, at any depth. */
+export function uses(args: readonly Argument[], steps: RegExp): boolean {
+  return allCalls(args).some(({ name }) => steps.test(name));
+}

@@ -2,11 +2,12 @@
 import { fail } from '../errors.ts';
 import {
   type Argument,
-  allCalls,
   asPredicate,
   cannotBind,
+  RECORDING,
   Traversal,
   token,
+  uses,
   WRITING,
 } from '../language/syntax.ts';
 import { SERVICE_LIMITS } from '../limits.ts';
@@ -44,11 +45,6 @@ const STATEFUL = [
   /^(order|limit|range|skip|tail|sample|inject|aggregate|barrier)$/,
   WRITING,
 ];
-const RECORDING = /^(aggregate|store|group|groupCount|tree)$/;
-
-function uses(args: readonly Argument[], steps: RegExp): boolean {
-  return allCalls(args).some(({ name }) => steps.test(name));
-}
 
 /** Sends each traverser to the branches that `route` marks. Without `route`, every branch gets all. */
 function branching(

@@ -1,9 +1,10 @@
 /** Steps that change the graph. Each reads all of its input first, so that its writes cannot feed it. */
 import { DatabaseError } from '../../../errors/index.ts';
 import { fail } from '../errors.ts';
-import type { Assignment } from '../graph/graph-writer.ts';
+import type { Assignment } from '../graph/edits.ts';
+import { changedAfterRead } from '../graph/read-set.ts';
 import { Predicate } from '../language/predicate.ts';
-import { type Argument, allCalls, type Call, literal, token } from '../language/syntax.ts';
+import { type Argument, allCalls, type Call, literal, token, uses, WRITING } from '../language/syntax.ts';
 import {
   Edge,
   Element,
@@ -41,6 +42,7 @@ import {
 } from '../traversal/step.ts';
 import type { Traverser } from '../traversal/traverser.ts';
 import { selection } from './label.ts';
+import { applyUpdate, conflictOf, isSelfContained } from './update.ts';
 
 function checkWritable(run: Run): void {
   if (!run.isReadOnly) return;
@@ -52,11 +54,12 @@ function checkWritable(run: Run): void {
 }
 
 /** Finishes all writes before it passes anything on: a later `limit()` does not cut them short. */
-function writing(run: Run, write: (batch: Batch, frame: Frame) => Promise<Batch>): Operator {
+function writing(run: Run, write: (batch: Batch, frame: Frame, input: Batch) => Promise<Batch>): Operator {
   checkWritable(run);
   return async function* (input, frame) {
     const all = unbulk(await collect(input, frame.holding), frame.holding);
-    yield await collect(perBatch(write)(paced([all], run.budget), frame), frame.holding);
+    const operator = perBatch((batch) => write(batch, frame, all));
+    yield await collect(operator(paced([all], run.budget), frame), frame.holding);
   };
 }
 
@@ -144,37 +147,46 @@ const property = define(
   'Cardinality? (Map | ((String | T | Child) (Value | Child))+)',
   (step, compiler, { following }) => {
     const { run } = compiler;
-    const calls = [step];
-    while (following[0]?.name === 'property' && isConstant(following[0]))
-      calls.push(following.shift() as Step);
-    const assignmentsFor = assignmentsOf(calls, compiler);
+    const isRepeatable = isSelfContained(step.args);
+    const groups = [[step]];
+    while (following[0]?.name === 'property' && isSelfContained(following[0].args)) {
+      const call = following.shift() as Step;
+      if (isConstant(call)) groups.at(-1)?.push(call);
+      else groups.push([call]);
+    }
+    const stages = groups.map((calls) => assignmentsOf(calls, compiler));
+    const isComputed = groups.length > 1 || !isConstant(step);
     run.graph.keepsIdentity = true;
-    return writing(run, async (batch, frame) => {
+    return writing(run, async (batch, frame, input) => {
       // A computed value must see the earlier updates of the same element.
-      for (const round of isConstant(step) ? [batch] : inRounds(batch)) {
-        const assignments = await assignmentsFor(round, frame);
-        await run.writer.each(round, ({ value }, at) =>
-          run.writer.setProperties(value, assignments[at] ?? []),
-        );
-      }
+      for (const round of isComputed ? inRounds(batch) : [batch])
+        await applyUpdate({ stages, isRepeatable, input }, round, frame);
       return batch;
     });
   },
 );
 
-const drop = define('', (_, { run }, { previous }) => {
+const drop = define('', (_, { run }, { previous, isRoot }) => {
   checkWritable(run);
+  const { writer, graph } = run;
+  if (!isRoot) graph.keepsIdentity = true;
   const operator = perBatch(async (batch) => {
     const values = batch.map(({ value }) =>
       value instanceof Element || value instanceof Property
         ? value
         : fail('runtime', `'${textOf(value)}' cannot be dropped.`),
     );
-    await run.writer.each(
-      values.filter((value) => value instanceof Property),
-      (value) => run.writer.dropProperty(value),
+    const edits = values.flatMap(
+      (value) => (value instanceof Property && writer.editor.dropProperty(value)) || [],
     );
-    await run.writer.dropElements(values.filter((value) => value instanceof Element));
+    const [stale] = await writer.update(edits);
+    if (stale !== undefined) throw conflictOf(stale);
+    const elements = values.filter((value) => value instanceof Element).filter(({ exists }) => exists);
+    const gone = await writer.dropElements(elements);
+    // After a child traversal's `drop()`, the parent goes on as if this request had removed the element.
+    const lost =
+      !isRoot && gone.find((element) => !run.hasWritten() || graph.reads.namesOf(element).length > 0);
+    if (lost) throw changedAfterRead(lost);
     return [];
   });
   // Deletes do not disturb a plain scan, so `g.V().drop()` streams.
@@ -231,6 +243,9 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
     modulatorsOf(step, 'option').map(([key, value]) => [key, compiler.value(value)]),
   );
   run.graph.keepsIdentity = true;
+  const args = [...step.args, ...modulatorsOf(step, 'option').flat()];
+  const isRepeatable = isSelfContained(args);
+  const hasNestedWrites = uses(args, WRITING);
 
   async function mergeOne(traverser: Traverser, frame: Frame): Promise<Element[]> {
     const option = async (key: Token, at = traverser) => (await options.get(key)?.([at], frame))?.[0] ?? null;
@@ -244,23 +259,30 @@ const merge = modulated('(Map | Child | Null)?', ['option'], (step, compiler) =>
     };
     const search = mapOf((await searchFor([traverser], frame))[0]);
     const [source, sink] = [await endIn(search, 'OUT'), await endIn(search, 'IN')];
-    const matches = await findMatches(frame, isEdge, search, [source, sink]);
-    for (const element of options.has(token('onMatch')) ? matches : [])
-      await run.writer.setProperties(
-        element,
-        propertiesIn(mapOf(await option(token('onMatch'), traverser.at(element)))),
-      );
-    if (matches.length > 0) return matches;
-    const created = mapOf(await option(token('onCreate')));
-    if (created.entries().some(([key, value]) => keyOf(search.get(key) ?? value) !== keyOf(value)))
-      fail('runtime', 'option(onCreate) cannot override values from merge() argument.');
-    const ends = isEdge
-      ? ([
-          vertexEnd(source ?? (await endIn(created, 'OUT'))),
-          vertexEnd(sink ?? (await endIn(created, 'IN'))),
-        ] as const)
-      : undefined;
-    return [await run.writer.create([...propertiesIn(search), ...propertiesIn(created)], ends)];
+    const create = async (): Promise<Element> => {
+      const created = mapOf(await option(token('onCreate')));
+      if (created.entries().some(([key, value]) => keyOf(search.get(key) ?? value) !== keyOf(value)))
+        fail('runtime', 'option(onCreate) cannot override values from merge() argument.');
+      const ends = isEdge
+        ? ([
+            vertexEnd(source ?? (await endIn(created, 'OUT'))),
+            vertexEnd(sink ?? (await endIn(created, 'IN'))),
+          ] as const)
+        : undefined;
+      return run.writer.create([...propertiesIn(search), ...propertiesIn(created)], ends);
+    };
+    // Equal merges take turns, because without an id their creates would not conflict. A nested write
+    // could wait for the same lock.
+    const keys = hasNestedWrites ? [] : [keyOf([search, source ?? null, sink ?? null])];
+    const found = await run.locks.hold({ purpose: 'merge', path: run.graph.path, keys }, async () => {
+      const matches = await findMatches(frame, isEdge, search, [source, sink]);
+      return matches.length > 0 ? matches : create();
+    });
+    if (found instanceof Element) return [found];
+    const stages = [async ([match]: Batch) => [propertiesIn(mapOf(await option(token('onMatch'), match)))]];
+    for (const element of options.has(token('onMatch')) ? found : [])
+      await applyUpdate({ stages, isRepeatable, input: [] }, [traverser.at(element)], frame);
+    return found;
   }
 
   return writing(run, async (batch, frame) => {

@@ -69,8 +69,12 @@ export class Budget {
     return new Holding(this);
   }
 
-  close(): void {
+  releaseAll(): void {
     this.reserve(-this.#bytes);
+  }
+
+  close(): void {
+    this.releaseAll();
     this.#isClosed = true;
   }
 }

@@ -12,6 +12,7 @@ import { ORDER_STEPS } from '../steps/order.ts';
 import { PATTERN_STEPS, withoutInfix } from '../steps/pattern.ts';
 import { REDUCE_STEPS } from '../steps/reduce.ts';
 import { WRITE_STEPS } from '../steps/write.ts';
+import { withEarlyKeys } from './early-keys.ts';
 import {
   firstValues,
   type Operator,
@@ -103,11 +104,13 @@ export class TraversalCompiler implements Compiler {
   }
 
   compile(calls: readonly Call[], isRoot: boolean, profiler?: Profiler): Operator {
-    const following = stepsOf(withoutInfix(calls, isRoot));
+    const { keyNames } = this.run.graph.layout;
+    const rewritten = this.run.context.strict ? calls : withEarlyKeys(calls, keyNames);
+    const following = stepsOf(withoutInfix(rewritten, isRoot));
     const previous: Step[] = [];
     const operators: Operator[] = [];
     for (let step = following.shift(); step; step = following.shift()) {
-      const position = { isStart: isRoot && previous.length === 0, previous, following };
+      const position = { isStart: isRoot && previous.length === 0, isRoot, previous, following };
       const operator = (STEPS.get(step.name) ?? unknownMethod(step)).build(step, this, position);
       operators.push(profiler?.measure(step.name, operator) ?? operator);
       previous.push(step);

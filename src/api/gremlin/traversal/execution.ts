@@ -5,6 +5,8 @@ import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
 import type { Layout } from '../graph/layout.ts';
+import type { Locks } from '../graph/locks.ts';
+import { WriteConflict } from '../graph/read-set.ts';
 import type { ScanScheduler } from '../graph/scan-scheduler.ts';
 import { parseScript } from '../language/parser.ts';
 import {
@@ -55,8 +57,13 @@ export class Execution {
   readonly #context: ApiContext;
   readonly #scans: ScanScheduler;
   readonly #graphs: Graph[] = [];
+  readonly #writers: GraphWriter[] = [];
+  readonly #locks: Locks;
+  /** The request units of earlier attempts. */
+  #earlierCharge = 0;
 
-  constructor(context: ApiContext, pool: MemoryPool, scans: ScanScheduler) {
+  constructor(context: ApiContext, pool: MemoryPool, scans: ScanScheduler, locks: Locks) {
+    this.#locks = locks;
     this.#scans = scans;
     this.budget = new Budget(context.runtime, pool);
     this.#context = context;
@@ -64,11 +71,39 @@ export class Execution {
 
   /** Request units so far. */
   get charge(): number {
-    return this.#graphs.reduce((sum, { charge }) => sum + charge, 0);
+    return this.#graphs.reduce((sum, { charge }) => sum + charge, this.#earlierCharge);
+  }
+
+  /** Returns the lazy results. A request that meets a write conflict before it has written runs again. */
+  async start(query: Query, grant: Grant): Promise<Results> {
+    const attempt = (): Promise<Results> => this.#attempt(query, grant);
+    let previous: WriteConflict | undefined;
+    for (let attempts = 1; ; attempts++) {
+      try {
+        if (previous === undefined) return await attempt();
+        // The losers take turns: at once, all but one would lose again.
+        const keys = [previous.elementKey];
+        return await this.#locks.hold({ purpose: 'repeat request', path: grant.path, keys }, attempt);
+      } catch (error) {
+        if (!(error instanceof WriteConflict) || this.#hasWritten || attempts === LIMITS.attempts)
+          throw error;
+        // A request that reads nothing, or that creates an element although it exists, is no upsert.
+        if (error.code === 'Conflict' && (this.charge === 0 || previous?.code === 'Conflict')) throw error;
+        previous = error;
+        this.budget.releaseAll();
+        this.#earlierCharge = this.charge;
+        this.#graphs.length = 0;
+        this.#writers.length = 0;
+      }
+    }
+  }
+
+  get #hasWritten(): boolean {
+    return this.#writers.some(({ hasWritten }) => hasWritten);
   }
 
   /** Compiles every statement, runs all but the last, and returns the lazy results of the last. */
-  async start({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
+  async #attempt({ gremlin, bindings, references = [] }: Query, grant: Grant): Promise<Results> {
     const { strict } = this.#context;
     const script = typeof gremlin === 'string' ? gremlin : undefined;
     if (strict && Buffer.byteLength(script ?? '') > SERVICE_LIMITS.scriptBytes)
@@ -82,7 +117,8 @@ export class Execution {
     if (strict) calls.forEach(checkServiceSupport);
     const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
     for (const { flow } of compiled.slice(0, -1)) await drain(flow);
-    return compiled.at(-1) as Results;
+    const last = compiled.at(-1) as Results;
+    return this.writes ? { ...last, flow: await started(last.flow) } : last;
   }
 
   #open({ path }: Grant): Graph {
@@ -104,10 +140,15 @@ export class Execution {
   #compile(calls: readonly Call[], grant: Grant, script: string | undefined): Results {
     const { budget } = this;
     const graph = this.#open(grant);
+    const writer = new GraphWriter(graph, this.#context, budget, this.#locks);
+    this.#writers.push(writer);
+    if (this.writes) graph.trackReads();
     const run: Run = {
       context: this.#context,
       graph,
-      writer: new GraphWriter(graph, this.#context, budget),
+      writer,
+      locks: this.#locks,
+      hasWritten: () => this.#hasWritten,
       budget,
       sideEffects: new SideEffects(),
       isScript: script !== undefined,
@@ -132,6 +173,18 @@ export class Execution {
       isCount: last === 'count' || last === 'groupCount',
     };
   }
+}
+
+/** Runs a flow up to its first results, while the request can still start over unnoticed. */
+async function started(flow: Flow): Promise<Flow> {
+  const rest = (async function* () {
+    yield* flow;
+  })();
+  const first = await rest.next();
+  return (async function* () {
+    if (!first.done) yield first.value;
+    yield* rest;
+  })();
 }
 
 async function* profile(flow: Flow, profiler: Profiler, script: string): Flow {

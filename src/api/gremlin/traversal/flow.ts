@@ -5,6 +5,7 @@
 import type { ApiContext } from '../../protocol/index.ts';
 import type { Graph } from '../graph/graph.ts';
 import type { GraphWriter } from '../graph/graph-writer.ts';
+import type { Locks } from '../graph/locks.ts';
 import { checkValueSize, type Value, weigh } from '../language/values.ts';
 import { type Budget, type Holding, TRAVERSER_BYTES, WORK_PER_SLICE } from './budget.ts';
 import type { SideEffects } from './side-effects.ts';
@@ -25,11 +26,14 @@ export interface Run {
   readonly context: ApiContext;
   readonly graph: Graph;
   readonly writer: GraphWriter;
+  readonly locks: Locks;
   readonly budget: Budget;
   readonly sideEffects: SideEffects;
   readonly isScript: boolean;
   /** The traverser from which the first step starts. */
   readonly seed: Traverser;
+  /** Whether any statement of the request may have changed the graph. */
+  hasWritten(): boolean;
   isReadOnly: boolean;
   keepsBulk: boolean;
   mergeSacks?: (a: Value, b: Value) => Value;

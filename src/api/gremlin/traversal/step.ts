@@ -27,6 +27,8 @@ export interface Compiler {
 export interface Position {
   /** The step is the first of the root traversal. */
   readonly isStart: boolean;
+  /** The step is not inside a child traversal. */
+  readonly isRoot: boolean;
   readonly previous: readonly Step[];
   /** A step may remove the following steps that it does itself. */
   readonly following: Step[];

@@ -1,0 +1,121 @@
+/** How `property()` and the `drop()` of a property change an item. */
+import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import type { Runtime } from '../../../runtime/index.ts';
+import { fail } from '../errors.ts';
+import { typeOf } from '../language/syntax.ts';
+import {
+  Element,
+  isEqual,
+  isScalar,
+  type Property,
+  textOf,
+  type Value,
+  VertexProperty,
+} from '../language/values.ts';
+import { entriesOf, fromJson, type Layout } from './layout.ts';
+
+/** A change of some fields, which can be applied to any version of the element. */
+export interface Edit {
+  readonly element: Element;
+  readonly names: readonly string[];
+  apply(item: JsonObject): void;
+}
+
+/** One `property()` call. A null value removes the property. */
+export interface Assignment {
+  readonly name: string;
+  readonly value: Value;
+  readonly cardinality?: string | undefined;
+  readonly meta?: readonly Assignment[];
+}
+
+export function storedValue(value: Value): Json {
+  if (Array.isArray(value)) return value.map(storedValue);
+  if (typeof value === 'number' && !Number.isFinite(value)) fail('runtime', `${value} cannot be stored.`);
+  if (value === null || isScalar(value)) return value;
+  return fail('runtime', `Cannot create ValueField on non-primitive type ${typeOf(value)}.`);
+}
+
+function assignPlain(fields: JsonObject, { name, value, meta }: Assignment): void {
+  if (meta?.length) fail('runtime', `The property '${name}' cannot have meta-properties.`);
+  if (name === '__proto__') fail('runtime', `'${name}' cannot be a property key.`);
+  if (value === null) delete fields[name];
+  else fields[name] = storedValue(value);
+}
+
+function assignMeta(entry: JsonObject, assignments: readonly Assignment[]): void {
+  const meta = isJsonObject(entry._meta) ? entry._meta : {};
+  for (const assignment of assignments) assignPlain(meta, assignment);
+  if (Object.keys(meta).length > 0) entry._meta = meta;
+  else delete entry._meta;
+}
+
+/** The element whose item stores the properties of `owner`. */
+export function elementOf(owner: Value): Element {
+  if (owner instanceof VertexProperty) return owner.owner;
+  return owner instanceof Element ? owner : fail('runtime', `'${textOf(owner)}' cannot have properties.`);
+}
+
+export class Editor {
+  readonly #layout: Layout;
+  readonly #runtime: Runtime;
+
+  constructor(layout: Layout, runtime: Runtime) {
+    this.#layout = layout;
+    this.#runtime = runtime;
+  }
+
+  setProperties(owner: Value, assignments: readonly Assignment[]): Edit {
+    if (!(owner instanceof VertexProperty)) {
+      return {
+        element: elementOf(owner),
+        names: assignments.map(({ name }) => name).filter((name) => !this.#layout.isFixed(name)),
+        apply: (item) => {
+          for (const assignment of assignments) this.assign(item, assignment);
+        },
+      };
+    }
+    if (owner.key === 'ttl') fail('runtime', "The property 'ttl' cannot have meta-properties.");
+    return this.#editEntries(owner, (entries) => {
+      for (const entry of entries.filter(({ id }) => String(id) === owner.id)) {
+        assignMeta(entry, assignments);
+        owner.meta = entry._meta as JsonObject | undefined;
+      }
+      return entries;
+    });
+  }
+
+  /** The partition key stays, so that `properties().drop()` clears a vertex of a partitioned graph. */
+  dropProperty(property: Property): Edit | undefined {
+    if (!(property instanceof VertexProperty))
+      return this.setProperties(property.owner, [{ name: property.key, value: null }]);
+    if (this.#layout.isFixed(property.key)) return undefined;
+    return this.#editEntries(property, (entries) => entries.filter(({ id }) => String(id) !== property.id));
+  }
+
+  assign(item: JsonObject, assignment: Assignment): void {
+    const { name, value, cardinality = 'single', meta = [] } = assignment;
+    if (this.#layout.isFixed(name)) {
+      if (item[name] !== value) fail('runtime', `The property '${name}' is read-only.`);
+    } else if (item._isEdge || name === 'ttl' || (value === null && cardinality === 'single')) {
+      assignPlain(item, assignment);
+    } else if (value !== null) {
+      const kept = cardinality === 'single' ? [] : entriesOf(item, name);
+      const same =
+        cardinality === 'set' && kept.find(({ _value = null }) => isEqual(fromJson(_value), value));
+      const entry = same || { id: this.#runtime.uuid(), _value: storedValue(value) };
+      assignMeta(entry, meta);
+      item[name] = same ? kept : [...kept, entry];
+    }
+  }
+
+  #editEntries({ owner, key }: VertexProperty, change: (entries: JsonObject[]) => JsonObject[]): Edit {
+    if (this.#layout.isFixed(key)) fail('runtime', `The property '${key}' is read-only.`);
+    const apply = (item: JsonObject): void => {
+      const entries = change(entriesOf(item, key));
+      if (entries.length > 0) item[key] = entries;
+      else delete item[key];
+    };
+    return { element: owner, names: [key], apply };
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * An element gets its id and partition key when it is created. An upsert often sets them after its branches,
+ * as in `coalesce(unfold(), addV()).property('pk', 'x')`, so the compiler copies them into the branches.
+ */
+import { type Argument, type Call, Traversal } from '../language/syntax.ts';
+import { isScalar, Token } from '../language/values.ts';
+
+const BRANCHING = /^(coalesce|choose|union|optional)$/;
+
+/** The key of a `property()` call. */
+function assignedName({ name, args }: Call): Argument | undefined {
+  if (name !== 'property') return undefined;
+  const key = args.find((arg) => !(arg instanceof Token && arg.type === 'Cardinality'));
+  return key instanceof Token ? key.name : key;
+}
+
+/** Adds `assignment` to each `addV()` whose vertex is a result of `calls` and lacks that property. */
+function assignAtCreation(calls: readonly Call[], assignment: Call, isBranch: boolean): readonly Call[] {
+  const at = calls.findLastIndex(({ name }) => name !== 'property' && name !== 'as');
+  const last = calls[at];
+  if (last === undefined || calls.slice(at).some((call) => assignedName(call) === assignedName(assignment)))
+    return calls;
+  if (last.name === 'addV' && isBranch) return calls.toSpliced(at + 1, 0, assignment);
+  if (!BRANCHING.test(last.name)) return calls;
+  const args = last.args.map((arg, index) =>
+    arg instanceof Traversal && (index > 0 || last.name !== 'choose')
+      ? new Traversal(assignAtCreation(arg.calls, assignment, true))
+      : arg,
+  );
+  return calls.with(at, { ...last, args });
+}
+
+export function withEarlyKeys(calls: readonly Call[], keyNames: readonly string[]): Call[] {
+  let rewritten: Call[] = [];
+  for (const call of calls) {
+    const name = assignedName(call);
+    const isKey = name === 'id' || (name !== 'label' && keyNames.some((key) => key === name));
+    if (isKey && isScalar(call.args.at(-1))) rewritten = [...assignAtCreation(rewritten, call, false)];
+    rewritten.push(call);
+  }
+  return rewritten;
+}
