@@ -70,9 +70,14 @@ function addElements(edit: Edit, column: Column, value: Json, isPrepended = fals
   const { type } = column;
   let keyOf = (element: Json, index: number) => (type.udt ? String(index) : elementKey(type, element));
   if (type.kind === 'list') {
-    const now = edit.request.node.tick();
-    const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
-    const prefix = `${time}.${originOf(edit)}.`;
+    const { cells } = groupIn(edit, column);
+    let prefix: string;
+    // Another node of the region may have taken the same microsecond.
+    do {
+      const now = edit.request.node.tick();
+      const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
+      prefix = `${time}.${originOf(edit)}.`;
+    } while (cells.has(prefix + hexOf(0, 5)));
     keyOf = (_, index) => prefix + hexOf(index, 5);
   }
   for (const [index, element] of ((value ?? []) as Json[]).entries())

@@ -27,9 +27,12 @@ export function coveredColumns(
   selection: Selection,
   where: Where,
 ): Column[] | undefined {
-  const { indexes } = table.stored;
+  const { indexes, droppedProperties } = table.stored;
   if (indexes.length === 0 || table.clustering.length > 0 || selection.aggregates.length === 0)
     return undefined;
+  // No index shows which rows had cells only in dropped columns. Such a row passes no filter on a value.
+  const hasValueFilter = where.all.some(({ columns }) => columns.some(({ isKey }) => !isKey));
+  if (droppedProperties.length > 0 && !hasValueFilter) return undefined;
   if (where.partition || where.tokens.length > 0) return undefined;
   if (select.isDistinct || select.partitionLimit || select.groupBy.length > 0) return undefined;
   if (!select.selectors.every(({ term }) => isOrderFree(term, table))) return undefined;

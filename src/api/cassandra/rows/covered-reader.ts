@@ -20,7 +20,7 @@ interface CoveredAccess extends Access {
  * `columns`. Returns false if the indexes could not give all rows: the caller then discards the visits.
  */
 export async function readCovered(
-  { path }: Table,
+  table: Table,
   request: Request,
   access: CoveredAccess,
   visit: (row: Row) => void,
@@ -34,11 +34,11 @@ export async function readCovered(
   };
   const columns = { paths: access.columns.map(({ property }) => [property]), wholeIf, isRequired: true };
   const convert = (stored: JsonObject, isWhole: boolean): Row | null => {
-    const item = isWhole ? liveItem(stored as ItemKey, nowSeconds) : (stored as ItemKey);
+    const item = isWhole ? liveItem(table, stored as ItemKey, nowSeconds) : (stored as ItemKey);
     return item !== undefined && access.matches({ item }) ? { item } : null;
   };
   const scan: ScanRequest = {
-    path,
+    path: table.path,
     filter: access.filter ?? access.narrowing,
     columns,
     ...readContextOf(request),

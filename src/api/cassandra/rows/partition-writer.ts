@@ -15,7 +15,7 @@ import {
 } from '../../../resource/index.ts';
 import type { Table } from '../schema/table.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
-import { liveItem, parseItem, type Row, rangeDeletionOf } from './row.ts';
+import { liveItem, parseItem, type Row, rangeDeletionOf, removeDroppedColumns } from './row.ts';
 
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
@@ -45,7 +45,7 @@ export class PartitionWriter {
   }
 
   live(id: string): ItemKey | undefined {
-    return liveItem(this.#load(id), this.#nowSeconds, this.#rangeDeletion(id));
+    return liveItem(this.#table, this.#load(id), this.#nowSeconds, this.#rangeDeletion(id));
   }
 
   /** The row, or else the partition's static values. */
@@ -78,10 +78,7 @@ export class PartitionWriter {
     const row = item === undefined ? emptyRow(key) : decodeRow(item);
     deleteCells(row, this.#rangeDeletion(key.id));
     purgeCells(row, this.#nowSeconds - GRACE_SECONDS);
-    for (const property of this.#table.stored.droppedProperties) {
-      row.cells.delete(property);
-      row.groups.delete(property);
-    }
+    removeDroppedColumns(this.#table, row);
     this.#edited.set(key.id, row);
     return row;
   }

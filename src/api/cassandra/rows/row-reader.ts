@@ -114,7 +114,7 @@ export class RowReader {
 
   #openPartition(key: string, staticItem: ItemKey | undefined): void {
     this.#closePartition();
-    const statics = liveItem(staticItem, this.#request.nowSeconds);
+    const statics = liveItem(this.#table, staticItem, this.#request.nowSeconds);
     this.#partition = { key, staticItem, statics, hasRows: key === this.#options.after?._pk };
     if (!this.#isStopped) this.#verdict = 'next row';
   }
@@ -130,7 +130,12 @@ export class RowReader {
     if (this.#verdict !== 'next row') return false;
     if (stored.id === STATIC_ID) return true;
     const partition = this.#partition as OpenPartition;
-    const item = liveItem(stored, this.#request.nowSeconds, rangeDeletionOf(partition.staticItem, stored.id));
+    const item = liveItem(
+      this.#table,
+      stored,
+      this.#request.nowSeconds,
+      rangeDeletionOf(partition.staticItem, stored.id),
+    );
     if (item === undefined) return true;
     partition.hasRows = true;
     this.#verdict = this.#options.visit({ item, statics: partition.statics });

@@ -1,6 +1,7 @@
-/** Stored items as CQL sees them: without expired cells and those that a range tombstone covers. */
+/** Stored items as CQL sees them: without expired cells, dropped columns and cells under a range tombstone. */
 import type { Json } from '../../../base/index.ts';
 import {
+  type CellRow,
   type CellTime,
   cellTimeOf,
   decodeRow,
@@ -10,7 +11,7 @@ import {
   NEVER_DELETED,
   purgeCells,
 } from '../../../resource/index.ts';
-import type { Column } from '../schema/table.ts';
+import type { Column, Table } from '../schema/table.ts';
 import type { ItemKey } from './keys.ts';
 
 export interface Row {
@@ -39,17 +40,28 @@ export function rangeDeletionOf(staticItem: ItemKey | undefined, id: string): Ce
   return latest;
 }
 
+export function removeDroppedColumns({ stored }: Table, row: CellRow): void {
+  for (const property of stored.droppedProperties) {
+    row.cells.delete(property);
+    row.groups.delete(property);
+  }
+}
+
 /** The item with only its live cells; undefined if it has none. */
 export function liveItem(
+  table: Table,
   item: ItemKey | undefined,
   nowSeconds: number,
   deletedAt: CellTime = NEVER_DELETED,
 ): ItemKey | undefined {
   if (item === undefined || metadataOf(item).empty) return undefined;
-  const { firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED } = metadataOf(item);
-  if (firstExpiry > nowSeconds && deletedAt <= cellTimeOf(deleted)) return item;
+  const { firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED, marker } = metadataOf(item);
+  // A row without a marker exists only through its cells, and those of dropped columns do not count.
+  const hasDropped = !marker && table.stored.droppedProperties.some((property) => property in item);
+  if (firstExpiry > nowSeconds && deletedAt <= cellTimeOf(deleted) && !hasDropped) return item;
   const row = decodeRow(item);
   deleteCells(row, deletedAt);
   purgeCells(row, nowSeconds);
-  return liveItem(encodeRow(row) as ItemKey, nowSeconds);
+  removeDroppedColumns(table, row);
+  return liveItem(table, encodeRow(row) as ItemKey, nowSeconds);
 }
