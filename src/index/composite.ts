@@ -1,6 +1,6 @@
 import type { Json } from '../base/index.ts';
 import { type IndexingPolicy, splitPath } from '../resource/index.ts';
-import { compositePathId } from './path-id.ts';
+import { compositePathId, type PathStep } from './path-id.ts';
 import { encodeIndexValue, TAG_NUMBER, TAG_STRING } from './value-encoding.ts';
 
 /** One path of a composite index. */
@@ -47,7 +47,7 @@ export function compositeIndex(parts: readonly CompositePart[]): CompositeIndex 
  */
 export function orderIn(
   { parts }: CompositeIndex,
-  order: readonly CompositePart[],
+  order: readonly { readonly path: readonly PathStep[]; readonly isDescending: boolean }[],
 ): 'forward' | 'reverse' | undefined {
   if (parts.length !== order.length) return undefined;
   const isTurned = order[0]?.isDescending === true;

@@ -36,6 +36,7 @@ export {
 } from './postings/posting-run.ts';
 export { type PostingRange, RunCursor } from './postings/run-cursor.ts';
 export { RunMerger } from './postings/run-merger.ts';
+export { numberIn } from './postings/signed-numbers.ts';
 export { searchCells } from './spatial/cells.ts';
 export { EARTH } from './spatial/earth.ts';
 export { PLANE } from './spatial/plane.ts';

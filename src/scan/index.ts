@@ -47,6 +47,7 @@ export {
 export { PostingMeter } from './posting-meter.ts';
 export type {
   Estimate,
+  IndexScan,
   IndexScope,
   ItemNumber,
   Nearest,

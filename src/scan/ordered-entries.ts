@@ -98,6 +98,7 @@ export interface IndexOrder {
   readonly pathId: Buffer;
   readonly range: ValueRange;
   readonly isDescending: boolean;
+  readonly withMissing: boolean;
   readonly start: OrderedStart;
   readonly isConsumed: IsConsumed | undefined;
   /** Reads the sort values of items, in their order. */
@@ -121,8 +122,8 @@ export class IndexEntries implements OrderedEntries {
 
   constructor(order: IndexOrder) {
     this.#order = order;
-    const { source, pathId, range, isDescending, start } = order;
-    const scan = { pathId, reverse: isDescending };
+    const { source, pathId, range, isDescending, withMissing, start } = order;
+    const scan = { pathId, reverse: isDescending, withMissing };
     const position = start.order && indexValueAt(start.order.value);
     if (position === undefined) {
       this.#cursor = source.scanIndex({ ...scan, range });

@@ -50,6 +50,13 @@ export interface IndexScope {
   readonly range: ValueRange;
 }
 
+export interface IndexScan extends IndexScope {
+  readonly reverse?: boolean;
+  readonly after?: Posting;
+  /** Items that lack the path count as postings of `undefined`. The path must not lead into an array. */
+  readonly withMissing?: boolean;
+}
+
 export interface Estimate {
   readonly atLeast: number;
   readonly atMost: number;
@@ -70,7 +77,7 @@ export interface QuerySource {
   /** Which paths are indexed, and which of them completely. */
   readonly indexer: Pick<Indexer, 'coverage' | 'composites'>;
   /** Postings of one indexed path, starting after `after` when given (in the direction of the scan). */
-  scanIndex(scan: IndexScope & { readonly reverse?: boolean; readonly after?: Posting }): PostingCursor;
+  scanIndex(scan: IndexScan): PostingCursor;
   /**
    * Like `scanIndex`, but returns only item numbers and is much cheaper. Ascending if the range holds one
    * value; otherwise unordered, and an item repeats for each of its array values in the range.

@@ -1,6 +1,12 @@
 import { expect } from 'vitest';
 import { compareBytes, type Json, type JsonObject } from '../../src/base/index.ts';
-import { compileIndexingPolicy, type Indexer, termBytes, ValueBlockBuilder } from '../../src/index/index.ts';
+import {
+  allRange,
+  compileIndexingPolicy,
+  type Indexer,
+  termBytes,
+  ValueBlockBuilder,
+} from '../../src/index/index.ts';
 import type { EpkRange, IndexingPolicy } from '../../src/resource/index.ts';
 import type { IndexScope, Posting, QuerySource, SourceItem } from '../../src/scan/index.ts';
 import {
@@ -62,6 +68,12 @@ export class ArraySource implements QuerySource {
   scanIndex(scan: Parameters<QuerySource['scanIndex']>[0]) {
     const { after, reverse } = scan;
     let found = this.#postingsIn(scan);
+    const { from: value } = allRange();
+    if (scan.withMissing && value.equals(scan.range.from)) {
+      const present = new Set(this.#postingsIn({ ...scan, range: allRange() }).map(({ number }) => number));
+      const missing = [...this.items.keys()].filter((number) => !present.has(number));
+      found = [...missing.map((number) => ({ value, number })), ...found];
+    }
     if (reverse === true) found = found.reverse();
     if (after !== undefined) {
       found = found.filter((posting) => comparePostings(posting, after) * (reverse === true ? -1 : 1) > 0);

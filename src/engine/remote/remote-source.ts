@@ -1,5 +1,6 @@
 import { coverageOfRules } from '../../partition/index.ts';
 import type {
+  IndexScan,
   IndexScope,
   ItemNumber,
   NearestRequest,
@@ -21,8 +22,6 @@ import type {
   SnapshotRead,
   SnapshotResult,
 } from './snapshot-protocol.ts';
-
-type IndexScan = Parameters<QuerySource['scanIndex']>[0];
 
 /** A snapshot of a partition in another shard. */
 export class RemoteSource implements QuerySource {
@@ -135,7 +134,13 @@ export class RemoteSource implements QuerySource {
 }
 
 /** Callers pass whole access paths, which hold functions. */
-function plainScan({ pathId, range: { from, to }, reverse = false, after }: IndexScan): IndexScan {
+function plainScan({
+  pathId,
+  range: { from, to },
+  reverse = false,
+  after,
+  withMissing,
+}: IndexScan): IndexScan {
   const start = after && { after: { value: after.value, number: after.number } };
-  return { pathId, range: { from, to }, reverse, ...start };
+  return { pathId, range: { from, to }, reverse, ...start, ...(withMissing && { withMissing }) };
 }

@@ -4,6 +4,7 @@ import {
   decodeFences,
   estimateWithin,
   type Fences,
+  numberIn,
   PostingBlock,
   PostingMerge,
   type PostingRange,
@@ -26,6 +27,15 @@ type Reader = Pick<Store | StoreSnapshot, 'get' | 'getMany'>;
 
 /** Blocks that a cursor fetches at once when it has read many already. */
 const AHEAD_MAX = 16;
+/** Charged to the cache for the key and the objects of a derived result, which may be almost empty. */
+const DERIVED_OVERHEAD_BYTES = 512;
+
+/** Appends the item numbers that one run adds to, and removes from, the terms of a range. */
+export type RunPostings = (
+  range: TermRange,
+  lists: { readonly added: number[]; readonly removed: number[] },
+  turn: () => Promise<void>,
+) => Promise<void>;
 
 /** Reads an index as it is in a store at one moment. */
 export class IndexReader {
@@ -121,6 +131,33 @@ export class IndexReader {
     return { atLeast: Math.max(0, atLeast), atMost: Math.max(0, atMost) };
   }
 
+  /** The result of `compute` for each run, cached beside the run's blocks under `name`. */
+  async derive(name: string, compute: (postings: RunPostings) => Promise<Buffer>): Promise<Buffer[]> {
+    const results: Buffer[] = [];
+    for (const run of this.#runs) {
+      const key = this.#nameOf(run, name);
+      let result = this.#cache.get(key);
+      if (result === undefined) {
+        result = await compute(this.#postingsOf(run));
+        this.#cache.set(key, result, DERIVED_OVERHEAD_BYTES + result.length);
+      }
+      results.push(result);
+    }
+    return results;
+  }
+
+  #postingsOf(run: IndexRun): RunPostings {
+    return async (range, { added, removed }, turn) => {
+      const cursor = new RunCursor(this.#fencesOf(run), range);
+      while (cursor.wanted !== undefined) {
+        await this.#supply([{ run, cursor, ahead: AHEAD_MAX }]);
+        for (; cursor.term !== undefined; cursor.advance())
+          for (const signed of cursor.numbers) (signed < 0 ? removed : added).push(numberIn(signed));
+        await turn();
+      }
+    };
+  }
+
   /** A block that even a cache which just took it did not keep. */
   #read(run: IndexRun, place: number): Buffer {
     const block = this.#store.get(blockKey(this.#partition, run.id, place));
@@ -170,7 +207,7 @@ export class IndexReader {
     });
   }
 
-  #nameOf(run: IndexRun, place: number): string {
+  #nameOf(run: IndexRun, place: number | string): string {
     return `${this.#partition}/${run.id}/${place}`;
   }
 }

@@ -178,6 +178,7 @@ const KEY_PATH: TermText = '\0'.repeat(8);
 
 /** Every item has it: under it stand all numbers, rising. */
 export const ALL_TERM: TermText = `${'\0'.repeat(7)}\x01`;
+export const ALL_RANGE = { from: ALL_TERM, to: `${ALL_TERM}\0` };
 
 /** Every item has this term too, beside those of its properties. */
 export function keyTerm(epk: EffectivePartitionKey): TermText {

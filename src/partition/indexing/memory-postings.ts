@@ -48,6 +48,14 @@ export class MemoryPostings {
     return sorted.filter((posting) => comparePostings(posting, after) * sign > 0);
   }
 
+  /** The items without a posting in the range, in no order. An item has at most one there. */
+  async missing({ path, from, to }: PostingsScan): Promise<ItemNumber[]> {
+    const found = await this.#find(path, (term) => term >= from && term < to);
+    if (found.length === this.#items.size) return [];
+    const present = new Set(found.map(({ number }) => number));
+    return [...this.#items.keys()].filter((number) => !present.has(number));
+  }
+
   /** Undefined as long as it is not worth it. */
   #wholePath(path: TermText): Promise<readonly TermPosting[]> | undefined {
     const scans = (this.#scans.get(path) ?? 0) + 1;
@@ -62,6 +70,10 @@ export class MemoryPostings {
   }
 
   async #gather(prefix: TermText, isWanted: (term: TermText) => boolean): Promise<TermPosting[]> {
+    return sortInTurns(await this.#find(prefix, isWanted), comparePostings, this.#turn);
+  }
+
+  async #find(prefix: TermText, isWanted: (term: TermText) => boolean): Promise<TermPosting[]> {
     const found: TermPosting[] = [];
     const steps = new StepCounter(ITEMS_PER_TURN);
     for (const item of this.#items.values()) {
@@ -71,7 +83,7 @@ export class MemoryPostings {
       for (const term of terms) if (isWanted(term)) found.push({ term, number: item.number });
       if (steps.isDue()) await this.#turn();
     }
-    return sortInTurns(found, comparePostings, this.#turn);
+    return found;
   }
 }
 

@@ -4,12 +4,13 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asBuffer } from '../../base/index.ts';
-import type { Indexer, TermText } from '../../index/index.ts';
+import { definedRange, type Indexer, type TermText, typeRange } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { EpkRange, VectorEmbedding } from '../../resource/index.ts';
 import type {
   Estimate,
+  IndexScan,
   IndexScope,
   ItemNumber,
   Nearest,
@@ -27,8 +28,16 @@ import { documentKey, kindEnd, manifestKey, trailingNumber } from '../codec/stor
 import { StoredDocument } from '../codec/stored-document.ts';
 import { commonCoverage } from '../indexing/index-conversion.ts';
 import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
-import { ALL_TERM, decodeManifest, keyBound, type Manifest, unindexedBound } from '../indexing/index-runs.ts';
+import {
+  ALL_RANGE,
+  ALL_TERM,
+  decodeManifest,
+  keyBound,
+  type Manifest,
+  unindexedBound,
+} from '../indexing/index-runs.ts';
 import { MemoryPostings } from '../indexing/memory-postings.ts';
+import { MissingItems } from '../indexing/missing-items.ts';
 import type { VectorViews } from '../indexing/vector-views.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import type { TransactionOverlay } from '../write/transaction.ts';
@@ -54,6 +63,7 @@ import { UnstoredItem } from './unstored-item.ts';
 const MET_MAX = 1024;
 /** Unstored items looked at before others have their turn: a millisecond or two when all are packed. */
 const ITEMS_PER_TURN = 1024;
+const UNDEFINED = typeRange('undefined').from;
 
 /** What a source shows beside what is committed and indexed. */
 export interface SourceView {
@@ -216,7 +226,33 @@ class PartitionSource implements QuerySource {
     return `${this.#number} ${this.#fenceGeneration} ${this.lsn}${this.#withUnindexed ? ' all' : ''}`;
   }
 
-  scanIndex(scan: IndexScope & { reverse?: boolean; after?: Posting }): PostingCursor {
+  scanIndex(scan: IndexScan): PostingCursor {
+    if (scan.withMissing !== true || UNDEFINED.compare(scan.range.from) < 0) return this.#scanPostings(scan);
+    const { pathId, reverse = false, after } = scan;
+    const defined = { pathId, reverse, range: { from: definedRange().from, to: scan.range.to } };
+    if (after?.value.equals(UNDEFINED)) {
+      const missing = this.#scanMissing(scan, after.number);
+      return reverse ? missing : concatenated(missing, this.#scanPostings(defined));
+    }
+    const postings = this.#scanPostings({ ...scan, ...defined });
+    if (reverse) return concatenated(postings, this.#scanMissing(scan));
+    return after === undefined ? concatenated(this.#scanMissing(scan), postings) : postings;
+  }
+
+  #scanMissing({ pathId, reverse = false }: IndexScan, after?: ItemNumber): PostingCursor {
+    const defined = termRange({ pathId, range: definedRange() });
+    const compare = (a: ItemNumber, b: ItemNumber) => (reverse ? b - a : a - b);
+    const isAhead = (number: ItemNumber) => after === undefined || compare(number, after) > 0;
+    const added = async () => (await this.#postings.missing(defined)).filter(isAhead).sort(compare);
+    const stored = new MissingItems(this.#reader, { defined, reverse, after }, this.#passing);
+    const numbers = new MergedCursor(stored, added, compare);
+    return {
+      next: async (count) => (await numbers.next(count)).map((number) => ({ value: UNDEFINED, number })),
+      close: () => numbers.close(),
+    };
+  }
+
+  #scanPostings(scan: IndexScan): PostingCursor {
     const reverse = scan.reverse === true;
     const range = termRange(scan);
     const after = positionAfter(scan);
@@ -354,7 +390,21 @@ function numbersOf(postings: readonly TermPosting[]): ItemNumber[] {
   return postings.map(({ number }) => number);
 }
 
-const ALL_RANGE = { from: ALL_TERM, to: `${ALL_TERM}\0` };
+/** Reads `second` only when `first` has ended. */
+function concatenated(first: PostingCursor, second: PostingCursor): PostingCursor {
+  let hasFirstEnded = false;
+  return {
+    async next(count) {
+      const postings = hasFirstEnded ? [] : await first.next(count);
+      hasFirstEnded ||= postings.length < count;
+      return hasFirstEnded ? postings.concat(await second.next(count - postings.length)) : postings;
+    },
+    async close() {
+      await first.close();
+      await second.close();
+    },
+  };
+}
 
 function termRange({ pathId, range }: IndexScope) {
   const path = textOf(pathId);

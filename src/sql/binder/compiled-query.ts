@@ -36,7 +36,7 @@ import {
 import { type ColumnPaths, columnPaths } from './column-paths.ts';
 import { CompiledTexts } from './compiled-texts.ts';
 import { pathOf } from './document-path.ts';
-import { type OrderKey, orderPaths } from './order-key.ts';
+import { type OrderKey, orderPathOf, orderPaths } from './order-key.ts';
 import { parameterSize } from './parameters.ts';
 import { compileRanking, isScore, type Ranking } from './ranking.ts';
 import { flattenForOrder } from './subquery-flattening.ts';
@@ -248,7 +248,7 @@ function compileOrder(
     return [];
   }
   return orderBy.map(({ expression, isDescending, location, computed }) => {
-    const path = computed === undefined ? pathOf(expression, itemNames) : [computed];
+    const path = computed === undefined ? orderPathOf(expression, itemNames) : [computed];
     const isOfGroups = groupBy !== undefined && binder.isInGroupKey(expression);
     if (groupBy !== undefined && !isOfGroups && path !== undefined) {
       const property = text.slice(location.start, location.end);

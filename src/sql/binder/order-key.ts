@@ -1,13 +1,29 @@
+import { ARRAY_ELEMENT, type PathStep } from '../../index/index.ts';
 import { compareForOrder, type SortPosition, type Value } from '../../scan/index.ts';
+import type { Expression } from '../syntax/syntax.ts';
 import { orderError } from '../syntax/syntax-error.ts';
 import type { Evaluator } from './binder.ts';
-import type { DocumentPath } from './document-path.ts';
+import { pathOf } from './document-path.ts';
+
+/** The path of a sort key as the indexing policy names it: `c.marks[2]` is `/marks/[]`. */
+export type OrderPath = readonly PathStep[];
+
+/** Undefined unless the expression is one of `aliases`, followed by members and constant array indexes. */
+export function orderPathOf(expression: Expression, aliases: ReadonlySet<string>): OrderPath | undefined {
+  const plain = pathOf(expression, aliases);
+  if (plain !== undefined || (expression.kind !== 'member' && expression.kind !== 'element')) return plain;
+  const above = orderPathOf(expression.object, aliases);
+  if (above === undefined || above.length === 0) return undefined;
+  if (expression.kind === 'member') return [...above, expression.name];
+  const { index } = expression;
+  return index.kind === 'constant' && Number.isInteger(index.value) ? [...above, ARRAY_ELEMENT] : undefined;
+}
 
 /** One term of ORDER BY. */
 export interface OrderKey {
   readonly evaluate: Evaluator;
   /** Undefined for anything but a property of the item. */
-  readonly path: DocumentPath | undefined;
+  readonly path: OrderPath | undefined;
   /** No item has the property: it is computed. */
   readonly isComputed: boolean;
   readonly isDescending: boolean;
@@ -17,7 +33,7 @@ export interface OrderKey {
  * The properties by which rows are ordered.
  * @throws DatabaseError `BadRequest` when a term is something else.
  */
-export function orderPaths(order: readonly OrderKey[]): { key: OrderKey; path: DocumentPath }[] {
+export function orderPaths(order: readonly OrderKey[]): { key: OrderKey; path: OrderPath }[] {
   return order.map((key) => {
     if (key.path === undefined || key.path.length === 0) throw orderError();
     return { key, path: key.path };
@@ -58,4 +74,9 @@ export function unpackPlaces(packed: Buffer, count: number): KeyPlaces | undefin
     at += 1 + length;
   }
   return at === packed.length && places.length === count ? places : undefined;
+}
+
+/** Whether a page sorts items in memory, and so has sorted items left for the next page. */
+export function isSortedInMemory(order: readonly OrderKey[]): boolean {
+  return order.length > 1 || order[0]?.path?.includes(ARRAY_ELEMENT) === true;
 }

@@ -19,6 +19,8 @@ export interface Ranking {
   readonly score: Evaluator;
   /** Whether higher scores come first; may depend on parameters and on the container. */
   readonly isDescending: (frame: Frame) => boolean;
+  /** Whether items without a score are rows too, after all others. */
+  readonly keepsUnscored: boolean;
   /** What a vector index can be asked; undefined for texts, and when both vectors come from the item. */
   readonly vector: VectorSearch | undefined;
   /** What an index of words can be asked; undefined for vectors. */
@@ -76,7 +78,7 @@ export function compileRanking(tree: Query, binder: Binder): Ranking | undefined
   const score = compileExpression(call, binder);
   if (isVectorScore(call.name.toUpperCase())) return compileVector(tree, item, call, score, binder);
   const texts = item.isDescending ? textSearch(call, itemAliases(tree), binder) : undefined;
-  return { score, isDescending: () => item.isDescending, vector: undefined, texts };
+  return { score, isDescending: () => item.isDescending, keepsUnscored: true, vector: undefined, texts };
 }
 
 /** `_FullTextScore(path, [phrase, …], …)` with phrases in the text or in parameters. */
@@ -133,6 +135,7 @@ function compileVector(
   return {
     score: isPublic ? withMismatches(score, compile(first), compile(second)) : score,
     isDescending,
+    keepsUnscored: false,
     vector:
       path === undefined || !isKnown
         ? undefined

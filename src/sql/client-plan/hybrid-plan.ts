@@ -281,7 +281,7 @@ function vectorComponent(
 function componentQuery(
   compiled: CompiledQuery,
   components: readonly Component[],
-  { text, isDescending, order }: Component,
+  { text, textOrFar, isDescending, order, statistics }: Component,
   count: number,
 ): ComponentQuery {
   const alias = rowAlias(compiled);
@@ -289,6 +289,8 @@ function componentQuery(
   const { where } = compiled.tree;
   const conditions = [where && `(${printExpression(where)})`, definedness, `(${FILTER_PLACEHOLDER})`];
   const scores = components.map(({ textOrFar }) => textOrFar).join(', ');
+  // Items without the text are rows too, and the JavaScript client cannot compare undefined with a number.
+  const sortValue = statistics === undefined ? text : textOrFar;
   return {
     distinctType: 'None',
     top: count,
@@ -301,7 +303,7 @@ function componentQuery(
     groupByAliasToAggregateType: {},
     aggregates: [],
     rewrittenQuery:
-      `SELECT TOP ${count} ${alias}._rid, [{"item": ${text}}] AS orderByItems, ` +
+      `SELECT TOP ${count} ${alias}._rid, [{"item": ${sortValue}}] AS orderByItems, ` +
       `{"payload": ${payload}, "componentScores": [${scores}]} AS payload${fromText(compiled)} ` +
       `WHERE (${conditions.filter((condition) => condition !== undefined).join(' AND ')}) ` +
       `ORDER BY ${order}`,

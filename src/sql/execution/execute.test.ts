@@ -63,15 +63,12 @@ describe('any plan gives the rows of a full scan', () => {
       const source = new ArraySource(objects, policy);
       for (let i = 0; i < 12; i++) {
         const path = ['c.a', 'c.b', 'c.o.x', 'c.id'][random(4)] as string;
-        const isExplicit = policy === EXPLICIT_POLICY && (path === 'c.a' || path === 'c.o.x');
         const where = random(3) === 0 ? 'true' : randomCondition(random, 1);
         const direction = random(2) === 0 ? 'ASC' : 'DESC';
         const query = `SELECT * FROM c WHERE ${where} ORDER BY ${path} ${direction}`;
-        const defined = isExplicit ? '' : ` AND IS_DEFINED(${path})`;
-        const filter = `SELECT * FROM c WHERE (${where})${defined} ORDER BY ${path} ${direction}`;
         // The list's ties keep their order; the index reverses them too when it runs backwards.
         const list = direction === 'ASC' ? objects : [...objects].reverse();
-        const expected = evaluateOverResources({ query: filter, parameters: [] }, list, NO_ENVIRONMENT);
+        const expected = evaluateOverResources({ query, parameters: [] }, list, NO_ENVIRONMENT);
         expect(await rows(source, query, { itemCountMax: 1 + random(20) }), query).toEqual(expected);
         pairs.compared(source);
       }
@@ -502,8 +499,8 @@ describe('projections, windows and aggregates', () => {
     ['SELECT TOP 1 c.id FROM c', '{"id":"1"}'],
     ['SELECT c.id FROM c OFFSET 3 LIMIT 5', '{"id":"4"}'],
     ['SELECT c.id FROM c OFFSET 9 LIMIT 5'],
-    ['SELECT c.id FROM c ORDER BY c.s', '{"id":"3"}', '{"id":"2"}'],
-    ['SELECT c.id FROM c ORDER BY c.n DESC', '{"id":"2"}', '{"id":"1"}', '{"id":"3"}'],
+    ['SELECT c.id FROM c ORDER BY c.s', '{"id":"1"}', '{"id":"4"}', '{"id":"3"}', '{"id":"2"}'],
+    ['SELECT c.id FROM c ORDER BY c.n DESC', '{"id":"2"}', '{"id":"1"}', '{"id":"3"}', '{"id":"4"}'],
     ['SELECT COUNT(1) FROM c', '{"$1":4}'],
     [
       'SELECT COUNT(1) AS all_, COUNT(c.n) AS n, SUM(c.none) AS none, AVG(c.none) AS avg FROM c',

@@ -4,7 +4,7 @@ import type { EpkRange } from '../../resource/index.ts';
 import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
 import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
-import type { SortedRest } from '../binder/order-key.ts';
+import { isSortedInMemory, type SortedRest } from '../binder/order-key.ts';
 import { parameterSize } from '../binder/parameters.ts';
 import { DistinctRows, type GatheredRows } from '../eval/grouping.ts';
 import { EFFORT_AT_ONCE, LATER } from '../eval/long-work.ts';
@@ -454,7 +454,7 @@ export class Execution {
   /** Whether a page has to read again what came before it, unless that was kept. */
   get #carriesOver(): boolean {
     const { block, isGathering, order } = this.compiled;
-    return block.isDistinct || isGathering || order.length > 1;
+    return block.isDistinct || isGathering || isSortedInMemory(order);
   }
 
   /** Candidates that the page before had gathered; for those who would otherwise gather them again. */

@@ -148,12 +148,22 @@ function indexEntries(
   isConsumed: IsConsumed | undefined,
 ): OrderedEntries {
   const { source, meter } = execution;
-  const { pathId, range, key } = plan;
+  const { pathId, range, key, withMissing } = plan;
   const wanted = { isKept: true, bytesMax: Number.POSITIVE_INFINITY };
   const readKeys = async (numbers: readonly ItemNumber[]) =>
     (await readItems(execution, plan, numbers, wanted)) ?? [];
   const { isDescending } = key;
-  return new IndexEntries({ source, pathId, range, isDescending, start, isConsumed, readKeys, meter });
+  return new IndexEntries({
+    source,
+    pathId,
+    range,
+    isDescending,
+    withMissing,
+    start,
+    isConsumed,
+    readKeys,
+    meter,
+  });
 }
 
 /** Undefined when the items have too long texts to keep them all, and an index has them in order. */
@@ -183,7 +193,7 @@ interface KeysWanted {
  */
 async function readItems(
   execution: Execution,
-  { key, includesMissing }: OrderPlan,
+  { key }: OrderPlan,
   numbers: readonly ItemNumber[],
   { isKept, bytesMax }: KeysWanted,
 ): Promise<KeyedItem[] | undefined> {
@@ -206,7 +216,7 @@ async function readItems(
       memory.take(textBytes([value]));
       if (memory.used > bytesMax) return undefined;
       if (isKept) keyed.push({ number: item.number, key: value });
-      else if (value !== undefined || includesMissing) {
+      else {
         keptBytes += item.text.length;
         keyed.push({ number: item.number, key: value, ...(keptBytes <= KEPT_BYTES_MAX ? { item } : {}) });
       }

@@ -205,7 +205,7 @@ test('rows change between pages: what is gone is left out, what does not fit any
   expect(second.rows.map((row) => JSON.parse(row.toString()) as Json)).toEqual(wanted);
 });
 
-test('_FullTextScore: the best texts first, those without the words last, those without a text not at all', async () => {
+test('_FullTextScore: the best texts first, then those without the words, then items without a text', async () => {
   const items: JsonObject[] = [
     { id: 'none', pk: '0', text: 'sea' },
     { id: 'once', pk: '0', text: 'red bicycle' },
@@ -215,7 +215,7 @@ test('_FullTextScore: the best texts first, those without the words last, those 
   const source = new ArraySource(items, DEFAULT_POLICY);
   const query =
     'SELECT TOP 10 VALUE c.id FROM c ORDER BY _FullTextScore(c.text, ["bicycles"], 4, 5, [2]) DESC';
-  expect(await values(source, query)).toEqual(['twice', 'once', 'none']);
+  expect(await values(source, query)).toEqual(['twice', 'once', 'none', 'no text']);
 });
 
 test.each([

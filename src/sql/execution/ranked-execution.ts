@@ -127,7 +127,7 @@ async function rank(
 ): Promise<Float64Array> {
   if (count <= 0 || access.kind === 'nothing') return new Float64Array(0);
   const isDescending = await execution.evaluate(() => ranking.isDescending(execution.frame));
-  const scored = new ScoredItems(execution, ranking.score, isDescending, count, loader);
+  const scored = new ScoredItems(execution, ranking, isDescending, count, loader);
   const { vector, texts } = ranking;
   const { meter } = execution;
   const isIndexed =
@@ -271,14 +271,16 @@ class ScoredItems {
   readonly countMax: number;
   readonly loader: RankedLoader;
   readonly #execution: Execution;
-  readonly #score: Ranking['score'];
+  readonly #ranking: Ranking;
+  /** The first rows without a score, by number. */
+  readonly #unscored: ItemNumber[] = [];
   readonly #compare: (a: Scored, b: Scored) => number;
   #best: Scored[] = [];
   #takenFor = 0;
 
   constructor(
     execution: Execution,
-    score: Ranking['score'],
+    ranking: Ranking,
     isDescending: boolean,
     countMax: number,
     loader: RankedLoader,
@@ -286,7 +288,7 @@ class ScoredItems {
     this.loader = loader;
     this.#execution = execution;
     this.countMax = countMax;
-    this.#score = score;
+    this.#ranking = ranking;
     const sign = isDescending ? -1 : 1;
     this.#compare = (a, b) => sign * (a.score - b.score) || a.number - b.number;
   }
@@ -296,8 +298,8 @@ class ScoredItems {
   }
 
   /**
-   * Scores the items that are rows; returns how many were. One without a score is none. With `positive`, only
-   * those with a score above 0 are taken, and noted there.
+   * Scores the items that are rows; returns how many were. With `positive`, only those with a score above 0
+   * are taken, and noted there.
    */
   async add(numbers: readonly ItemNumber[], known: Known, positive?: Set<ItemNumber>): Promise<number> {
     const execution = this.#execution;
@@ -308,7 +310,7 @@ class ScoredItems {
         const { isExact, isConfined } = known;
         const evaluated = execution.evaluate(() =>
           execution.admit(item, { isExact, isConfined, isParsed: true })
-            ? { score: this.#score(execution.frame) }
+            ? { score: this.#ranking.score(execution.frame) }
             : undefined,
         );
         const found = evaluated instanceof Promise ? await evaluated : evaluated;
@@ -316,6 +318,7 @@ class ScoredItems {
         if (found === undefined) continue;
         hits++;
         const { score } = found;
+        if (score === undefined && positive === undefined) this.#keepUnscored(item.number);
         if (typeof score !== 'number' || (positive !== undefined && score <= 0)) continue;
         positive?.add(item.number);
         this.#keep({ number: item.number, score });
@@ -348,6 +351,12 @@ class ScoredItems {
     this.#execution.memory.take(ENTRY_BYTES);
   }
 
+  #keepUnscored(number: ItemNumber): void {
+    if (!this.#ranking.keepsUnscored || this.#unscored.length >= this.countMax) return;
+    this.#execution.memory.take(ENTRY_BYTES);
+    this.#unscored.push(number);
+  }
+
   async #shrink(): Promise<void> {
     this.#best = await this.#execution.meter.sort(this.#best, this.#compare);
     if (this.#best.length > this.countMax) this.#best.length = this.countMax;
@@ -355,7 +364,10 @@ class ScoredItems {
 
   async numbers(): Promise<Float64Array> {
     await this.#shrink();
-    return Float64Array.from(this.#best, ({ number }) => number);
+    return new Float64Array(this.#best.map(({ number }) => number).concat(this.#unscored)).slice(
+      0,
+      this.countMax,
+    );
   }
 }
 

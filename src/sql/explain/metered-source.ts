@@ -1,4 +1,5 @@
 import {
+  type IndexScan,
   type IndexScope,
   type ItemNumber,
   indexedPath,
@@ -45,7 +46,7 @@ export class MeteredSource implements QuerySource {
     };
   }
 
-  scanIndex(scan: IndexScope & { reverse?: boolean; after?: Posting }): PostingCursor {
+  scanIndex(scan: IndexScan): PostingCursor {
     return this.#cursor(this.#beginIndex('index scan', scan), this.#source.scanIndex(scan));
   }
 

@@ -10,6 +10,7 @@ import {
 } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
+  ARRAY_ELEMENT,
   allRange,
   type CompositeIndex,
   definedRange,
@@ -43,8 +44,8 @@ import {
 } from '../../scan/index.ts';
 import { type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
-import { type DocumentPath, itemWith } from '../binder/document-path.ts';
-import { type OrderKey, orderPaths } from '../binder/order-key.ts';
+import { itemWith } from '../binder/document-path.ts';
+import { type OrderKey, type OrderPath, orderPaths } from '../binder/order-key.ts';
 import { LATER, LongWork } from '../eval/long-work.ts';
 import { compositePart } from './composite-access.ts';
 import {
@@ -325,8 +326,8 @@ export interface OrderPlan {
   readonly pathId: Buffer;
   /** Entries of the ordering property that can satisfy the condition. */
   readonly range: ValueRange;
-  /** Whether items without the property belong to the result. */
-  readonly includesMissing: boolean;
+  /** Whether the result may have items that lack the property, and the index has no entries for them. */
+  readonly withMissing: boolean;
   /** What remains of the condition when only entries in `range` are read. */
   readonly rest: Access;
   /** The index is still being built: what it will say has to be read from the items. */
@@ -380,7 +381,7 @@ export function planOrder(
 }
 
 /** An order by a computed property has to be provided for by its own path: wildcards do not mean it. */
-function planComputedOrder(path: DocumentPath, indexes: IndexCoverage): SortedPlan {
+function planComputedOrder(path: OrderPath, indexes: IndexCoverage): SortedPlan {
   const { indexed, explicit, isComing } = indexes.coverage(path);
   if (explicit && (indexed || isComing === true)) return SORTED;
   throw excludedOrder();
@@ -392,24 +393,34 @@ function excludedOrder(): DatabaseError {
 }
 
 function planIndexOrder(
-  { key, path }: { readonly key: OrderKey; readonly path: DocumentPath },
+  { key, path }: { readonly key: OrderKey; readonly path: OrderPath },
   access: Access,
   indexes: IndexCoverage,
-): OrderPlan {
+): OrderPlan | SortedPlan {
   const { id, segments } = indexedPath(path);
   const coverage = indexes.coverage(segments);
   const isComing = coverage.isComing === true;
   if (!coverage.indexed && !isComing) {
     throw excludedOrder();
   }
+  // The index does not record the position of an element.
+  if (path.includes(ARRAY_ELEMENT)) return SORTED;
   const conditions = access.kind === 'and' ? access.terms : [access];
   const own = conditions.find(
     (term): term is ScanAccess => term.kind === 'scan' && compareBytes(term.pathId, id) === 0,
   );
   if (own === undefined) {
-    return { key, pathId: id, range: allRange(), includesMissing: coverage.explicit, rest: access, isComing };
+    const withMissing = !coverage.explicit && !requiresPath(access, id);
+    return { key, pathId: id, range: allRange(), withMissing, rest: access, isComing };
   }
   const others = conditions.filter((term) => term !== own);
   const rest = intersection(access.isExact ? others : [...others, UNKNOWN]);
-  return { key, pathId: id, range: own.range, includesMissing: coverage.explicit, rest, isComing };
+  return { key, pathId: id, range: own.range, withMissing: false, rest, isComing };
+}
+
+/** Whether the access finds only items that have a posting of the path. */
+function requiresPath(access: Access, id: Buffer): boolean {
+  if (access.kind === 'and') return access.terms.some((term) => requiresPath(term, id));
+  if (access.kind === 'or') return access.terms.every((term) => requiresPath(term, id));
+  return access.kind !== 'except' && 'pathId' in access && id.equals(access.pathId);
 }

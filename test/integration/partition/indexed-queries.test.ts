@@ -71,16 +71,12 @@ describe('queries over a partition give what a scan of its items gives', () => {
         const all = `SELECT VALUE [c.id, c.a] FROM c ORDER BY ${terms.join(', ')}`;
         expect(await world.rows(all), all).toEqual(world.expected(all, isReversed));
       }
-      const { explicit } = world.indexer.coverage(['a']);
       const direction = world.random(2) === 0 ? 'ASC' : 'DESC';
       const sort = `ORDER BY c.a ${direction}`;
-      const filter = explicit ? condition : `(${condition}) AND IS_DEFINED(c.a)`;
-      const ordered = await world.rows(`SELECT VALUE [c.a] FROM c WHERE ${condition} ${sort}`);
-      const wanted = world.expected(
-        `SELECT VALUE [c.a] FROM c WHERE ${filter} ${sort}`,
-        direction === 'DESC',
-      );
-      expect(ordered, `${condition} ${sort}`).toEqual(wanted);
+      for (const where of [condition, 'true']) {
+        const query = `SELECT VALUE [c.id, c.a] FROM c WHERE ${where} ${sort}`;
+        expect(await world.rows(query), query).toEqual(world.expected(query, direction === 'DESC'));
+      }
     }
     await world.end();
   });

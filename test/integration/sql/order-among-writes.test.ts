@@ -35,7 +35,7 @@ describe.each(['ORDER BY c.text', 'ORDER BY c.text DESC'])(
 
     test('go on behind a page whose items are all gone', async () => {
       const all = await rows(new ArraySource(OBJECTS, POLICY), query);
-      const { seen, rest } = await idsAround(query, (object, isSeen) => (isSeen ? { id: 'gone' } : object));
+      const { seen, rest } = await idsAround(query, (object, isSeen) => (isSeen ? {} : object));
       expect([...seen, ...rest].map((id) => JSON.stringify(id))).toEqual(all);
     });
 
