@@ -1,12 +1,48 @@
+/**
+ * Upper bounds for percentiles: 0, then 0.001 to almost 10^10 in steps of at most 10 %. They include 1, 2 and
+ * 5 times each power of ten. Stored metrics refer to them by index, so they must not change.
+ */
+export const FINE_BOUNDS: readonly number[] = fineBounds();
+
+function fineBounds(): number[] {
+  const bounds = [0];
+  for (let exponent = -4; exponent <= 8; exponent++) {
+    for (let digits = 10; digits < 100; digits += digits < 20 ? 1 : digits < 50 ? 2 : 5)
+      bounds.push(Number(`${digits}e${exponent}`));
+  }
+  return bounds;
+}
+
+function fineIndexOf(value: number): number {
+  let low = 0;
+  let high = FINE_BOUNDS.length - 1;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (value > (FINE_BOUNDS[middle] ?? 0)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** `a + factor * b` for each bucket. The shorter list continues with zeros. */
+export function addCounts(a: readonly number[], b: readonly number[], factor = 1): number[] {
+  const sums: number[] = [];
+  for (let index = 0; index < a.length || index < b.length; index++)
+    sums.push((a[index] ?? 0) + factor * (b[index] ?? 0));
+  return sums;
+}
+
 /** Counts values by the upper bounds of classes; a last class takes what exceeds them all. */
 export class Histogram {
   readonly bounds: readonly number[];
   readonly #counts: number[];
+  readonly #fine: number[] | undefined;
   #sum = 0;
   #count = 0;
 
   /** `bounds`: rising; a value belongs to the first bound that it does not exceed. */
-  constructor(bounds: readonly number[]) {
+  constructor(bounds: readonly number[], { isFine = false }: { readonly isFine?: boolean } = {}) {
+    this.#fine = isFine ? [] : undefined;
     this.bounds = bounds;
     this.#counts = new Array<number>(bounds.length + 1).fill(0);
   }
@@ -19,6 +55,10 @@ export class Histogram {
     this.#counts[place] = (this.#counts[place] ?? 0) + count;
     this.#sum += value * count;
     this.#count += count;
+    if (this.#fine === undefined) return;
+    const index = fineIndexOf(value);
+    while (this.#fine.length <= index) this.#fine.push(0);
+    this.#fine[index] = (this.#fine[index] ?? 0) + count;
   }
 
   get count(): number {
@@ -27,7 +67,7 @@ export class Histogram {
 
   /** Plain data, for other processes. */
   snapshot(): HistogramSnapshot {
-    return { bounds: this.bounds, counts: [...this.#counts], sum: this.#sum };
+    return { bounds: this.bounds, counts: [...this.#counts], sum: this.#sum, fine: this.#fine?.slice() };
   }
 }
 
@@ -36,4 +76,6 @@ export interface HistogramSnapshot {
   /** One for each bound, and a last one for what exceeds them all; each counts its class alone. */
   readonly counts: readonly number[];
   readonly sum: number;
+  /** The same values by `FINE_BOUNDS`, up to the highest. Absent without `isFine`, and from older nodes. */
+  readonly fine?: readonly number[] | undefined;
 }

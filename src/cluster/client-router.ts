@@ -1,7 +1,8 @@
 import { regionGone } from '../account/index.ts';
-import { odataError } from '../api/protocol/index.ts';
-import { createRefusal } from '../api/sql/index.ts';
+import { odataError, tableRequestKind } from '../api/protocol/index.ts';
+import { createRefusal, sqlRequestKind } from '../api/sql/index.ts';
 import type { ApiPorts, ApiTarget } from '../deployment/index.ts';
+import type { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { UNAVAILABLE } from '../region/index.ts';
 import {
@@ -23,6 +24,7 @@ export interface ClientRouterOptions {
   readonly peers: Peers;
   readonly region: string;
   readonly apiPorts: ApiPorts;
+  readonly unserved: UnservedRequests;
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
@@ -65,7 +67,7 @@ export class ClientRouter {
 
   /** The other APIs. The result is another object after a takeover, which ends the old connections. */
   readonly apis = (): ApiTarget | undefined => {
-    const { runtime, network, shard, leader } = this.#options;
+    const { runtime, shard, leader } = this.#options;
     const own = shard()?.leased?.apis;
     const first = leader();
     const to = own ?? first;
@@ -75,7 +77,7 @@ export class ClientRouter {
         // MongoDB's cursors and transactions span connections, so one node of the region holds them all.
         const host = api === 'mongo' ? (first ?? to) : to;
         return typeof host === 'string'
-          ? openTunnel(runtime, network.connect(`${host}/${TUNNEL_SERVICE}`), api, client)
+          ? openTunnel(runtime, this.#connectTunnel(host), api, client)
           : host.accept(api, client);
       };
       this.#target = {
@@ -102,7 +104,10 @@ export class ClientRouter {
       // An API recognises its regional endpoint by the port.
       const port = apiPorts[api] ?? client.port;
       const handler = shard()?.leased?.apis?.accept(api, { ...client, port });
-      if (handler === undefined) return undefined;
+      if (handler === undefined) {
+        this.#options.unserved.count('connection');
+        return undefined;
+      }
       return {
         onData: (data, isText) => (shard()?.leased ? handler.onData(data, isText) : client.close()),
         onClose: () => handler.onClose(),
@@ -116,15 +121,34 @@ export class ClientRouter {
     if (address === undefined) return this.#serve(api, request);
     return peers
       .call(address, 'request', { api, request, hops: hops + 1 }, RELAY_TIMEOUT_MS)
-      .catch((error) =>
-        error instanceof NoResponseError ? this.#interrupted(api, request) : this.#unavailable[api](request),
-      );
+      .catch((error) => {
+        this.#countUnserved(api, request);
+        return error instanceof NoResponseError
+          ? this.#interrupted(api, request)
+          : this.#unavailable[api](request);
+      });
+  }
+
+  #connectTunnel(address: string): Promise<Channel> {
+    const connecting = this.#options.network.connect(`${address}/${TUNNEL_SERVICE}`);
+    connecting.catch(() => this.#options.unserved.count('connection'));
+    return connecting;
+  }
+
+  /** A region that is gone redirects its SQL clients, which is no failure. */
+  #countUnserved(api: HttpApiName, request: HttpRequest): void {
+    const { unserved, isGone } = this.#options;
+    if (api === 'table') unserved.count(tableRequestKind(request));
+    else if (!isGone()) unserved.count(sqlRequestKind(request));
   }
 
   #serve(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
     const shard = this.#options.shard();
     const local = shard?.leased;
-    if (local === undefined) return this.#unavailable[api](request);
+    if (local === undefined || (api === 'table' && local.apis === undefined)) {
+      this.#countUnserved(api, request);
+      return this.#unavailable[api](request);
+    }
     const { region } = local;
     const answer = api === 'sql' ? local.handle(request) : (local.apis?.handle(api, request) ?? UNAVAILABLE);
     if (!(answer instanceof Promise)) return answer;

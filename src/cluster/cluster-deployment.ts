@@ -15,6 +15,7 @@ import {
   ShardBackup,
   waitAtMost,
 } from '../deployment/index.ts';
+import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
@@ -138,6 +139,15 @@ export class ClusterDeployment implements Deployment {
     const sum = this.#metrics.get(region) ?? new MetricsSum();
     this.#metrics.set(region, sum);
     return sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
+  }
+
+  async takeUnserved(region: string): Promise<UnservedCounts[]> {
+    const { members, peers } = this.#options;
+    const nodes = members.live().filter((member) => member.region === region);
+    const answers = nodes.map(({ address }) =>
+      peers.call(address, 'takeUnserved', undefined).catch(() => []),
+    );
+    return (await Promise.all(answers)).flat();
   }
 
   async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {

@@ -13,6 +13,7 @@ import {
 } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
+import { UnservedRequests } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import type { ApiAddressOf } from '../region/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
@@ -61,6 +62,7 @@ export class ClusterNode {
   readonly peers: Peers;
   readonly members: Members;
   readonly router: ClientRouter;
+  readonly unserved = new UnservedRequests();
   /** Empty while the account does not have the node's region. */
   readonly shards = new Map<number, Shard>();
   readonly #options: ClusterNodeOptions;
@@ -133,6 +135,7 @@ export class ClusterNode {
       ...common,
       region,
       apiPorts: options.apiPorts,
+      unserved: this.unserved,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
       isGone: () => this.account !== undefined && isGone(this.account, region),
@@ -184,6 +187,7 @@ export class ClusterNode {
       },
       status: (shard) => leased(shard)?.status(),
       metrics: (shard) => leased(shard)?.metrics(),
+      takeUnserved: () => this.unserved.take(),
       horizons: (shard) => {
         const region = leased(shard)?.region;
         return region === undefined ? [] : collectedHorizons(region);
@@ -277,6 +281,7 @@ export class ClusterNode {
     return {
       ...this.#options.shared,
       network: this.#network,
+      unserved: this.unserved,
       endpoints,
       apiAddressOf,
       regionsInProcess: () => 1,

@@ -1,7 +1,7 @@
 /** Calls between nodes. */
 
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../api/management/index.ts';
-import type { ShardCall, ShardOutcome } from '../engine/index.ts';
+import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
 import {
   answerCalls,
   Caller,
@@ -22,6 +22,8 @@ export interface NodeCalls {
   operate(call: ShardCall): ShardOutcome;
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
+  /** The node's unserved requests since the previous call. */
+  takeUnserved(): UnservedCounts;
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
   /** Whether the shards that the node leads have applied this revision of the account. */

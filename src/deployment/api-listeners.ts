@@ -1,11 +1,14 @@
 /** One endpoint, global or regional, of the APIs besides SQL: a listener for each. */
-import { type ApiName, odataError } from '../api/protocol/index.ts';
+
+import { type ApiName, odataError, tableRequestKind } from '../api/protocol/index.ts';
 import type { ApiPort } from '../config/index.ts';
+import type { UnservedKind } from '../engine/index.ts';
 import { type RegionApis, UNAVAILABLE } from '../region/index.ts';
 import {
   type Connection,
   type ConnectionHandler,
   type HttpRefusal,
+  type HttpRequest,
   type HttpResponse,
   listenConnections,
   listenHttp,
@@ -45,6 +48,7 @@ const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket',
 export async function listenApis(
   options: ApiListenOptions,
   target: () => ApiTarget | undefined,
+  onUnserved?: (kind: UnservedKind | undefined) => void,
 ): Promise<ApiListeners> {
   const { host, tls, origins } = options;
   const bound = new Map<Connection, ApiTarget | undefined>();
@@ -52,6 +56,7 @@ export async function listenApis(
     const region = target();
     const handler = region?.accept(api, connection);
     bound.set(connection, region);
+    if (region === undefined) onUnserved?.('connection');
     return {
       onData(data, isText) {
         if (handler !== undefined && target() === region) handler.onData(data, isText);
@@ -62,6 +67,10 @@ export async function listenApis(
         handler?.onClose();
       },
     };
+  };
+  const unavailable = (request: HttpRequest): HttpResponse => {
+    onUnserved?.(tableRequestKind(request));
+    return UNAVAILABLE;
   };
   const listeners = await listenEach(options, (api, port) => {
     const transport = TRANSPORTS[api];
@@ -80,7 +89,7 @@ export async function listenApis(
       tls,
       fastPath: options.fastPath,
       bodyBytesMax: BODY_BYTES_MAX,
-      handler: (request) => target()?.handle(api, request) ?? UNAVAILABLE,
+      handler: (request) => target()?.handle(api, request) ?? unavailable(request),
       refuse,
     });
   });
@@ -100,10 +109,15 @@ export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
 export async function proxyApis(
   options: ApiListenOptions,
   target: (clientAddress: string) => ApiPorts | undefined,
+  onRefused?: (clientAddress: string) => void,
 ): Promise<ApiListeners> {
   const proxies: TcpProxy[] = [];
   const listeners = await listenEach(options, async (api, port) => {
-    const proxy = await listenTcpProxy({ host: options.host, port }, (peer) => target(peer)?.[api]);
+    const proxy = await listenTcpProxy(
+      { host: options.host, port },
+      (peer) => target(peer)?.[api],
+      onRefused,
+    );
     proxies.push(proxy);
     return proxy;
   });

@@ -3,6 +3,7 @@
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Settings } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
+import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LocalRegionOptions, RegionAddresses } from '../region/index.ts';
 import type { LinkFault, ListedLinkFault } from '../replication/index.ts';
@@ -55,6 +56,7 @@ export type ControlRequest =
   | { readonly kind: 'clock'; readonly error: ClockError }
   | { readonly kind: 'status' }
   | { readonly kind: 'metrics' }
+  | { readonly kind: 'unserved' }
   | { readonly kind: 'collect' }
   | { readonly kind: 'backup'; readonly request: BackupRequest }
   | { readonly kind: 'close' };
@@ -74,6 +76,7 @@ export type ControlResult =
   | { readonly kind: 'place'; readonly place: RegionLocation }
   | { readonly kind: 'status'; readonly status: RegionStatus }
   | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
+  | { readonly kind: 'unserved'; readonly counts: UnservedCounts }
   | { readonly kind: 'bytes'; readonly base64: string }
   | { readonly kind: 'opened'; readonly addresses: RegionAddresses | undefined }
   | { readonly kind: 'done' }

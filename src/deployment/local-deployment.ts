@@ -2,6 +2,7 @@
 
 import { type Directory, servingRegions } from '../account/index.ts';
 import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
+import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {
   type AdmissionOptions,
@@ -42,7 +43,10 @@ export interface LocalDeploymentOptions
 }
 
 export interface RegionListening {
-  open(region: string, answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis'>): Promise<void>;
+  open(
+    region: string,
+    answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'unserved'>,
+  ): Promise<void>;
   /** From here on its clients are told to turn to others. */
   retire(region: string): void;
 }
@@ -190,7 +194,7 @@ export class LocalDeployment implements Deployment {
   }
 
   /** Answers as one region. */
-  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis'> {
+  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'unserved'> {
     return this.#member(region);
   }
 
@@ -237,6 +241,10 @@ export class LocalDeployment implements Deployment {
 
   async metrics(region: string): Promise<RegionMetrics | undefined> {
     return this.#member(region).metrics();
+  }
+
+  async takeUnserved(region: string): Promise<UnservedCounts[]> {
+    return [this.#member(region).unserved.take()];
   }
 
   async close(): Promise<void> {

@@ -3,10 +3,10 @@
  * global endpoint on.
  */
 
-import { type Directory, isGone, regionGone, serveDirectory, servingRegions } from '../account/index.ts';
+import { type Directory, serveDirectory, servingRegions } from '../account/index.ts';
 import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
-import { createRefusal } from '../api/sql/index.ts';
 import { assert, type Logger, SerialQueue } from '../base/index.ts';
+import type { UnservedCounts, UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import {
   type AdmissionOptions,
@@ -23,11 +23,8 @@ import {
   type Child,
   createTcpNetwork,
   type Disk,
-  type HttpHandler,
-  type HttpListener,
   type Network,
   type NetworkListener,
-  type Runtime,
   sleep,
   startChild,
 } from '../runtime/index.ts';
@@ -36,18 +33,18 @@ import {
   ask,
   awaitControl,
   type ControlRequest,
+  type ControlResult,
   type RegionLocation,
   type RegionProcessConfig,
 } from './control.ts';
+import { FallbackListeners, type FallbackListenersOptions } from './fallback-listeners.ts';
 import { FaultRegistry } from './fault-registry.ts';
 import { latencyOf } from './latency.ts';
 import { RegionChanges, type RegionHosts } from './region-changes.ts';
 import { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
 
-export interface ProcessDeploymentOptions {
-  readonly runtime: Runtime;
+export interface ProcessDeploymentOptions extends FallbackListenersOptions {
   readonly disk: Disk;
-  readonly directory: Directory;
   /** See RegionChangesOptions. */
   readonly placesMax?: number | undefined;
   readonly processConfigOf: (
@@ -57,8 +54,6 @@ export interface ProcessDeploymentOptions {
   /** 0: any free one. */
   readonly portOf: (region: string) => number;
   readonly onListening: (place: RegionLocation) => void;
-  /** Listens in the place of a region that is gone. */
-  readonly listenAt: (port: number, handle: HttpHandler) => Promise<HttpListener>;
   readonly logger: Logger;
 }
 
@@ -98,11 +93,7 @@ export class ProcessDeployment implements Deployment {
   readonly #turns = new Map<string, SerialQueue>();
   /** Ports stay a region's own over its processes. */
   readonly #ports = new Map<string, number>();
-  /**
-   * In the place of regions that are gone or down, by port: they turn clients away. Official clients look for
-   * another region when one tells them to, not when nobody answers.
-   */
-  readonly #retired = new Map<number, HttpListener>();
+  readonly #fallbacks: FallbackListeners;
   readonly #admission: AdmissionOptions;
   #directoryListener: NetworkListener | undefined;
   #isClosing = false;
@@ -112,6 +103,7 @@ export class ProcessDeployment implements Deployment {
     this.#networkSecret = options.runtime.uuid();
     this.#tcp = createTcpNetwork(this.#networkSecret);
     this.directory = options.directory;
+    this.#fallbacks = new FallbackListeners(options);
     this.faults = new FaultRegistry({
       addLinkFault: (fault, id) => this.#tellAll({ kind: 'add-fault', fault, id }),
       removeLinkFault: (id) => this.#tellAll({ kind: 'remove-fault', id }),
@@ -200,18 +192,9 @@ export class ProcessDeployment implements Deployment {
 
   /** Answers in the place of a region that clients are to leave, and that cannot say so itself. */
   async #turnAway(region: string): Promise<void> {
-    const { runtime, listenAt } = this.#options;
     const port = this.#ports.get(region);
-    if (port === undefined || this.#retired.has(port) || this.#running.has(region) || this.#isClosing) return;
-    const gone = createRefusal(runtime, regionGone(region));
-    const down = createRefusal(
-      runtime,
-      new DatabaseError('ServiceUnavailable', `The region '${region}' is not running.`),
-    );
-    // It may be taken offline, or out of the account, while it is down.
-    const refuse: HttpHandler = (request) =>
-      isGone(this.directory.state, region) ? gone(request) : down(request);
-    this.#retired.set(port, await listenAt(port, refuse));
+    if (port === undefined || this.#running.has(region) || this.#isClosing) return;
+    await this.#fallbacks.open(region, port, this.#options.processConfigOf(region, port).apis);
   }
 
   async open(): Promise<void> {
@@ -319,8 +302,7 @@ export class ProcessDeployment implements Deployment {
     }
     this.#damages.delete(region);
     // Only now: until the region can answer, somebody has to send its clients elsewhere.
-    await this.#retired.get(port)?.close();
-    this.#retired.delete(port);
+    await this.#fallbacks.release(port);
     const answer = await ask(control, { kind: 'listen' }, ORDER_TIMEOUT_MS);
     assert(answer.kind === 'place', 'an opened region tells its place');
     this.#ports.set(region, answer.place.port);
@@ -450,14 +432,29 @@ export class ProcessDeployment implements Deployment {
   }
 
   async metrics(region: string): Promise<RegionMetrics | undefined> {
+    const answer = await this.#poll(region, { kind: 'metrics' });
+    return answer?.kind === 'metrics' ? answer.metrics : undefined;
+  }
+
+  async takeUnserved(region: string): Promise<UnservedCounts[]> {
+    const answer = await this.#poll(region, { kind: 'unserved' });
+    return [
+      this.#fallbacks.unservedOf(region).take(),
+      ...(answer?.kind === 'unserved' ? [answer.counts] : []),
+    ];
+  }
+
+  /** The counter of the region on `port`, or else of the first region. */
+  unservedAt(port: number | undefined): UnservedRequests {
+    const region = this.places().find((place) => place.port === port)?.name;
+    return this.#fallbacks.unservedOf(region ?? this.regions[0] ?? '');
+  }
+
+  /** Undefined if the region's process does not answer. */
+  async #poll(region: string, question: ControlRequest): Promise<ControlResult | undefined> {
     const running = this.#running.get(region);
     if (running === undefined || this.faults.isPaused(region)) return undefined;
-    try {
-      const answer = await ask(running.control, { kind: 'metrics' }, STATUS_TIMEOUT_MS);
-      return answer.kind === 'metrics' ? answer.metrics : undefined;
-    } catch {
-      return undefined;
-    }
+    return ask(running.control, question, STATUS_TIMEOUT_MS).catch(() => undefined);
   }
 
   damage(region: string): string | undefined {
@@ -468,7 +465,7 @@ export class ProcessDeployment implements Deployment {
     this.#isClosing = true;
     this.changes.stop();
     this.#failover.stop();
-    await Promise.all([...this.#retired.values()].map((listener) => listener.close()));
+    await this.#fallbacks.close();
     // A paused process could not close.
     await this.faults.clear();
     await Promise.all(

@@ -5,7 +5,7 @@
 
 import { connectDirectory } from '../account/index.ts';
 import { assert, type Logger } from '../base/index.ts';
-import type { ShardCall, ShardOutcome } from '../engine/index.ts';
+import { type ShardCall, type ShardOutcome, UnservedRequests } from '../engine/index.ts';
 import { type LocalRegion, type RegionAddresses, regionDamage } from '../region/index.ts';
 import { LinkConditions } from '../replication/index.ts';
 import {
@@ -53,6 +53,7 @@ class RegionProcess {
   readonly #clocks = createAdjustableClocks(createNodeRuntime());
   readonly #runtime = this.#clocks.runtime;
   readonly #tcp: Network;
+  readonly #unserved = new UnservedRequests();
   readonly #links: LinkConditions;
   #places: readonly RegionLocation[] = [];
   readonly #logger: Logger;
@@ -152,6 +153,8 @@ class RegionProcess {
         const metrics = this.#region?.metrics();
         return metrics === undefined ? { kind: 'failed', message: 'not open' } : { kind: 'metrics', metrics };
       }
+      case 'unserved':
+        return { kind: 'unserved', counts: this.#unserved.take() };
       case 'collect':
         await this.#region?.region?.collect();
         return { kind: 'done' };
@@ -182,6 +185,7 @@ class RegionProcess {
     const opened: ShardRegion = new ShardRegion({
       shard,
       holdsLease: () => true,
+      unserved: this.#unserved,
       transport: {
         isLocal: (_region, number) => number === shard,
         send: (_region, call) => this.#route(call),
@@ -230,8 +234,13 @@ class RegionProcess {
       fastPath: this.#processConfig.settings.httpFastPath,
       bodyBytesMax: BODY_BYTES_MAX,
     });
-    this.#apiListeners = await listenApis(this.#processConfig.apis, () => local.apis);
-    this.#globalListeners = await listenApis(behindGlobalPorts(this.#processConfig.apis), () => local.apis);
+    const onUnserved = this.#unserved.count.bind(this.#unserved);
+    this.#apiListeners = await listenApis(this.#processConfig.apis, () => local.apis, onUnserved);
+    this.#globalListeners = await listenApis(
+      behindGlobalPorts(this.#processConfig.apis),
+      () => local.apis,
+      onUnserved,
+    );
     const apiPorts = this.#apiListeners.ports;
     const globalApiPorts = { ...apiPorts, ...this.#globalListeners.ports };
     assert(local.region !== undefined, 'the region was just opened');

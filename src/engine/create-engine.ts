@@ -166,6 +166,7 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
     origin,
     items: withDeadlines(items, runnerFor(new Meter())),
     intervalMs: (settings?.probeSeconds ?? 0) * 1000,
+    timeoutMs: options.operationTimeoutMs,
   });
   return { runner: runnerFor(meter, governor), deadlines, meter, governor, prober };
 }

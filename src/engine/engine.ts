@@ -31,6 +31,8 @@ export interface RequestContext {
   readonly priority?: 'Low';
   /** Forwards a `scan` or `readMany` to the named region. Other operations are not affected. */
   readonly servedBy?: string | undefined;
+  /** How long to wait for that region, in place of the forwarder's default. */
+  readonly forwardTimeoutMs?: number | undefined;
   /** When it differs from the container's rid the request is refused (400/1024). */
   readonly intendedContainerRid?: string;
   /**

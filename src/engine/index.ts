@@ -64,6 +64,7 @@ export type {
 export { mapScanPage } from './models/column-page.ts';
 export { isReadOperation } from './operations.ts';
 export type { OperationCounts } from './requests/meter.ts';
+export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { ShardServer } from './routing/shard-server.ts';

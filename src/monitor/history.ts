@@ -28,6 +28,8 @@ export interface MetricQuery extends TimeSpan {
   readonly excluded?: Dimensions | undefined;
   /** Gives one series for each combination of values of these dimensions. */
   readonly splitBy?: readonly string[];
+  /** Leaves out the provisional values; see `History.add`. */
+  readonly isFinalOnly?: boolean;
 }
 
 export interface Series {
@@ -48,13 +50,17 @@ export class History {
     new Tier(MINUTE_MS, DAY_MS + HOUR_MS),
     this.#coarsest,
   ];
+  #provisional: { readonly atMs: number; readonly samples: Samples } = { atMs: 0, samples: new Map() };
 
   constructor(runtime: Pick<Runtime, 'nowMs'>) {
     this.#runtime = runtime;
   }
 
-  add(samples: Samples): void {
-    for (const tier of this.#tiers) tier.add(Math.floor(this.#runtime.nowMs()), samples);
+  /** `provisional` values are still growing. They are not stored, and count only until the next call. */
+  add(samples: Samples, provisional: Samples = new Map()): void {
+    const atMs = Math.floor(this.#runtime.nowMs());
+    for (const tier of this.#tiers) tier.add(atMs, samples);
+    this.#provisional = { atMs, samples: provisional };
   }
 
   /** The span from `lengthMs` ago up to and including now. */
@@ -72,7 +78,10 @@ export class History {
     const columns = (query.splitBy ?? []).map((dimension) => columnOf(name, dimension));
     const combine = METRICS[name].kind === 'size' ? stack : merge;
     const found = new Map<string, Series>();
+    const { atMs, samples } = this.#provisional;
     for (const [startMs, rows] of tier.read(name, fromMs, toMs)) {
+      if (startMs === atMs - (atMs % tier.stepMs) && !query.isFinalOnly)
+        rows.push(...(samples.get(name) ?? []));
       const groups = new Map<string, Summary>();
       for (const [labels, summary] of rows) {
         if (!included.every((matches) => matches(labels)) || excluded.some((matches) => matches(labels)))

@@ -26,6 +26,7 @@ async function open() {
     deployment: {
       regions: world.names,
       directory: world.directory,
+      takeUnserved: async () => [],
       metrics: async (name) => (world.isUp(name) ? world.region(name).metrics() : undefined),
     },
     async post(_url, body) {
@@ -44,7 +45,7 @@ async function open() {
 }
 
 const DOWN = {
-  metric: 'ServiceAvailability',
+  metric: 'RegionUp',
   operator: 'LessThan',
   threshold: 99.9,
   dimensions: { region: ['*'] },

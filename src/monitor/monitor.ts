@@ -1,10 +1,11 @@
 import { type AccountState, type Directory, isRateLimited } from '../account/index.ts';
 import { type Logger, SerialQueue, type Settings } from '../base/index.ts';
+import type { UnservedCounts } from '../engine/index.ts';
 import { type Cancel, type Disk, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
 import { Alerts } from './alerts.ts';
 import { Files } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
-import { type RegionReading, Sampler } from './sampler.ts';
+import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
 
 export interface MonitorOptions {
   readonly runtime: Runtime;
@@ -19,6 +20,7 @@ export interface MonitorOptions {
     readonly directory: Pick<Directory, 'state'>;
     /** Undefined if the region is down. */
     metrics(region: string): Promise<RegionReading | undefined>;
+    takeUnserved(region: string): Promise<readonly UnservedCounts[]>;
   };
 }
 
@@ -38,6 +40,7 @@ export class Monitor {
   readonly #turns = new SerialQueue();
   readonly #openedMs: number;
   readonly #readings = new Map<string, RegionReading>();
+  readonly #unserved = new Map<string, UnservedCounts>();
   #sampledState: AccountState;
   /** A sample that has not begun yet, which concurrent callers share. */
   #queued: Promise<void> | undefined;
@@ -66,6 +69,11 @@ export class Monitor {
   /** The last reading of each region, in failover order. */
   get readings(): RegionReading[] {
     return this.state.regions.flatMap(({ name }) => this.#readings.get(name) ?? []);
+  }
+
+  /** The region's unserved requests since the monitor opened. */
+  unservedIn(region: string): UnservedCounts {
+    return this.#unserved.get(region) ?? { read: 0, write: 0, connection: 0 };
   }
 
   async open(): Promise<void> {
@@ -117,15 +125,30 @@ export class Monitor {
 
   async #sample(isHealthCheck: boolean): Promise<void> {
     const { deployment } = this.#options;
-    const answers = await Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
-    const readings = answers.filter((reading) => reading !== undefined);
+    const answers = await Promise.all(
+      deployment.regions.map((region) =>
+        Promise.all([region, deployment.metrics(region), deployment.takeUnserved(region)]),
+      ),
+    );
+    const readings = answers.flatMap(([, reading]) => reading ?? []);
     const sampler = new Sampler(this.state);
     if (isHealthCheck) sampler.addHealth(readings);
     for (const reading of readings) {
       sampler.addRegion(reading, this.#baselineOf(reading));
       this.#readings.set(reading.region, reading);
     }
-    this.history.add(sampler.finish(this.#sampledState));
+    for (const [region, , unserved] of answers) {
+      for (const counts of unserved) {
+        sampler.addUnserved(region, counts);
+        const { read, write, connection } = this.unservedIn(region);
+        this.#unserved.set(region, {
+          read: read + counts.read,
+          write: write + counts.write,
+          connection: connection + counts.connection,
+        });
+      }
+    }
+    this.history.add(sampler.finish(this.#sampledState), overdueWrites(this.readings));
     this.#sampledState = this.state;
   }
 

@@ -1,20 +1,15 @@
 /** Turns the regions' cumulative counters into samples of the catalogue's metrics. */
-import {
-  type AccountState,
-  rangesOf,
-  servingRegions,
-  takesWrites,
-  userContainers,
-} from '../account/index.ts';
+import { type AccountState, rangesOf, servingRegions, userContainers } from '../account/index.ts';
 import type { HistogramSnapshot } from '../base/index.ts';
 import {
   type ContainerConsumption,
   isReadOperation,
   type OperationCounts,
   type RegionUsage,
+  type UnservedCounts,
 } from '../engine/index.ts';
 import type { MetricName } from './catalogue.ts';
-import { histogramSummary, type Summary, summaryOf } from './summary.ts';
+import { highestLowerBound, histogramSummary, type Summary, summaryOf, valuesAbove } from './summary.ts';
 import type { Row, Samples } from './tier.ts';
 
 /** What the monitor reads of a region. */
@@ -24,11 +19,14 @@ export interface RegionReading {
   readonly usage: RegionUsage;
   readonly peers: readonly {
     readonly region: string;
+    readonly roundTripMs: number | undefined;
     readonly visibility: HistogramSnapshot | undefined;
     readonly missing: HistogramSnapshot;
   }[];
 }
 
+/** Azure Monitor's value for a dimension that does not apply. */
+const EMPTY = '<empty>';
 /** Autoscale never falls below this share of its maximum. */
 const AUTOSCALE_FLOOR = 0.1;
 
@@ -36,7 +34,20 @@ const AUTOSCALE_FLOOR = 0.1;
 export function namesOf({ databases, containers }: AccountState, rid: string): [string, string] | undefined {
   const container = containers[rid];
   const database = databases[container?.databaseRid ?? rid]?.id;
-  return database === undefined ? undefined : [database, container?.definition.id ?? '<empty>'];
+  return database === undefined ? undefined : [database, container?.definition.id ?? EMPTY];
+}
+
+/** The writes that another region has lacked for longer than a round trip, each with its age so far. */
+export function overdueWrites(readings: readonly RegionReading[]): Samples {
+  const rows = readings.flatMap(({ region, peers }) =>
+    peers.map(
+      ({ region: target, missing, roundTripMs = 0 }): Row => [
+        [region, target],
+        valuesAbove(histogramSummary(missing), roundTripMs),
+      ],
+    ),
+  );
+  return new Map([['ReplicationLatency', rows.filter(([, { count }]) => count > 0)]]);
 }
 
 /** Collects the samples of one moment. */
@@ -52,15 +63,20 @@ export class Sampler {
     this.#withOffer = new Set(Object.values(state.offers).map(({ resourceRid }) => resourceRid));
   }
 
-  /** A region that is down cannot count its refusals, so each missed check counts as a failed request. */
   addHealth(answering: readonly RegionReading[]): void {
     for (const { name } of servingRegions(this.#state)) {
       const isUp = answering.some(({ region }) => region === name);
       this.#addRatio('RegionUp', [name], 1, isUp ? 0 : 1);
-      if (isUp) continue;
-      this.#addRatio('ServiceAvailability', [name, 'read'], 1, 1);
-      if (takesWrites(this.#state, name)) this.#addRatio('ServiceAvailability', [name, 'write'], 1, 1);
     }
+  }
+
+  /** Adds the failures that no engine has counted. */
+  addUnserved(region: string, counts: UnservedCounts): void {
+    for (const [kind, count] of Object.entries(counts))
+      this.#addRatio('ServiceAvailability', [region, kind], count, count);
+    const requests = counts.read + counts.write;
+    this.#addRatio('ThroughputCompliance', [region], requests, 0);
+    this.#add('TotalRequests', [region, EMPTY, EMPTY, EMPTY, '503'], summaryOf(requests, requests));
   }
 
   /** Adds what happened since `before`, or since the region opened. */
@@ -71,18 +87,21 @@ export class Sampler {
       const latency = histogramSummary(usage.pointLatencyMs[kind], before?.usage.pointLatencyMs[kind]);
       this.#add('LatencyP99', [region, kind], latency);
     }
-    for (const { target, reads, violations } of usage.probes) {
+    for (const { target, reads, violations, skipped = 0 } of usage.probes) {
       const old = before?.usage.probes.find((probe) => probe.target === target) ?? {
         reads: 0,
         violations: 0,
+        skipped: 0,
       };
       this.#addRatio('ConsistencyCompliance', [target], reads - old.reads, violations - old.violations);
+      const added = skipped - (old.skipped ?? 0);
+      this.#add('SkippedProbes', [target], summaryOf(added, added));
     }
     for (const { region: target, visibility, missing } of now.peers) {
       const old = before?.peers.find((peer) => peer.region === target)?.visibility;
       if (visibility) this.#add('ReplicationLatency', [region, target], histogramSummary(visibility, old));
-      const { count, total, buckets } = histogramSummary(missing);
-      const lagMs = count === 0 ? 0 : Math.max(total / count, buckets?.at(-1)?.[0] ?? 0);
+      const ages = histogramSummary(missing);
+      const lagMs = ages.count === 0 ? 0 : Math.max(ages.total / ages.count, highestLowerBound(ages));
       this.#add('ReplicationLag', [region, target], summaryOf(Math.round(lagMs)));
     }
     const known = new Map(before?.usage.containers.map((container) => [container.rid, container]));
@@ -143,12 +162,15 @@ export class Sampler {
       if (status === 429) this.#add('ThrottledRequests', place, summaryOf(added, added));
     }
     const owner = this.#withOffer.has(record.rid) ? record.rid : record.databaseRid;
-    for (const { id, provisioned, peak, bytes, items } of now.ranges) {
+    const throttledBefore = new Map(before?.ranges.map(({ id, throttled }) => [id, throttled]));
+    for (const { id, provisioned, peak, throttled, bytes, items } of now.ranges) {
       const labels = [...place, id];
       const utilization = Math.min(1, peak / provisioned);
       this.#utilization.set(owner, Math.max(utilization, this.#utilization.get(owner) ?? 0));
       this.#add('NormalizedRUConsumption', labels, summaryOf(100 * utilization));
       this.#add('MaxRUsPerSecond', labels, summaryOf(peak));
+      const added = throttled - (throttledBefore.get(id) ?? 0);
+      this.#add('PartitionThrottledRequests', labels, summaryOf(added, added));
       this.#add('DataUsage', labels, summaryOf(bytes));
       this.#add('DocumentCount', labels, summaryOf(items));
     }

@@ -1,6 +1,6 @@
 /** The four SLAs of an account and its regions, with staleness, throughput by partition and storage. */
 import { type AccountState, servingRegions } from '../account/index.ts';
-import type { Aggregation, MetricName } from './catalogue.ts';
+import { type Aggregation, METRICS, type MetricName } from './catalogue.ts';
 import {
   DAY_MS,
   type Dimensions,
@@ -17,12 +17,16 @@ import { aggregate, countUpTo, histogramSummary, percentile, type Summary } from
 
 const READS = { OperationKind: ['read'] };
 const WRITES = { OperationKind: ['write'] };
+const CONNECTIONS = { OperationKind: ['connection'] };
 
 const FIGURES: Readonly<Record<string, { metric: MetricName; only?: Dimensions; as?: Aggregation }>> = {
   requests: { metric: 'ThroughputCompliance', as: 'Count' },
   throttled: { metric: 'ThrottledRequests' },
   requestUnits: { metric: 'TotalRequestUnits' },
   probes: { metric: 'ConsistencyCompliance', as: 'Count' },
+  skippedProbes: { metric: 'SkippedProbes' },
+  refusedConnections: { metric: 'ServiceAvailability', only: CONNECTIONS, as: 'Count' },
+  uptime: { metric: 'RegionUp' },
   availability: { metric: 'ServiceAvailability' },
   readAvailability: { metric: 'ServiceAvailability', only: READS },
   writeAvailability: { metric: 'ServiceAvailability', only: WRITES },
@@ -40,6 +44,8 @@ export function slaReport(monitor: Monitor, lengthMs: number) {
   const coarseMs = lengthMs <= DAY_MS ? MINUTE_MS : HOUR_MS;
   const span = { ...history.last(lengthMs), stepMs: lengthMs <= HOUR_MS ? SAMPLE_MS : coarseMs };
   const containers = containerUsages(monitor);
+  const peaks = byPartition(history, 'MaxRUsPerSecond', lengthMs);
+  const throttled = byPartition(history, 'PartitionThrottledRequests', lengthMs);
   return {
     rateLimit: monitor.isRateLimited,
     stepSeconds: span.stepMs / 1000,
@@ -48,7 +54,16 @@ export function slaReport(monitor: Monitor, lengthMs: number) {
     regions: state.regions.map(({ name }) => ({ region: name, ...figuresOf(history, span, name) })),
     staleness: stalenessOf(monitor, span),
     partitions: containers.flatMap(({ place, ranges }) =>
-      ranges.map(({ id, ...usage }) => ({ ...place, range: id, ...usage })),
+      ranges.map(({ id, ...usage }) => {
+        const key = JSON.stringify([place.region, place.database, place.container, id]);
+        return {
+          ...place,
+          range: id,
+          ...usage,
+          peak: peaks.get(key) ?? 0,
+          throttled: throttled.get(key) ?? 0,
+        };
+      }),
     ),
     storage: containers.map(({ place, ranges }) => ({
       ...place,
@@ -56,6 +71,12 @@ export function slaReport(monitor: Monitor, lengthMs: number) {
       items: ranges.reduce((sum, { items }) => sum + items, 0),
     })),
   };
+}
+
+/** A metric over the last `lengthMs`, by the JSON text of its labels. */
+function byPartition(history: History, metric: MetricName, lengthMs: number): Map<string, number | null> {
+  const series = history.query(metric, { ...history.last(lengthMs), splitBy: METRICS[metric].dimensions });
+  return new Map(series.map(({ labels, whole }) => [JSON.stringify(labels), aggregate(metric, whole)]));
 }
 
 /** The latest usage of each container in each region. */
@@ -93,13 +114,17 @@ function figuresOf(history: History, span: Required<TimeSpan>, region: string) {
   return { summary, points };
 }
 
-function stalenessOf({ history, readings }: Monitor, span: TimeSpan) {
-  const pairs = history.query('ReplicationLatency', { ...span, splitBy: ['SourceRegion', 'TargetRegion'] });
+function stalenessOf({ history, readings }: Monitor, { fromMs, toMs }: TimeSpan) {
+  const query = { fromMs, toMs, splitBy: METRICS.ReplicationLatency.dimensions };
+  const arrivals = history.query('ReplicationLatency', { ...query, isFinalOnly: true });
+  const withOverdue = history.query('ReplicationLatency', query);
   return readings.flatMap(({ region: source, peers }) =>
     peers.flatMap(({ region: target, missing }) => {
-      const arrived = pairs.find(({ labels }) => labels[0] === source && labels[1] === target)?.whole;
+      const [arrived, all] = [arrivals, withOverdue].map(
+        (pairs) => pairs.find(({ labels }) => labels[0] === source && labels[1] === target)?.whole,
+      );
       const curve = curveOf(arrived, histogramSummary(missing));
-      const at = (percent: number) => (arrived === undefined ? null : percentile(arrived, percent));
+      const at = (percent: number) => (all === undefined ? null : percentile(all, percent));
       return curve.length === 0 ? [] : { source, target, p50Ms: at(50), p99Ms: at(99), curve };
     }),
   );

@@ -7,6 +7,7 @@ import type { Directory, RegionEndpoint } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import { type AccountKeys, type ClientOrigin, createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
+import { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
 import type { Disk, Network, Runtime, SpareTime } from '../runtime/index.ts';
@@ -28,6 +29,8 @@ export interface LocalRegionOptions
   extends MemoryShares,
     Pick<RegionOptions, 'settings' | 'leases' | 'otherShards' | 'moves'> {
   readonly media?: RegionMedia;
+  /** The counter that the shards and listeners of a process share; by default the region has its own. */
+  readonly unserved?: UnservedRequests | undefined;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
   readonly runtime: Runtime;
@@ -70,6 +73,7 @@ interface Open extends RegionDisk {
 
 export class LocalRegion {
   readonly name: string;
+  readonly unserved: UnservedRequests;
   readonly handle: RegionGate['handle'];
   readonly refuse: RegionGate['refuse'];
   readonly #options: LocalRegionOptions;
@@ -86,7 +90,8 @@ export class LocalRegion {
     const { runtime, directory, logger, region, paths } = options;
     this.name = region;
     this.#options = options;
-    this.#gate = new RegionGate({ runtime, directory, region });
+    this.unserved = options.unserved ?? new UnservedRequests();
+    this.#gate = new RegionGate({ runtime, directory, region, unserved: this.unserved });
     this.handle = this.#gate.handle;
     this.refuse = this.#gate.refuse;
     const openStore = () => openRegionStore(options);
@@ -220,7 +225,12 @@ export class LocalRegion {
       },
     };
     shared.engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
-    const apis = new RegionApis({ ...shared, apiAddressOf, admits: this.#gate.admits });
+    const apis = new RegionApis({
+      ...shared,
+      apiAddressOf,
+      admits: this.#gate.admits,
+      unserved: this.unserved,
+    });
     apis.watchTtlIndexes();
     return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
   }

@@ -1,4 +1,5 @@
 /** The MongoDB, Cassandra, Gremlin and Table APIs of one open region, each created at its first use. */
+
 import { servingRegions } from '../account/index.ts';
 import {
   type AccessControl,
@@ -10,9 +11,11 @@ import {
   odataError,
   type Statement,
   type StatementResult,
+  tableRequestKind,
 } from '../api/protocol/index.ts';
 import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../base/index.ts';
+import type { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Connection, ConnectionHandler, HttpRequest, HttpResponse } from '../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
@@ -27,6 +30,7 @@ export type ApiAddressOf = (
 export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault'> {
   readonly keys: () => AccountKeys;
   readonly access?: AccessControl;
+  readonly unserved?: UnservedRequests;
   readonly isKeyPublic?: boolean | undefined;
   readonly settings?: Settings | undefined;
   readonly apiAddressOf?: ApiAddressOf | undefined;
@@ -60,6 +64,7 @@ export class RegionApis {
       enter: () => {
         if (this.#options.access?.admits(address) === false) return undefined;
         const api = this.#enter(name);
+        if (api === undefined) this.#options.unserved?.count('connection');
         if (api === undefined || api instanceof Promise) return api;
         assert('accept' in api, 'only an API over connections gets connections');
         return (accepted) => api.accept(accepted);
@@ -72,11 +77,20 @@ export class RegionApis {
   }
 
   handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    const counted = (response: HttpResponse): HttpResponse => {
+      if (response === UNAVAILABLE) this.#options.unserved?.count(tableRequestKind(request));
+      return response;
+    };
+    const response = this.#handle(name, request);
+    return response instanceof Promise ? response.then(counted) : counted(response);
+  }
+
+  #handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
     if (this.#options.access?.admits(request.peer) === false)
       return odataError(403, 'AuthorizationFailure', firewallMessage(request.peer));
     const api = this.#enter(name);
     if (api === undefined) return UNAVAILABLE;
-    if (api instanceof Promise) return this.#untilClosed(api.then(() => this.handle(name, request)));
+    if (api instanceof Promise) return this.#untilClosed(api.then(() => this.#handle(name, request)));
     assert('handle' in api, 'only an API over HTTP gets requests');
     try {
       if (this.#options.isKeyPublic) refuseReboundPage(request);

@@ -1,12 +1,14 @@
 import { type AccountState, type Directory, isGone, regionGone } from '../account/index.ts';
-import { createRefusal, type SqlApi } from '../api/sql/index.ts';
+import { createRefusal, type SqlApi, sqlRequestKind } from '../api/sql/index.ts';
 import { Slots } from '../base/index.ts';
+import type { UnservedRequests } from '../engine/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../runtime/index.ts';
 
 interface RegionGateOptions {
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly region: string;
+  readonly unserved: UnservedRequests;
 }
 
 /** The NoSQL API of one opening of the region. */
@@ -78,16 +80,18 @@ export class RegionGate {
     if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
     const target = this.isAdmitted ? this.#target : undefined;
     if (this.#isGone) return this.#seeOff(request, target);
-    if (target === undefined) return this.#unavailable();
+    if (target === undefined) return this.#fail(request);
     const answer = target.api.handler(request);
-    return answer instanceof Promise ? this.#unlessKilled(target, answer) : this.#retryable(target, answer);
+    return answer instanceof Promise
+      ? this.#unlessKilled(request, target, answer)
+      : this.#retryable(request, target, answer);
   };
 
   readonly refuse = (status: HttpRefusal): HttpResponse =>
     this.#target?.api.refuse(status) ?? this.#unavailable();
 
-  #retryable(target: Target, response: HttpResponse): HttpResponse {
-    return response.status === 500 && target.hasStoreFailed ? this.#unavailable() : response;
+  #retryable(request: HttpRequest, target: Target, response: HttpResponse): HttpResponse {
+    return response.status === 500 && target.hasStoreFailed ? this.#fail(request) : response;
   }
 
   /**
@@ -100,13 +104,18 @@ export class RegionGate {
     return { ...(await handle(request)), isLast: true };
   }
 
-  #unlessKilled(target: Target, answer: Promise<HttpResponse>): Promise<HttpResponse> {
+  #unlessKilled(request: HttpRequest, target: Target, answer: Promise<HttpResponse>): Promise<HttpResponse> {
     const { waiting } = target;
     return new Promise((resolve) => {
-      const slot = waiting.add(() => resolve(this.#unavailable()));
+      let isAbandoned = false;
+      const slot = waiting.add(() => {
+        isAbandoned = true;
+        resolve(this.#fail(request));
+      });
       void answer.then((response) => {
+        if (isAbandoned) return;
         waiting.remove(slot);
-        resolve(this.#retryable(target, response));
+        resolve(this.#retryable(request, target, response));
       });
     });
   }
@@ -116,6 +125,11 @@ export class RegionGate {
     const { state } = this.#options.directory;
     if (state !== this.#seen?.state) this.#seen = { state, isGone: isGone(state, this.#options.region) };
     return this.#seen.isGone;
+  }
+
+  #fail(request: HttpRequest): HttpResponse {
+    this.#options.unserved.count(sqlRequestKind(request));
+    return this.#unavailable();
   }
 
   #unavailable(): HttpResponse {

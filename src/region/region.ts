@@ -415,6 +415,9 @@ class RegionNode implements Region {
       revision: directory.state.revision,
       isSettled: !isWriting(this.#host, this.origin),
       isIdle: this.#replication?.isIdle() === true && !this.#parts.isDeciding() && !isOwing,
+      sources: directory.state.regions.flatMap(({ name }) =>
+        this.#replication?.isConnected(name) ? name : [],
+      ),
       partitions: partitionStatuses(
         directory.state,
         this.#host,

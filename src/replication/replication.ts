@@ -87,7 +87,7 @@ export class Replication {
   readonly #options: ReplicationOptions;
   readonly #network: FreezableNetwork;
   readonly #reports: Reports;
-  readonly #visibility = new Visibility();
+  readonly #visibility = new Visibility(() => this.#nowMs());
   readonly #intake: Intake;
   readonly #links = new Map<string, PullLink>();
   readonly #feeds = new Set<Feed>();
@@ -287,7 +287,7 @@ export class Replication {
       onTransfer: this.#options.seeding?.onTransfer,
       onMet: (met) => this.#endOlderFeeds(met),
       onRows: (origin, rows) => {
-        for (const row of rows) this.#learn(row, origin, this.#visibility.wayMs(origin));
+        for (const row of rows) this.#learn(row, origin);
       },
       onEnd: (ended) => this.#feeds.delete(ended),
       onFailure,
@@ -302,8 +302,8 @@ export class Replication {
     }
   }
 
-  /** `origin` was at this position `ageMs` ago. */
-  #learn({ partition, vector }: PositionRow, origin: Origin, ageMs: number): void {
+  /** `origin` was at this position `relayedAgeMs` ago; without that, it reports the position itself. */
+  #learn({ partition, vector }: PositionRow, origin: Origin, relayedAgeMs?: number): void {
     const { table, onReport, self, levels } = this.#options;
     if (origin === self.origin || table.get(partition) === undefined) return;
     if (!this.#members.some((member) => member.origin === origin)) return;
@@ -312,9 +312,9 @@ export class Replication {
       this.#giveUpDisk(problem);
       return;
     }
-    const onSeen = (ms: number, count: number) => this.#visibility.note(origin, ms - ageMs, count);
+    const onSeen = (ms: number, count: number) => this.#visibility.note(origin, ms, count, relayedAgeMs);
     if (!levels.reported(partition, origin, vector, onSeen)) return;
-    const step = { vector, atMs: this.#nowMs() - ageMs };
+    const step = { vector, atMs: this.#nowMs() - (relayedAgeMs ?? this.#visibility.wayMs(origin)) };
     for (const feed of this.#feeds) feed.session.noteRow(partition, origin, step);
     const row = this.#reports.rows(partition).get(origin);
     if (row !== undefined) onReport?.(partition, origin, row);
@@ -365,7 +365,7 @@ export class Replication {
     // A clock that took longer to be heard says too little: its region may have been paused on the way.
     if (roundTripMs <= READING_MS_MAX) this.#options.clocks?.note(source, wallMs, clocks);
     else this.#options.clocks?.noteLate(wallMs);
-    this.#visibility.measured(source, roundTripMs);
+    this.#visibility.answered(source, { roundTripMs, apparentMs: this.#options.runtime.nowMs() - wallMs });
     if (leaseMs > 0) this.#options.levels.leases.take(source, { askedAtMs, leaseMs, revision });
   }
 
@@ -424,12 +424,12 @@ export class Replication {
     return lags;
   }
 
-  /** Nothing waits, is being received, or was sent without being acknowledged. */
+  /** Nothing waits, is being received, or was sent without being acknowledged and measured. */
   isIdle(): boolean {
     if (this.#intake.waitingBytes > 0 || this.#intake.receivingBytes > 0) return false;
     for (const link of this.#links.values()) if (!link.isIdle) return false;
     for (const feed of this.#feeds) if (!feed.session.isIdle) return false;
-    return true;
+    return this.#visibility.isSettled;
   }
 
   status(): ReplicationStatus {

@@ -338,7 +338,12 @@ class Server {
       }),
       logger: terminal.logger,
     });
-    const endpoint = createGlobalEndpoint({ runtime, host, regionPort: () => deployment.foremostPort() });
+    const endpoint = createGlobalEndpoint({
+      runtime,
+      host,
+      regionPort: () => deployment.foremostPort(),
+      unservedAt: (own) => deployment.unservedAt(own),
+    });
     let global: HttpListener | undefined;
     this.#closers.push(
       async () => {
@@ -351,10 +356,7 @@ class Server {
     );
     this.#ports = () => deployment.places();
     await deployment.open();
-    await apis.proxyGlobal(access.admits, () => {
-      const first = deployment.foremostPort();
-      return deployment.places().find((place) => place.port === first)?.name;
-    });
+    await apis.proxyGlobal(access.admits, deployment);
     const { refuse } = endpoint;
     const handler = this.#front(withFirewall(endpoint.handle, access, runtime));
     global = await listenHttp({ host, port, handler, refuse, tls, ...this.#httpOptions });

@@ -1,7 +1,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
-import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
+import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 
@@ -32,6 +32,8 @@ export interface Deployment {
   status(region: string): Promise<RegionStatus | undefined>;
   /** Undefined if the region is down or unresponsive. */
   metrics(region: string): Promise<RegionMetrics | undefined>;
+  /** The region's unserved requests since the previous call, from each process that answers. */
+  takeUnserved(region: string): Promise<UnservedCounts[]>;
   /** Describes the disk corruption that keeps a region down, if any. */
   damage(region: string): string | undefined;
 }
@@ -90,6 +92,8 @@ export interface RegionStatus {
   readonly isSettled: boolean;
   /** Whether nothing waits to be sent, received or applied. */
   readonly isIdle: boolean;
+  /** The regions from which it pulls now. Absent in the status of a node of an older release. */
+  readonly sources?: readonly string[];
   readonly partitions: readonly PartitionStatus[];
   readonly storage?: StorageStatus | undefined;
 }

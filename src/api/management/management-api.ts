@@ -374,7 +374,7 @@ async function removeFault(
 }
 
 async function regionAction(
-  { deployment }: ManagementOptions,
+  { deployment, monitor }: ManagementOptions,
   request: HttpRequest,
   action: string,
 ): Promise<HttpResponse> {
@@ -383,6 +383,8 @@ async function regionAction(
   if (typeof region !== 'string' || !deployment.regions.includes(region)) {
     throw new DatabaseError('BadRequest', `region must be one of ${deployment.regions.join(', ')}`);
   }
+  // A region's counters end with it.
+  if (action === 'kill') await monitor?.refresh();
   if (action === 'kill') await deployment.kill(region);
   else if (action === 'start') await deployment.start(region);
   else if (action === 'wipe') await deployment.wipe(region);

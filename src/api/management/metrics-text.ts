@@ -44,6 +44,7 @@ export function metricsText(
   for (const region of regions) {
     page.sample({ region }, found.some((metrics) => metrics.region === region) ? 1 : 0);
   }
+  addRequests(page, found, monitor);
   addOperations(page, found);
   addReplication(page, found);
   addVisibility(page, found);
@@ -69,7 +70,7 @@ function addSlas(page: Page, { history, alerts }: Monitor): void {
   for (const { name, state } of alerts.rules) page.sample({ rule: name }, state === 'firing' ? 1 : 0);
 }
 
-function addOperations(page: Page, found: readonly RegionMetrics[]): void {
+function addRequests(page: Page, found: readonly RegionMetrics[], monitor: Monitor | undefined): void {
   page.family('orrery_requests_total', 'counter', 'Operations on items by how they ended.');
   page.each(found, ({ region, operations }) => {
     for (const { operation, outcomes } of operations) {
@@ -78,6 +79,16 @@ function addOperations(page: Page, found: readonly RegionMetrics[]): void {
       }
     }
   });
+  if (monitor === undefined) return;
+  for (const { name: region } of monitor.state.regions) {
+    const { read, write, connection } = monitor.unservedIn(region);
+    const counts = { unservedRead: read, unservedWrite: write, unservedConnection: connection };
+    for (const [operation, count] of Object.entries(counts))
+      page.sample({ region, operation, outcome: 'failed' }, count);
+  }
+}
+
+function addOperations(page: Page, found: readonly RegionMetrics[]): void {
   page.family('orrery_availability', 'gauge', 'Share of operations that neither timed out nor failed.');
   page.each(found, ({ region, operations }) => {
     for (const kind of ['read', 'write']) {

@@ -25,3 +25,4 @@ export {
 } from './protocol.ts';
 export { scanPages } from './scan-pages.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
+export { tableRequestKind } from './table-request-kind.ts';

@@ -2,5 +2,6 @@
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
 export { createHttpRefusal, createRefusal } from './http/refusal.ts';
+export { sqlRequestKind } from './http/request-kind.ts';
 export { refuseReboundPage } from './http/web-pages.ts';
 export { createSqlApi, type SqlApi, type SqlApiOptions } from './sql-api.ts';

@@ -57,8 +57,10 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   let opened: ClusterNode | undefined;
   const reserved = [port, managementPort, portOf(address)];
   const { httpFastPath: fastPath, cors: origins } = flags.start.settings;
-  const apis = await listenApis({ host, tls, fastPath, origins, ports: flags.start.apis, reserved }, () =>
-    opened?.router.apis(),
+  const apis = await listenApis(
+    { host, tls, fastPath, origins, ports: flags.start.apis, reserved },
+    () => opened?.router.apis(),
+    (kind) => opened?.unserved.count(kind),
   );
   const options = await nodeOptions(context, apis);
   const node = await ClusterNode.open(options);

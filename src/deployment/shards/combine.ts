@@ -1,6 +1,6 @@
 /** The status and metrics of a region from those of its shards. */
 import type { PeerMetrics, RegionMetrics, RegionStatus, StorageStatus } from '../../api/management/index.ts';
-import type { HistogramSnapshot } from '../../base/index.ts';
+import { addCounts, type HistogramSnapshot } from '../../base/index.ts';
 import type { ContainerConsumption, OperationCounts, RegionUsage } from '../../engine/index.ts';
 
 /** Undefined unless every shard answers: a region with a silent shard can vouch for nothing. */
@@ -100,13 +100,20 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
 }
 
 function addHistograms(a: HistogramSnapshot, b: HistogramSnapshot): HistogramSnapshot {
-  return { ...addFields(a, b), counts: a.counts.map((count, index) => count + (b.counts[index] ?? 0)) };
+  return {
+    ...addFields(a, b),
+    counts: addCounts(a.counts, b.counts),
+    fine: a.fine && b.fine && addCounts(a.fine, b.fine),
+  };
 }
 
 /** Adds the fields that are numbers, and takes the others from `a`. */
 export function addFields<T extends object>(a: T, b: T): T {
   const numbers = Object.entries(a).filter(([, value]) => typeof value === 'number');
-  return { ...a, ...Object.fromEntries(numbers.map(([name, value]) => [name, value + b[name as keyof T]])) };
+  return {
+    ...a,
+    ...Object.fromEntries(numbers.map(([name, value]) => [name, value + (b[name as keyof T] ?? 0)])),
+  };
 }
 
 function either<T>(a: T | undefined, b: T | undefined, add: (a: T, b: T) => T): T | undefined {

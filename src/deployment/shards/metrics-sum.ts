@@ -67,7 +67,11 @@ function countersOf(metrics: RegionMetrics, sign: 1 | -1): RegionMetrics {
     Object.fromEntries(
       Object.entries(fields).map(([name, value]) => [name, typeof value === 'number' ? sign * value : value]),
     ) as T;
-  const histogram = (one: HistogramSnapshot) => ({ ...signed(one), counts: one.counts.map((n) => sign * n) });
+  const histogram = (one: HistogramSnapshot) => ({
+    ...signed(one),
+    counts: one.counts.map((n) => sign * n),
+    fine: one.fine?.map((n) => sign * n),
+  });
   return {
     ...signed(metrics),
     operations: operations.map((one) => ({

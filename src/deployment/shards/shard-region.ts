@@ -50,7 +50,8 @@ export class ShardRegion {
             directory,
             route,
             moves: moveLinks(options),
-            otherShards: createRoutedEngine(options).items,
+            // The engine counts the failure of an operation that reads from other shards.
+            otherShards: createRoutedEngine({ ...options, unserved: undefined }).items,
           },
     );
   }

@@ -57,6 +57,8 @@ export class Workers {
         const metrics = this.#metrics.update(readings, this.#runtime.nowMs());
         return metrics === undefined ? { kind: 'failed', message: 'not open' } : { kind: 'metrics', metrics };
       }
+      case 'unserved':
+        return this.#own(request);
       case 'backup':
         return this.#backUp(request);
       case 'close':

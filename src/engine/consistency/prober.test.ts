@@ -70,7 +70,7 @@ test.each([
   const prober = new Prober({ runtime, directory, items, region: 'A', origin: 1, intervalMs: 1 });
   for (nowMs of [200_000, 400_000, 600_000]) await prober.tick();
   expect(prober.snapshot()).toEqual([
-    { target: 'A', reads: 3, violations: 0 },
-    { target: 'B', reads: 3, violations },
+    { target: 'A', reads: 3, violations: 0, skipped: 0 },
+    { target: 'B', reads: 3, violations, skipped: 0 },
   ]);
 });

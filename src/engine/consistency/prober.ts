@@ -26,6 +26,8 @@ export interface ProberOptions {
   readonly items: Pick<Items, 'upsert' | 'readMany'>;
   /** 0 turns the prober off. */
   readonly intervalMs: number;
+  /** How long a read waits for another region. */
+  readonly timeoutMs: number;
 }
 
 /** The versions of the two items; 0 for a missing item. */
@@ -36,7 +38,7 @@ const ACKNOWLEDGED_MAX = 10_000;
 
 export class Prober {
   readonly #options: ProberOptions;
-  readonly #counts = new Map<string, ProbeCounts>();
+  readonly #counts = new Map<string, Required<ProbeCounts>>();
   /** Versions written in the current epoch, oldest first. Kept only under bounded staleness. */
   #acknowledged: { readonly version: number; readonly atMs: number; readonly epoch: number }[] = [];
   #dueMs: number;
@@ -62,11 +64,25 @@ export class Prober {
         await directory.execute({ kind: 'createProbeContainer', timeMs: runtime.nowMs(), shard });
       await this.#round(directory.state);
     } catch (error) {
-      // A refused operation breaks no consistency guarantee.
-      if (!(error instanceof DatabaseError)) throw error;
+      this.#skip(
+        error,
+        servingRegions(directory.state).map(({ name }) => name),
+      );
     } finally {
       this.#dueMs = runtime.monotonicMs() + intervalMs;
     }
+  }
+
+  /** A refused operation breaks no consistency guarantee. Any other error is thrown again. */
+  #skip(error: unknown, targets: readonly string[]): void {
+    if (!(error instanceof DatabaseError)) throw error;
+    for (const target of targets) this.#countsOf(target).skipped++;
+  }
+
+  #countsOf(target: string): Required<ProbeCounts> {
+    const counts = this.#counts.get(target) ?? { target, reads: 0, violations: 0, skipped: 0 };
+    this.#counts.set(target, counts);
+    return counts;
   }
 
   /** A shard sees only its own probe container. */
@@ -91,12 +107,11 @@ export class Prober {
       // A forced failover may lose writes, and another level has other guarantees.
       if (now.epoch !== state.epoch || now.consistency !== state.consistency) return;
       const isOutOfOrder = level !== 'Eventual' && second > first;
-      const counts = this.#counts.get(target) ?? { target, reads: 0, violations: 0 };
+      const counts = this.#countsOf(target);
       counts.reads++;
       if (second < oldest || first > version || isOutOfOrder) counts.violations++;
-      this.#counts.set(target, counts);
     };
-    await Promise.all(targets.map(check));
+    await Promise.all(targets.map((target) => check(target).catch((error) => this.#skip(error, [target]))));
   }
 
   /** The oldest version that a read may return, now that `version` is acknowledged. */
@@ -128,9 +143,15 @@ export class Prober {
   }
 
   async #read(servedBy: string, context: RequestContext): Promise<Versions> {
-    const { items, origin } = this.#options;
+    const { items, origin, timeoutMs: forwardTimeoutMs } = this.#options;
     const keys = IDS.map((id) => ({ partitionKey: [origin], id }));
-    const { rows, keyIndexes } = await items.readMany({ ...context, path: this.#path, keys, servedBy });
+    const { rows, keyIndexes } = await items.readMany({
+      ...context,
+      path: this.#path,
+      keys,
+      servedBy,
+      forwardTimeoutMs,
+    });
     const versionAt = (index: number): number => {
       const row = rows[keyIndexes.indexOf(index)];
       return row === undefined ? 0 : JSON.parse(row.toString()).version;

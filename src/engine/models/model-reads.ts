@@ -246,7 +246,7 @@ export class ModelReads {
     const { request } = call;
     const { servedBy = region } = request;
     if (servedBy !== region && forwarder !== undefined)
-      return (await forwarder.call(servedBy, call)) as FeedResult;
+      return (await forwarder.call(servedBy, call, request.forwardTimeoutMs)) as FeedResult;
     const parts: Part[] = [];
     for (const record of records) {
       const partition = await containers.partition(handle, record);

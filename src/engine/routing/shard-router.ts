@@ -16,6 +16,7 @@ import type { ContainerPath, ResultHead } from '../engine.ts';
 import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
+import type { UnservedRequests } from '../requests/unserved.ts';
 import { OptimisticTransaction } from './optimistic-transaction.ts';
 import { redirectionOf } from './redirect.ts';
 import type {
@@ -36,6 +37,8 @@ export interface ShardRouterOptions {
   readonly directory: Directory;
   readonly transport: ShardTransport;
   readonly operationTimeoutMs: number;
+  /** Counts the operations that no shard answered. */
+  readonly unserved?: UnservedRequests | undefined;
 }
 
 type Result<N extends OperationName> = Awaited<ReturnType<ShardOperations[N]>>;
@@ -74,8 +77,10 @@ export class ShardRouter {
           await awaitRevision(runtime, directory, outcome.revision);
         return outcome.result as Result<N>;
       }
-      if (this.#isLate(startMs))
+      if (this.#isLate(startMs)) {
+        this.#countUnserved(name);
         throw new DatabaseError('ServiceUnavailable', 'No node serves the shard of this request now.');
+      }
       await sleep(runtime, RETRY_MS);
     }
   }
@@ -151,11 +156,13 @@ export class ShardRouter {
         resolve(answer);
       });
     });
-    if (outcome === 'unknown' && !isReadOperation(name))
+    if (outcome === 'unknown' && !isReadOperation(name)) {
+      this.#countUnserved(name);
       throw new DatabaseError(
         'RequestTimeout',
         `Shard ${shard} did not answer; whether a write took effect is unknown.`,
       );
+    }
     if (typeof outcome === 'string') return undefined;
     if ('result' in outcome) return outcome;
     const other = redirectionOf(outcome.error);
@@ -187,6 +194,11 @@ export class ShardRouter {
     const { directory, region } = this.#options;
     const shard = named ?? shardFor(this.containerOf(request.path), request);
     return { shard, region: regionServing(directory.state, shard, region) };
+  }
+
+  #countUnserved(name: OperationName): void {
+    const isMetadata = name === 'usage' || name === 'replaceContainer';
+    if (!isMetadata) this.#options.unserved?.count(isReadOperation(name) ? 'read' : 'write');
   }
 
   #isLate(startMs: number): boolean {

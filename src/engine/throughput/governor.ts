@@ -87,7 +87,10 @@ export class Governor {
   readonly #ledgers = new Map<string, ContainerLedger>();
   /** By the rid of the container or database that has the throughput, then by range id. */
   readonly #budgets = new Map<string, Map<string, Budget>>();
-  readonly #latencyMs = { read: new Histogram(LATENCY_BOUNDS_MS), write: new Histogram(LATENCY_BOUNDS_MS) };
+  readonly #latencyMs = {
+    read: new Histogram(LATENCY_BOUNDS_MS, { isFine: true }),
+    write: new Histogram(LATENCY_BOUNDS_MS, { isFine: true }),
+  };
   #rateLimited = 0;
 
   constructor(options: GovernorOptions) {

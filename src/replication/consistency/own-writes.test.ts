@@ -6,7 +6,7 @@ import { OwnWrites } from './own-writes.ts';
 test('the oldest write that somebody lacks', () => {
   const own = new OwnWrites(5, 0);
   own.note(6, 100);
-  own.note(7, 105);
+  own.note(7, 100.5);
   own.note(9, 300);
   expect(own.ageAfter(9, 1_000)).toBe(0);
   expect(own.ageAfter(8, 1_000)).toBe(700);
@@ -26,7 +26,7 @@ test('how many writes became durable when', () => {
     return told;
   };
   own.note(8, 100);
-  own.note(9, 105);
+  own.note(9, 100.5);
   own.note(20, 300);
   // Nobody took notes of the first five.
   expect(told(0)).toEqual([
@@ -53,7 +53,7 @@ test('ages are never younger than the truth nor much older, however many writes 
   // Many at once, a steady flow, and silence.
   const gap = fc.oneof(fc.nat(40), fc.constant(10), fc.nat(100_000));
   fc.assert(
-    fc.property(fc.array(gap, { minLength: 300, maxLength: 1_500 }), fc.nat(), (gapsMs, pick) => {
+    fc.property(fc.array(gap, { minLength: 2_200, maxLength: 3_000 }), fc.nat(), (gapsMs, pick) => {
       const own = new OwnWrites(0, 0);
       const atMs: number[] = [];
       let nowMs = 0;
@@ -66,7 +66,7 @@ test('ages are never younger than the truth nor much older, however many writes 
       const truth = nowMs - (atMs[acknowledged] ?? 0);
       const told = own.ageAfter(acknowledged, nowMs);
       expect(told).toBeGreaterThanOrEqual(truth);
-      expect(told).toBeLessThanOrEqual(truth * 1.25 + 10);
+      expect(told).toBeLessThanOrEqual(truth * 1.04 + 1);
     }),
     { numRuns: runs(30) },
   );

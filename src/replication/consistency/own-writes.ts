@@ -1,12 +1,9 @@
-/**
- * Marks kept at most. None is merged for ten seconds, in which word comes from the end of any chain; once
- * they are, a month of writes at every moment takes some eighty.
- */
-const MARKS_MAX = 1_024;
+/** Marks kept at most. Once merged, a month of writes at every moment takes under half of them. */
+const MARKS_MAX = 2_048;
 /** Marks are merged, which makes ages seem greater, by this share of them at the most. */
-const BLUR = 0.25;
+const BLUR = 0.04;
 /** Writes that become durable within so many milliseconds share a mark. */
-const SPACING_MS = 10;
+const SPACING_MS = 1;
 
 interface Mark {
   /** The last of the writes that it stands for. */
@@ -17,8 +14,8 @@ interface Mark {
 
 /**
  * When this region's own writes of one partition became durable: enough to tell how old the oldest is that
- * somebody lacks, and how old all of those are: never younger than the truth, and by a quarter and a
- * hundredth of a second older at the most. Pure.
+ * somebody lacks, and how old all of those are: never younger than the truth, and by 4 % and a
+ * millisecond older at the most. Pure.
  */
 export class OwnWrites {
   #marks: Mark[] = [];

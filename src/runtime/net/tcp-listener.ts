@@ -48,6 +48,7 @@ export interface TcpProxy extends TcpListener {
 export async function listenTcpProxy(
   address: ListenAddress,
   targetPort: (clientAddress: string) => number | undefined,
+  onRefused?: (clientAddress: string) => void,
 ): Promise<TcpProxy> {
   const checks = new Set<() => void>();
   const listener = await listenTcp(address, (client) => {
@@ -55,6 +56,7 @@ export async function listenTcpProxy(
     const port = targetPort(peer);
     const host = client.localAddress;
     if (port === undefined || host === undefined) {
+      onRefused?.(peer);
       client.destroy();
       return;
     }

@@ -7,17 +7,20 @@ import {
   type ApiListenOptions,
   type ApiPorts,
   listenApis,
+  type ProcessDeployment,
   proxyApis,
   type RegionListening,
   urlHost,
 } from '../../deployment/index.ts';
-import type { ApiAddressOf, RegionApis } from '../../region/index.ts';
+import type { ApiAddressOf, LocalRegion } from '../../region/index.ts';
 import { type ApiConnections, apiConnections } from './connection-strings.ts';
 
 /** The SQL endpoints and the management listener take this many ports from `--port` on. */
 const SQL_PORT_COUNT = 10;
 /** The distance between an API's ports. The default ports of Gremlin and Table are adjacent. */
 const REGION_PORT_STEP = 10;
+
+type ServedRegion = Pick<LocalRegion, 'apis' | 'unserved'>;
 
 export class ApiEndpoints {
   readonly #directory: Directory;
@@ -63,7 +66,7 @@ export class ApiEndpoints {
     return {
       open: async (region, member) => {
         await sql.open(region, member);
-        await this.#openRegion(region, () => member.apis);
+        await this.#openRegion(region, member);
       },
       retire: (region) => {
         sql.retire(region);
@@ -72,9 +75,13 @@ export class ApiEndpoints {
     };
   }
 
-  async #openRegion(region: string, target: () => RegionApis | undefined): Promise<void> {
+  async #openRegion(region: string, member: ServedRegion): Promise<void> {
     if (this.#regionListeners.has(region)) return;
-    const listeners = await listenApis(this.listenOptionsOf(region), target);
+    const listeners = await listenApis(
+      this.listenOptionsOf(region),
+      () => member.apis,
+      (kind) => member.unserved.count(kind),
+    );
     this.#regionListeners.set(region, listeners);
     this.setPorts(region, listeners.ports);
   }
@@ -86,14 +93,27 @@ export class ApiEndpoints {
   }
 
   /** Opens the global ports in front of the regions of this process. */
-  async openGlobal(first: () => { readonly apis: RegionApis | undefined }): Promise<void> {
-    this.#follow(await listenApis(this.#global, () => first().apis));
+  async openGlobal(first: () => ServedRegion): Promise<void> {
+    this.#follow(
+      await listenApis(
+        this.#global,
+        () => first().apis,
+        (kind) => first().unserved.count(kind),
+      ),
+    );
   }
 
   /** Opens the global ports in front of regions that run in processes of their own. */
-  async proxyGlobal(admits: (address: string) => boolean, first: () => string | undefined): Promise<void> {
+  async proxyGlobal(admits: (address: string) => boolean, deployment: ProcessDeployment): Promise<void> {
+    const first = (): string | undefined => {
+      const port = deployment.foremostPort();
+      return deployment.places().find((place) => place.port === port)?.name;
+    };
+    const onRefused = (peer: string): void => {
+      if (admits(peer)) deployment.unservedAt(undefined).count('connection');
+    };
     const target = (peer: string) => (admits(peer) ? this.#proxyTargets.get(first() ?? '') : undefined);
-    this.#follow(await proxyApis(this.#global, target));
+    this.#follow(await proxyApis(this.#global, target, onRefused));
   }
 
   get globalPorts(): ApiPorts {

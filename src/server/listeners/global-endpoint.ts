@@ -1,4 +1,5 @@
-import { createHttpRefusal, createRefusal } from '../../api/sql/index.ts';
+import { createHttpRefusal, createRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type HttpHandler, HttpProxy, type HttpRequest, type Runtime } from '../../runtime/index.ts';
 import type { RegionHandlers } from './region-listeners.ts';
@@ -9,6 +10,8 @@ export interface GlobalEndpointOptions {
   readonly host: string;
   /** The port of the first serving region by failover priority; undefined when none serves. */
   readonly regionPort: () => number | undefined;
+  /** Counts the failures to reach the region on `port`. */
+  readonly unservedAt?: (port: number | undefined) => UnservedRequests;
 }
 
 interface GlobalEndpoint extends RegionHandlers {
@@ -36,11 +39,15 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
     ),
   );
   const forward: GlobalEndpoint['forward'] = (request, port) => {
-    if (port === undefined) return unavailable(request);
+    const fail = (refuse: HttpHandler): ReturnType<HttpHandler> => {
+      options.unservedAt?.(port).count(sqlRequestKind(request));
+      return refuse(request);
+    };
+    if (port === undefined) return fail(unavailable);
     return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
       // Clients repeat a request after 503, so a write that may have been applied must not get one.
       const hadNoEffect = request.method === 'GET' || error.code === 'ECONNREFUSED';
-      return hadNoEffect ? unavailable(request) : interrupted(request);
+      return fail(hadNoEffect ? unavailable : interrupted);
     });
   };
   return {

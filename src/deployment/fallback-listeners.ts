@@ -1,0 +1,85 @@
+import { type Directory, findRegion, isGone, regionGone } from '../account/index.ts';
+import { createRefusal, sqlRequestKind } from '../api/sql/index.ts';
+import { UnservedRequests } from '../engine/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { HttpHandler, HttpListener, Runtime } from '../runtime/index.ts';
+import { type ApiListeners, type ApiListenOptions, listenApis } from './api-listeners.ts';
+
+export interface FallbackListenersOptions {
+  readonly runtime: Runtime;
+  readonly directory: Directory;
+  /** Opens a listener of the SQL API. */
+  readonly listenAt: (port: number, handle: HttpHandler) => Promise<HttpListener>;
+}
+
+/**
+ * Refuses and counts the clients of regions that have no process. Official clients look for another region
+ * when a response tells them to, not when a port is closed.
+ */
+export class FallbackListeners {
+  readonly #options: FallbackListenersOptions;
+  /** Both by the region's SQL port, which another region can take over. */
+  readonly #sql = new Map<number, HttpListener>();
+  readonly #apis = new Map<number, ApiListeners>();
+  readonly #unserved = new Map<string, UnservedRequests>();
+  #isClosed = false;
+
+  constructor(options: FallbackListenersOptions) {
+    this.#options = options;
+  }
+
+  unservedOf(region: string): UnservedRequests {
+    const unserved = this.#unserved.get(region) ?? new UnservedRequests();
+    this.#unserved.set(region, unserved);
+    return unserved;
+  }
+
+  /** Takes the region's ports. Only the SQL port stays open for a region that has left the account. */
+  async open(region: string, port: number, apis: ApiListenOptions): Promise<void> {
+    const { directory, listenAt } = this.#options;
+    if (!this.#sql.has(port)) this.#sql.set(port, await listenAt(port, this.#refusalOf(region)));
+    if (findRegion(directory.state, region) === undefined) await this.#releaseApis(port);
+    else if (!this.#apis.has(port)) {
+      const unserved = this.unservedOf(region);
+      this.#apis.set(
+        port,
+        await listenApis(
+          apis,
+          () => undefined,
+          (kind) => unserved.count(kind),
+        ),
+      );
+    }
+    if (this.#isClosed) await this.release(port);
+  }
+
+  /** Frees the ports for a region's process. */
+  async release(port: number): Promise<void> {
+    await this.#releaseApis(port);
+    await this.#sql.get(port)?.close();
+    this.#sql.delete(port);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#sql.keys()].map((port) => this.release(port)));
+  }
+
+  async #releaseApis(port: number): Promise<void> {
+    await this.#apis.get(port)?.close();
+    this.#apis.delete(port);
+  }
+
+  #refusalOf(region: string): HttpHandler {
+    const { runtime, directory } = this.#options;
+    const gone = createRefusal(runtime, regionGone(region));
+    const message = `The region '${region}' is not running.`;
+    const down = createRefusal(runtime, new DatabaseError('ServiceUnavailable', message));
+    return (request) => {
+      // The region may be taken offline, or out of the account, while it is down.
+      if (isGone(directory.state, region)) return gone(request);
+      this.unservedOf(region).count(sqlRequestKind(request));
+      return down(request);
+    };
+  }
+}
