@@ -28,6 +28,8 @@ export interface NamedEndpoint {
 export interface StartRequest {
   /** Folder of an earlier server; a fresh one unless given. */
   readonly data?: string;
+  /** The global port; a free one unless given. */
+  readonly port?: number;
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -63,7 +65,8 @@ export class ServerProcess {
 
   static async start(request: StartRequest = {}): Promise<ServerProcess> {
     const data = request.data ?? (await makeDataFolder());
-    const argv = ['start', '--port', '0', '--json', '--data', data, ...(request.flags ?? [])];
+    const port = String(request.port ?? 0);
+    const argv = ['start', '--port', port, '--json', '--data', data, ...(request.flags ?? [])];
     const { child, exited, output } = launch(argv, request.env);
     const ready = await readyEvent(child, exited, output);
     return new ServerProcess(child, exited, data, ready);
