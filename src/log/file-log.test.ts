@@ -340,10 +340,10 @@ describe('damage', () => {
     disk.flipBit(path, 20);
     const header = disk.contents(path);
     const parts = { number: 1, mark: header.subarray(22, 30), logId: header.subarray(30, 46) };
-    disk.overwrite(path, 0, encodeSegmentHeader({ ...parts, format: 2 }));
+    disk.overwrite(path, 0, encodeSegmentHeader({ ...parts, format: 3 }));
     const attempt = openOn(disk);
     await expect(attempt).rejects.toBeInstanceOf(LogVersionError);
-    await expect(attempt).rejects.toMatchObject({ found: 2, supported: 1 });
+    await expect(attempt).rejects.toMatchObject({ found: 3, supported: 2 });
     disk.overwrite(path, 0, encodeSegmentHeader(parts));
     const log = await openOn(disk);
     expect(log.tail(1)).toBe(3);

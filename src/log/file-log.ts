@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { assert } from '../base/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
 import { checkRead } from './argument-checks.ts';
+import { Compaction } from './compaction.ts';
 import { FrameKind } from './frame.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type Log, type LogDamagedError, LogLockedError, type Lsn, type PartitionNumber } from './log.ts';
@@ -90,6 +91,8 @@ class SegmentLog implements FileLog {
   readonly #reader: StreamReader;
   readonly #commits: GroupCommit;
   readonly #scrub: Scrub;
+  readonly #compaction: Compaction;
+  #compacting: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
   static async open(options: FileLogOptions, unlock: () => Promise<void>): Promise<SegmentLog> {
@@ -129,6 +132,14 @@ class SegmentLog implements FileLog {
       onNote: ({ kind, lsn }) => {
         if (kind === FrameKind.discard) this.#writer.remove(lsn);
       },
+    });
+    this.#compaction = new Compaction({
+      ...options,
+      table,
+      writer: this.#writer,
+      reader: this.#reader,
+      isOpen: () => this.#commits.isOpen,
+      discard: (segment) => this.#discard(segment),
     });
   }
 
@@ -178,6 +189,15 @@ class SegmentLog implements FileLog {
     await this.#collect();
   }
 
+  compact(): Promise<void> {
+    this.#compacting ??= this.#compaction.run().finally(() => {
+      this.#compacting = undefined;
+      // A trim passes over the segments that are being compacted.
+      return this.#collect();
+    });
+    return this.#compacting;
+  }
+
   retention(): LogRetention {
     const { sealed, active } = this.#writer;
     return {
@@ -200,6 +220,7 @@ class SegmentLog implements FileLog {
     this.#scrub.stop();
     // This group says that nothing follows it: damage to the one before is then never taken for a torn end.
     await this.#commits.finish({ kind: FrameKind.close, partition: 0, lsn: 0 });
+    await this.#compacting?.catch(() => undefined);
     this.#files.close();
     // A disk that failed may fail here as well; nothing that was promised depends on it any more.
     await this.#supply.close().catch(() => undefined);
@@ -223,8 +244,7 @@ class SegmentLog implements FileLog {
     if (!this.#commits.isOpen) return;
     // On record before it happens: a segment that is missing without a word is damage.
     await this.#commits.write({ kind: FrameKind.discard, partition: 0, lsn: segment.number });
-    this.#files.forget(segment.number);
-    this.#reader.forget(segment.number);
+    this.#reader.forget(segment);
     // One that stays all the same is removed when the log is opened next.
     await disk.remove(segmentPath(directory, segment.number)).catch(() => undefined);
   }

@@ -82,9 +82,14 @@ export interface Log {
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void;
   /**
    * Allows the engine to discard entries up to and including `lsn`, at most the tail; resolves once the trim
-   * is durable. Space is reclaimed per segment, when all of a segment's entries can be discarded.
+   * is durable. Space that the entries share with retained ones returns only with `compact`.
    */
   trim(partition: PartitionNumber, lsn: Lsn): Promise<void>;
+  /**
+   * Reclaims the space of discarded entries that lie among retained ones. Call it after a series of trims.
+   * A rejection loses nothing. Engines that store each partition apart do not have it.
+   */
+  compact?(): Promise<void>;
   /**
    * Durably discards all entries and moves the tail forward to `lsn`, because a checkpoint from elsewhere
    * replaces them. No append to the partition may be in flight.

@@ -42,6 +42,8 @@ export class PartitionState {
 export class PartitionTable {
   readonly #states = new Map<PartitionNumber, PartitionState>();
   readonly #dropped = new Set<PartitionNumber>();
+  /** Dropped partitions with entries in the active segment. Their footer rows show compaction the garbage. */
+  readonly droppedFromActive: PartitionState[] = [];
 
   get(number: PartitionNumber): PartitionState | undefined {
     return this.#states.get(number);
@@ -63,6 +65,8 @@ export class PartitionTable {
   }
 
   drop(number: PartitionNumber): void {
+    const state = this.#states.get(number);
+    if (state?.points !== undefined) this.droppedFromActive.push(state);
     this.#states.delete(number);
     this.#dropped.add(number);
   }

@@ -4,7 +4,14 @@ import type { SegmentRecord } from './checkpoint.ts';
 import type { PartitionTable } from './partition-table.ts';
 import { collectRows, Replay } from './replay.ts';
 import { SealedSegment } from './sealed-segment.ts';
-import { decodeTrailer, encodeFooter, isSameExtent, TRAILER_BYTES, type Trailer } from './segment-footer.ts';
+import {
+  decodeTrailer,
+  encodeFooter,
+  isSameExtent,
+  type SegmentExtent,
+  TRAILER_BYTES,
+  type Trailer,
+} from './segment-footer.ts';
 import {
   DATA_START,
   damage,
@@ -156,7 +163,8 @@ async function openOneSealed(
     const header = await readHeader(file, record.number);
     if (!header.logId.equals(newest.logId)) throw damage(name, 0, 'it belongs to another log');
     const window = await FileWindow.over(file);
-    return (await readFooter(window, header, record)) ?? (await rebuildFooter(file, header, record));
+    const extent = header.compacted ?? record.extent;
+    return (await readFooter(window, header, extent)) ?? (await rebuildFooter(file, header, extent));
   } finally {
     await file.close();
   }
@@ -165,7 +173,7 @@ async function openOneSealed(
 async function readFooter(
   window: FileWindow,
   header: SegmentHeader,
-  { extent }: SegmentRecord,
+  extent: SegmentExtent,
 ): Promise<SealedSegment | undefined> {
   const trailer = await readTrailer(window, header);
   if (trailer === undefined || !isSameExtent(trailer, extent)) return undefined;
@@ -177,7 +185,7 @@ async function readFooter(
 async function rebuildFooter(
   file: DiskFile,
   header: SegmentHeader,
-  { extent }: SegmentRecord,
+  extent: SegmentExtent,
 ): Promise<SealedSegment> {
   const footer = encodeFooter(await collectRows(file, header, extent), extent, header.mark);
   await writeFooter(file, extent, footer);

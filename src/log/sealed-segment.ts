@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type { Lsn, PartitionNumber } from './log.ts';
-import type { PartitionTable } from './partition-table.ts';
+import type { PartitionState, PartitionTable } from './partition-table.ts';
 import { type Footer, POINT_BYTES, ROW_BYTES, type SegmentExtent } from './segment-footer.ts';
 import type { SegmentHeader } from './segment-header.ts';
 
@@ -40,6 +40,7 @@ export class SealedSegment {
   readonly pointsCrc: number;
   /** Held until the footer is on disk. */
   points: Buffer | undefined;
+  /** The file is being deleted, or replaced by compaction. */
   isDiscarding = false;
   readonly #rows: Buffer;
   /** Rows before this one are forgotten for ever, since marks only rise. */
@@ -83,14 +84,14 @@ export class SealedSegment {
     return this.pointsStart + this.pointsBytes;
   }
 
-  get #rowCount(): number {
+  get rowCount(): number {
     return this.#rows.length / ROW_BYTES;
   }
 
   /** Index of the partition's row; -1 when the segment holds none of its entries. */
   rowOf(partition: PartitionNumber): number {
     let low = 0;
-    let high = this.#rowCount - 1;
+    let high = this.rowCount - 1;
     while (low <= high) {
       const middle = (low + high) >>> 1;
       const found = this.#partition(middle);
@@ -113,7 +114,7 @@ export class SealedSegment {
   pointsOf(row: number, points: Buffer): Points {
     const firstLsn = this.firstLsn(row);
     const start = this.#pointsOffset(row);
-    const end = row + 1 < this.#rowCount ? this.#pointsOffset(row + 1) : this.pointsBytes;
+    const end = row + 1 < this.rowCount ? this.#pointsOffset(row + 1) : this.pointsBytes;
     return {
       count: (end - start) / POINT_BYTES,
       lsn: (index) => firstLsn + points.readUInt32BE(start + index * POINT_BYTES),
@@ -123,10 +124,21 @@ export class SealedSegment {
 
   /** Whether nobody wants any entry of this segment any more. */
   isForgotten(table: PartitionTable): boolean {
-    while (this.#oldestWanted < this.#rowCount && this.#isRowForgotten(this.#oldestWanted, table)) {
+    while (this.#oldestWanted < this.rowCount && this.#isRowForgotten(this.#oldestWanted, table)) {
       this.#oldestWanted++;
     }
-    return this.#oldestWanted === this.#rowCount;
+    return this.#oldestWanted === this.rowCount;
+  }
+
+  /** For each partition that still wants entries of this segment, their range. */
+  retained(table: PartitionTable): { state: PartitionState; first: Lsn; last: Lsn }[] {
+    const ranges = [];
+    for (let row = this.#oldestWanted; row < this.rowCount; row++) {
+      const state = table.get(this.#partition(row));
+      if (state === undefined || this.#isRowForgotten(row, table)) continue;
+      ranges.push({ state, first: Math.max(state.head, this.firstLsn(row)), last: this.lastLsn(row) });
+    }
+    return ranges;
   }
 
   #isRowForgotten(row: number, table: PartitionTable): boolean {

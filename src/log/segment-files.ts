@@ -38,10 +38,11 @@ export class SegmentFiles {
     }
   }
 
-  /** The file is about to go; readers that are under way finish. */
+  /** The file is deleted or replaced; readers that are under way finish. */
   forget(segment: number): void {
     const entry = this.#open.get(segment);
     if (entry === undefined) return;
+    this.#open.delete(segment);
     entry.isDoomed = true;
     this.#closeIdle(segment, entry);
   }

@@ -3,38 +3,50 @@ import { crc32 } from 'node:zlib';
 import type { DiskFile } from '../runtime/index.ts';
 import type { SegmentMark } from './frame.ts';
 import { LogDamagedError, LogVersionError } from './log.ts';
+import type { SegmentExtent } from './segment-footer.ts';
 
 /**
  * The first 4 KiB of a segment file, written before the file gets its name and never again: a header that
  * does not check out is damage, never an unfinished start. The first 64 bytes keep their meaning in all
  * formats, so that any version can tell a newer file from a damaged one.
  *
- *   magic 8 | format u32 | crc u32 | segment number u48 | mark 8 | log id 16 | zeros
+ *   magic 8 | format u32 | crc u32 | segment number u48 | mark 8 | log id 16 | data end u32 | zeros
+ *
+ * Format 2 is a compacted segment: one group of entries up to `data end`, which is 0 in format 1.
  */
 export interface SegmentHeader extends SegmentMark {
   readonly number: number;
   /** Random bytes that all segments of one log share. */
   readonly logId: Buffer;
+  /** The extent of a compacted segment. It overrides the extent that later segments have on record. */
+  readonly compacted?: SegmentExtent;
 }
 
-const SEGMENT_FORMAT = 1;
+const PLAIN_FORMAT = 1;
+const COMPACTED_FORMAT = 2;
 const HEADER_BYTES = 64;
 /** Where the first group stands: on a page that later writes never share with the header. */
 export const DATA_START = 4096;
 
 const MAGIC = Buffer.from('ORRERYLG', 'latin1');
 const CRC_OFFSET = 12;
+const DATA_END_OFFSET = 46;
+
+export function compactedExtent(dataEnd: number): SegmentExtent {
+  return { firstGroup: 1, lastGroup: 1, dataEnd };
+}
 
 /** `format` is another one only in tests of what happens then. */
 export function encodeSegmentHeader(
-  header: Pick<SegmentHeader, 'number' | 'mark' | 'logId'> & { readonly format?: number },
+  header: Omit<SegmentHeader, 'seed'> & { readonly format?: number },
 ): Buffer {
   const bytes = Buffer.alloc(DATA_START);
   MAGIC.copy(bytes);
-  bytes.writeUInt32BE(header.format ?? SEGMENT_FORMAT, 8);
+  bytes.writeUInt32BE(header.format ?? (header.compacted ? COMPACTED_FORMAT : PLAIN_FORMAT), 8);
   bytes.writeUIntBE(header.number, 16, 6);
   header.mark.copy(bytes, 22);
   header.logId.copy(bytes, 30);
+  bytes.writeUInt32BE(header.compacted?.dataEnd ?? 0, DATA_END_OFFSET);
   bytes.writeUInt32BE(headerCrc(bytes), CRC_OFFSET);
   return bytes;
 }
@@ -46,13 +58,14 @@ function decodeSegmentHeader(bytes: Buffer, name: string): SegmentHeader {
   if (bytes.readUInt32BE(CRC_OFFSET) !== headerCrc(bytes))
     throw damage(name, 0, 'its header does not check out');
   const format = bytes.readUInt32BE(8);
-  if (format > SEGMENT_FORMAT) throw new LogVersionError(name, format, SEGMENT_FORMAT);
+  if (format > COMPACTED_FORMAT) throw new LogVersionError(name, format, COMPACTED_FORMAT);
   const mark = Buffer.from(bytes.subarray(22, 30));
   return {
     number: bytes.readUIntBE(16, 6),
     mark,
     seed: seedOf(mark),
     logId: Buffer.from(bytes.subarray(30, 46)),
+    ...(format === COMPACTED_FORMAT && { compacted: compactedExtent(bytes.readUInt32BE(DATA_END_OFFSET)) }),
   };
 }
 

@@ -19,7 +19,7 @@ const STEP_BYTES = 256 << 10;
 const REST_MS = 4;
 /** The same when somebody waits, who gets no less than that. */
 const URGENT_STEP_BYTES = 4 << 20;
-const UNFINISHED = '.new';
+export const UNFINISHED = '.new';
 
 /** A segment with a durable header, a durable name, and zeros where its groups will go. */
 export interface NewSegment {

@@ -33,6 +33,8 @@ interface ReadableSegment {
   /** Last entry of the partition in this segment that is durable. */
   readonly lastLsn: Lsn;
   readonly dataEnd: number;
+  /** The tail cache has the bytes of the original segment, at other offsets. */
+  readonly isCompacted?: boolean;
 }
 
 /** Bytes of a segment from `start` on. */
@@ -57,7 +59,9 @@ export class StreamReader {
   readonly #files: SegmentFiles;
   readonly #cache: TailCache;
   readonly #segments: Pick<StreamWriter, 'sealed' | 'active'>;
-  readonly #points = new WeightedCache<number, Buffer>(POINTS_CACHE_BYTES);
+  readonly #points = new WeightedCache<SealedSegment, Buffer>(POINTS_CACHE_BYTES);
+  #replacing: Promise<unknown> | undefined;
+  #replacements = 0;
 
   constructor(parts: {
     files: SegmentFiles;
@@ -69,14 +73,22 @@ export class StreamReader {
     this.#segments = parts.segments;
   }
 
-  /** The durable entries of `state` from `fromLsn` on; views of larger buffers. See Log.read. */
-  async read(state: PartitionState, fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
-    const tail = state.tail;
+  /** The durable entries of `state` from `fromLsn` to `tail`; views of larger buffers. See Log.read. */
+  async read(
+    state: PartitionState,
+    fromLsn: Lsn,
+    bytesMax: number,
+    tail: Lsn = state.tail,
+  ): Promise<Uint8Array[]> {
     const harvest: ReadBatch = { state, bytesMax, entries: [], bytes: 0, next: fromLsn };
     while (harvest.next <= tail && isHungry(harvest)) {
+      const replacements = this.#replacements;
       try {
         await this.#readOn(harvest, tail);
       } catch (error) {
+        // Compaction may have moved the entry during the read.
+        await this.#replacing;
+        if (replacements !== this.#replacements) continue;
         // Trimmed while we read, files and all; what was found before that is still right.
         if (harvest.next >= state.head) throw error;
         if (harvest.entries.length === 0) throw new RangeError(`entry ${harvest.next} is trimmed`);
@@ -86,9 +98,18 @@ export class StreamReader {
     return harvest.entries;
   }
 
-  /** Lets go of what is kept for a segment that is deleted. */
-  forget(segment: number): void {
+  /** Lets go of what is kept for a segment that is deleted or replaced. */
+  forget(segment: SealedSegment): void {
+    this.#replacements++;
+    this.#files.forget(segment.number);
     this.#points.delete(segment);
+  }
+
+  /** Runs `replace`, which puts another file in a segment's place. A read that fails meanwhile is retried. */
+  replaceFile(segment: SealedSegment, replace: () => Promise<void>): Promise<void> {
+    const replaced = replace().finally(() => this.forget(segment));
+    this.#replacing = replaced.catch(() => undefined);
+    return replaced;
   }
 
   #activePlace(state: PartitionState, lsn: Lsn): ReadableSegment | undefined {
@@ -110,15 +131,16 @@ export class StreamReader {
       points,
       lastLsn: segment.lastLsn(row),
       dataEnd: extent.dataEnd,
+      isCompacted: header.compacted !== undefined,
     };
   }
 
   async #loadPoints(segment: SealedSegment): Promise<Buffer> {
-    const cached = this.#points.get(segment.number);
+    const cached = this.#points.get(segment);
     if (cached !== undefined) return cached;
     const stored = await this.#files.read(segment.number, segment.pointsStart, segment.pointsBytes);
     const points = crc32(stored) === segment.pointsCrc ? stored : await this.#findPoints(segment);
-    this.#points.set(segment.number, points, points.length);
+    this.#points.set(segment, points, points.length);
     return points;
   }
 
@@ -129,7 +151,7 @@ export class StreamReader {
       read: (position: number, length: number) => this.#files.read(number, position, length),
     };
     const rows = await collectRows(file, header, extent);
-    // Partitions that were dropped before the segment was sealed have no row.
+    // Earlier releases wrote no row for a partition that was dropped before the segment was sealed.
     const wanted = rows.filter(({ partition }) => segment.rowOf(partition) >= 0);
     const { points } = encodeFooter(wanted, extent, header.mark);
     if (crc32(points) !== pointsCrc) throw damage(segmentName(number), pointsStart, 'its footer is wrong');
@@ -164,8 +186,8 @@ export class StreamReader {
     }
   }
 
-  #cachedChunk({ segment }: ReadableSegment, start: number): Chunk | undefined {
-    const buffer = this.#cache.find(segment, start);
+  #cachedChunk({ segment, isCompacted }: ReadableSegment, start: number): Chunk | undefined {
+    const buffer = isCompacted ? undefined : this.#cache.find(segment, start);
     return buffer && { buffer, start, isCached: true };
   }
 

@@ -159,7 +159,7 @@ export class StreamWriter {
 /** The footer rows of all partitions with entries in the active segment, which starts anew after this. */
 function takeRows(table: PartitionTable): FooterRow[] {
   const rows: FooterRow[] = [];
-  for (const state of table.states()) {
+  for (const state of [...table.states(), ...table.droppedFromActive.splice(0)]) {
     if (state.points === undefined) continue;
     rows.push({ partition: state.number, lastLsn: state.tail, points: state.points });
     state.points = undefined;
@@ -167,9 +167,10 @@ function takeRows(table: PartitionTable): FooterRow[] {
   return rows.sort((a, b) => a.partition - b.partition);
 }
 
-function composeGroup(
+/** Fills `buffer` with a group that will stand at the segment's `end`, and notes where its entries are. */
+export function composeGroup(
   buffer: Buffer,
-  active: ActiveSegment,
+  active: Pick<ActiveSegment, 'header' | 'end'>,
   number: number,
   records: readonly LogRecord[],
 ): void {

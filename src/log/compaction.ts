@@ -1,0 +1,175 @@
+/**
+ * All partitions share the segments, so a few retained entries would keep a whole segment on disk. Compaction
+ * rewrites a sealed segment with only those entries, and renames the result over the original. Either file
+ * has every retained entry, so a crash may leave either.
+ */
+import { assert } from '../base/index.ts';
+import type { Disk, Runtime } from '../runtime/index.ts';
+import { FRAME_HEADER_BYTES, FrameKind, GROUP_HEADER_BYTES } from './frame.ts';
+import { LogDamagedError, type Lsn, type PartitionNumber } from './log.ts';
+import { type LogRecord, recordBytes } from './log-record.ts';
+import { PartitionState, type PartitionTable } from './partition-table.ts';
+import { SealedSegment } from './sealed-segment.ts';
+import { encodeFooter } from './segment-footer.ts';
+import {
+  compactedExtent,
+  DATA_START,
+  encodeSegmentHeader,
+  markOf,
+  seedOf,
+  segmentPath,
+} from './segment-header.ts';
+import { UNFINISHED } from './segment-supply.ts';
+import type { StreamReader } from './stream-reader.ts';
+import { composeGroup, type StreamWriter } from './stream-writer.ts';
+
+const READ_BYTES = 256 << 10;
+/** One run examines segments of this total size, so that its caller's other work is not held up. */
+const RUN_BYTES_MAX = 512 << 20;
+/** A compacted segment absorbs its predecessor if that is smaller by this factor than the original. */
+const ABSORB_RATIO = 16;
+
+interface CompactionParts {
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly runtime: Pick<Runtime, 'uuid'>;
+  readonly table: PartitionTable;
+  readonly writer: Pick<StreamWriter, 'sealed' | 'settled'>;
+  readonly reader: StreamReader;
+  readonly isOpen: () => boolean;
+  readonly discard: (segment: SealedSegment) => Promise<void>;
+}
+
+/** The retained entries of one partition. `state` collects their places in the new file. */
+type Retained = LogRecord & { readonly state: PartitionState };
+
+export class Compaction {
+  readonly #parts: CompactionParts;
+  /** For each segment that was too full to compact: how many of its partitions had retained entries then. */
+  readonly #examined = new WeakMap<SealedSegment, number>();
+
+  constructor(parts: CompactionParts) {
+    this.#parts = parts;
+  }
+
+  /** Compacts the segments that would shrink by half. One call at a time. */
+  async run(): Promise<void> {
+    const { writer, table, isOpen } = this.#parts;
+    await writer.settled();
+    let budgetBytes = RUN_BYTES_MAX;
+    for (const segment of [...writer.sealed]) {
+      const awaitsFooter = segment.points !== undefined;
+      if (!isOpen() || budgetBytes <= 0 || awaitsFooter) return;
+      // While all of a segment's partitions retain entries in it, the next trim is likely to free it whole.
+      const partitions = segment.retained(table).length;
+      if (segment.isDiscarding || partitions === (this.#examined.get(segment) ?? segment.rowCount)) continue;
+      budgetBytes -= segment.sizeBytes;
+      if (!(await this.#compact(segment))) this.#examined.set(segment, partitions);
+    }
+  }
+
+  async #compact(segment: SealedSegment): Promise<boolean> {
+    const { disk, directory, writer, discard } = this.#parts;
+    const previous = writer.sealed[writer.sealed.indexOf(segment) - 1];
+    const absorbs =
+      previous?.isDiscarding === false && dataBytes(previous) * ABSORB_RATIO < dataBytes(segment);
+    const sources = absorbs ? [previous, segment] : [segment];
+    for (const source of sources) source.isDiscarding = true;
+    try {
+      const records = await this.#readRetained(sources, dataBytes(segment) / 2);
+      if (records === undefined) return false;
+      await this.#replace(segment, records);
+      await disk.syncDirectory(directory);
+      // A crash before the discard leaves some entries in both segments, and a reader may use either.
+      if (absorbs) await discard(previous);
+      return true;
+    } catch (error) {
+      // The scrub reports damage. It must not stop a region while no reader needs the entry.
+      if (error instanceof LogDamagedError) return false;
+      throw error;
+    } finally {
+      for (const source of sources) source.isDiscarding = !writer.sealed.includes(source);
+    }
+  }
+
+  /** By rising partition; undefined if the entries take more than `bytesMax`. */
+  async #readRetained(sources: readonly SealedSegment[], bytesMax: number): Promise<Retained[] | undefined> {
+    const { table, reader } = this.#parts;
+    const ranges = new Map<PartitionNumber, { state: PartitionState; first: Lsn; last: Lsn }>();
+    for (const range of sources.flatMap((source) => source.retained(table))) {
+      const first = Math.min(range.first, ranges.get(range.state.number)?.first ?? range.first);
+      ranges.set(range.state.number, { ...range, first });
+    }
+    const records: Retained[] = [];
+    let bytes = 0;
+    for (const [partition, { state, first, last }] of [...ranges].sort(([a], [b]) => a - b)) {
+      const payloads: Uint8Array[] = [];
+      while (first + payloads.length <= last) {
+        const entries = await reader.read(state, first + payloads.length, READ_BYTES, last);
+        assert(entries.length > 0, 'the entries of a sealed segment are durable');
+        for (const entry of entries) {
+          bytes += FRAME_HEADER_BYTES + entry.length;
+          // Copied, or each entry would keep a whole chunk of the segment in memory.
+          payloads.push(Buffer.from(entry));
+        }
+        if (bytes > bytesMax) return undefined;
+      }
+      const placed = new PartitionState(partition);
+      placed.tail = last;
+      records.push({ kind: FrameKind.entry, partition, lsn: first, payloads, state: placed });
+    }
+    return records;
+  }
+
+  async #replace(original: SealedSegment, records: readonly Retained[]): Promise<void> {
+    const { disk, directory, runtime, writer, reader } = this.#parts;
+    const { segment, pieces } = encodeCompacted(original, records, markOf(runtime.uuid()));
+    const path = segmentPath(directory, segment.number);
+    try {
+      const file = await disk.open(path + UNFINISHED, 'create');
+      try {
+        await file.write(0, pieces);
+        await file.sync();
+      } finally {
+        await file.close();
+      }
+      await reader.replaceFile(original, async () => {
+        await disk.rename(path + UNFINISHED, path);
+        const place = writer.sealed.indexOf(original);
+        assert(place >= 0, 'a segment is not discarded while it is compacted');
+        writer.sealed[place] = segment;
+      });
+    } catch (error) {
+      await disk.remove(path + UNFINISHED).catch(() => undefined);
+      throw error;
+    }
+  }
+}
+
+function dataBytes({ extent }: SealedSegment): number {
+  return extent.dataEnd - DATA_START;
+}
+
+/** With a new `mark`, no frame of the new file passes for one of the original. */
+function encodeCompacted(
+  original: SealedSegment,
+  records: readonly Retained[],
+  mark: Buffer,
+): { readonly segment: SealedSegment; readonly pieces: Buffer[] } {
+  const group = Buffer.allocUnsafe(records.reduce((sum, one) => sum + recordBytes(one), GROUP_HEADER_BYTES));
+  const extent = compactedExtent(DATA_START + group.length);
+  const header = { ...original.header, mark, seed: seedOf(mark), compacted: extent };
+  composeGroup(group, { header, end: DATA_START }, extent.firstGroup, records);
+  const rows = records.map(({ partition, state }) => ({
+    partition,
+    lastLsn: state.tail,
+    points: state.points ?? [],
+  }));
+  const footer = encodeFooter(rows, extent, mark);
+  const segment = SealedSegment.of(header, extent, footer);
+  segment.points = undefined;
+  return {
+    segment,
+    pieces: [encodeSegmentHeader(header), group, footer.rows, footer.points, footer.trailer],
+  };
+}
