@@ -6,7 +6,8 @@ export { etagOf, type StoredPut } from '../merge/index.ts';
 export type { HeldItem } from './cache/item-cache.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
-export { type ChangesRequest, writesBefore } from './changes/change-scan.ts';
+export type { ChangesRequest } from './changes/change-scan.ts';
+export { writesBefore } from './changes/time-search.ts';
 export { readRetained } from './changes/write-search.ts';
 export {
   CheckpointCatalog,

@@ -6,7 +6,7 @@
  */
 
 import { StepCounter } from '../../base/index.ts';
-import { type HybridTime, VersionVector } from '../../causality/index.ts';
+import type { HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { LogBase } from '../checkpoint/partition-history.ts';
@@ -98,30 +98,4 @@ export async function scanChanges(
     // One more round, for what was left for later and no further: busy writers are never caught up with.
     tail = Math.min(scan.basedOn, partition.durableLsn);
   }
-}
-
-/** Below this many entries it is not worth looking for a better place. */
-const NEAR = 512;
-
-/**
- * Writes that were all made before `time`, and as many of them as are easily found. Whoever made a write knew
- * of nothing later, so what a write rests on is older than it is.
- */
-export async function writesBefore(partition: PartitionReader, time: HybridTime): Promise<VersionVector> {
-  const seen = new VersionVector();
-  for (const { position } of partition.history.checkpoints())
-    if (position.time < time) seen.join(position.vector);
-  let [low, high] = [partition.history.base.lsn, partition.durableLsn];
-  while (high - low > NEAR) {
-    const middle = Math.floor((low + high) / 2);
-    const [bytes] = await readRetained(partition, middle, 1);
-    if (bytes === undefined) break;
-    const head = peekEntry(bytes);
-    if (head.time < time) {
-      seen.join(head.context);
-      seen.advance(head.dot.origin, head.dot.n);
-      low = middle;
-    } else high = middle;
-  }
-  return seen;
 }

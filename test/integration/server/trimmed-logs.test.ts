@@ -138,3 +138,23 @@ test('a backup does not begin while a trimmed log has no checkpoint', async () =
   await deployment.run(5_000);
   expect(JSON.parse(String(await list())).bases).toHaveLength(1);
 });
+
+test.each([
+  [
+    'in the log',
+    () => deployment.until(Promise.all(Array.from({ length: 600 }, (_, n) => deployment.write('A', 'x', n)))),
+  ],
+  ['in a checkpoint', churn],
+])('a feed from a time has the write of a fast clock, behind older writes %s', async (_, writeMore) => {
+  await open({ multipleWriteRegions: true });
+  deployment.isolate('B');
+  deployment.crash('B');
+  await deployment.start('B', { skewMs: 600_000 });
+  await write('B', 'fast', 1);
+  deployment.heal();
+  await deployment.run(5_000);
+  const start = { kind: 'time', ms: deployment.machine('A').nowMs() + 300_000 };
+  expect((await changes('A', 'latest', start)).rows).toMatchObject([{ id: 'fast' }]);
+  await writeMore();
+  expect((await changes('A', 'latest', start)).rows).toMatchObject([{ id: 'fast' }]);
+});

@@ -1,0 +1,61 @@
+import { type Dot, type HybridTime, VersionVector } from '../../causality/index.ts';
+import { peekEntry } from '../codec/entry.ts';
+import type { PartitionReader } from '../partition-interfaces.ts';
+import { latestTimeIn } from './change-index.ts';
+import { lsnOf, readRetained } from './write-search.ts';
+
+/** Below this many entries it is not worth looking for a better place. */
+const NEAR = 512;
+
+/**
+ * Writes that were all made before `time`, and as many of them as are easily found. A write can be later than
+ * writes that depend on it, because regions do not follow a clock that is far ahead. Only the times of one
+ * origin always rise, so the last write of each origin is checked.
+ */
+export async function writesBefore(partition: PartitionReader, time: HybridTime): Promise<VersionVector> {
+  const certain = await checkpointedBefore(partition, time);
+  const likely = await bisectLog(partition, time);
+  for (const [origin, n] of likely.entries()) {
+    if (n > certain.get(origin) && !(await isBefore(partition, { origin, n }, time))) return certain;
+  }
+  likely.join(certain);
+  return likely;
+}
+
+async function checkpointedBefore({ history }: PartitionReader, time: HybridTime): Promise<VersionVector> {
+  for (const checkpoint of history.checkpoints().reverse()) {
+    const { position } = checkpoint;
+    try {
+      if (position.time < time && (await latestTimeIn(checkpoint)) < time) return position.vector.clone();
+    } catch (error) {
+      await history.catalog?.discard(checkpoint, error);
+    }
+  }
+  return new VersionVector();
+}
+
+/** Some entries from before `time`, with all that they depend on. */
+async function bisectLog(partition: PartitionReader, time: HybridTime): Promise<VersionVector> {
+  const seen = new VersionVector();
+  let [low, high] = [partition.history.base.lsn, partition.durableLsn];
+  while (high - low > NEAR) {
+    const middle = Math.floor((low + high) / 2);
+    const [bytes] = await readRetained(partition, middle, 1);
+    if (bytes === undefined) break;
+    const head = peekEntry(bytes);
+    if (head.time < time) {
+      seen.join(head.context);
+      seen.advance(head.dot.origin, head.dot.n);
+      low = middle;
+    } else high = middle;
+  }
+  return seen;
+}
+
+/** False for a trimmed write, whose time is unknown. */
+async function isBefore(partition: PartitionReader, dot: Dot, time: HybridTime): Promise<boolean> {
+  const { base } = partition.history;
+  const lsn = base.vector.covers(dot) ? undefined : await lsnOf(partition, dot, base.lsn + 1);
+  const [bytes] = lsn === undefined ? [] : await readRetained(partition, lsn, 1);
+  return bytes !== undefined && peekEntry(bytes).time < time;
+}
