@@ -2,6 +2,7 @@
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
+export { BlockingFile, type FileStatus, watchFile } from './disk/blocking-file.ts';
 export type { Disk, DiskFile, Readers } from './disk/disk.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';

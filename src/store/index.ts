@@ -9,6 +9,7 @@ export {
   type StoreCursor,
   StoreDamagedError,
   StoreFailedError,
+  type StoreFiles,
   StoreLockedError,
   StoreShortageError,
   type StoreSnapshot,

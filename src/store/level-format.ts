@@ -7,6 +7,8 @@ const TABLE_MAGIC = 0xdb4775248b80fb57n;
 /** After each block: one byte that names its compression, and four of checksum. */
 const TRAILER_BYTES = 5;
 const UNCOMPRESSED = 0;
+/** LevelDB ends each stored key with a sequence number and a type. */
+export const SEQUENCE_BYTES = 8;
 
 const MANIFEST_PAGE_BYTES = 32 << 10;
 /** Checksum (4), length (2), fragment type (1). */
@@ -25,12 +27,30 @@ export interface BlockHandle {
   readonly length: number;
 }
 
-class Decoder {
-  readonly #bytes: Buffer;
-  #at = 0;
+/** What the manifest says of a table. */
+export interface TableRecord {
+  readonly level: number;
+  readonly name: string;
+  readonly size: number;
+  readonly smallest: Buffer;
+  readonly largest: Buffer;
+}
 
-  constructor(bytes: Buffer) {
+/** One record of the manifest. Its deletions apply first. */
+interface ManifestEdit {
+  readonly deleted: string[];
+  readonly added: TableRecord[];
+  /** The offset in the manifest after this record. */
+  readonly end: number;
+}
+
+export class Decoder {
+  readonly #bytes: Buffer;
+  #at: number;
+
+  constructor(bytes: Buffer, at = 0) {
     this.#bytes = bytes;
+    this.#at = at;
   }
 
   get hasMore(): boolean {
@@ -59,8 +79,10 @@ class Decoder {
     }
   }
 
-  skipString(): void {
-    this.skip(this.varint());
+  /** A key with its length before it, without its sequence number. */
+  key(): Buffer {
+    const start = this.skip(this.varint());
+    return this.#bytes.subarray(start, this.#at - SEQUENCE_BYTES);
   }
 
   handle(): BlockHandle {
@@ -89,7 +111,7 @@ export function manifestOf(keys: readonly Buffer[], tableBytes: number): Buffer 
   const writer = new ByteWriter().u8(FRAGMENT.whole);
   for (const counter of Object.values(COUNTER)) writer.uint(counter).uint(keys.length + 1);
   for (const [index, key] of keys.entries()) {
-    const withSequence = Buffer.concat([key, Buffer.alloc(8)]);
+    const withSequence = Buffer.concat([key, Buffer.alloc(SEQUENCE_BYTES)]);
     writer.uint(FIELD.newTable).uint(LAST_LEVEL);
     writer.uint(index + 1).uint(tableBytes);
     writer.bytes(withSequence).bytes(withSequence);
@@ -109,37 +131,54 @@ function checksumOf(bytes: Buffer): Buffer {
 /** Sizes by file name of the tables in use. Other tables are obsolete, or unfinished after a crash. */
 export function liveTables(manifest: Buffer): Map<string, number> {
   const tables = new Map<string, number>();
-  for (const record of manifestRecords(manifest)) {
-    const fields = new Decoder(record);
-    while (fields.hasMore) {
-      const field = fields.varint();
-      if (field === FIELD.comparator) fields.skipString();
-      else fields.varint(); // A level, or the field's only number.
-      if (field === FIELD.compactionPointer) fields.skipString();
-      if (field === FIELD.deletedTable) tables.delete(tableName(fields.varint()));
-      if (field === FIELD.newTable) {
-        tables.set(tableName(fields.varint()), fields.varint());
-        fields.skipString(); // Smallest key.
-        fields.skipString(); // Largest key.
-      }
-    }
+  for (const { deleted, added } of manifestEdits(manifest, 0)) {
+    for (const name of deleted) tables.delete(name);
+    for (const { name, size } of added) tables.set(name, size);
   }
   return tables;
 }
 
-/** Ends at a torn or damaged record: LevelDB verifies the manifest itself when it opens. */
-function* manifestRecords(manifest: Buffer): Generator<Buffer> {
+/**
+ * Decodes a manifest's bytes from `offset`, which is 0 or the end of an edit. Stops at a torn or damaged
+ * record: LevelDB verifies the manifest itself when it opens.
+ */
+export function* manifestEdits(bytes: Buffer, offset: number): Generator<ManifestEdit> {
   const fragments: Buffer[] = [];
-  for (let at = 0; at + FRAGMENT_HEADER_BYTES <= manifest.length; ) {
+  for (let at = 0; ; ) {
+    const restOfPage = MANIFEST_PAGE_BYTES - ((offset + at) % MANIFEST_PAGE_BYTES);
+    if (restOfPage < FRAGMENT_HEADER_BYTES) at += restOfPage;
     const start = at + FRAGMENT_HEADER_BYTES;
-    const end = start + manifest.readUInt16LE(at + 4);
-    if (maskedCrc32c(manifest.subarray(start - 1, end)) !== manifest.readUInt32LE(at)) return;
-    fragments.push(manifest.subarray(start, end));
-    const type = manifest[start - 1];
-    if (type === FRAGMENT.whole || type === FRAGMENT.last) yield Buffer.concat(fragments.splice(0));
-    const restOfPage = MANIFEST_PAGE_BYTES - (end % MANIFEST_PAGE_BYTES);
-    at = restOfPage < FRAGMENT_HEADER_BYTES ? end + restOfPage : end;
+    if (start > bytes.length) return;
+    const end = start + bytes.readUInt16LE(at + 4);
+    if (maskedCrc32c(bytes.subarray(start - 1, end)) !== bytes.readUInt32LE(at)) return;
+    fragments.push(bytes.subarray(start, end));
+    const type = bytes[start - 1];
+    if (type === FRAGMENT.whole || type === FRAGMENT.last)
+      yield decodeEdit(Buffer.concat(fragments.splice(0)), offset + end);
+    at = end;
   }
+}
+
+function decodeEdit(record: Buffer, end: number): ManifestEdit {
+  const edit: ManifestEdit = { deleted: [], added: [], end };
+  for (const fields = new Decoder(record); fields.hasMore; ) {
+    const field = fields.varint();
+    // A level, the length of the comparator's name, or the field's only number.
+    const number = fields.varint();
+    if (field === FIELD.comparator) fields.skip(number);
+    if (field === FIELD.compactionPointer) fields.key();
+    if (field === FIELD.deletedTable) edit.deleted.push(tableName(fields.varint()));
+    if (field !== FIELD.newTable) continue;
+    const name = tableName(fields.varint());
+    edit.added.push({
+      level: number,
+      name,
+      size: fields.varint(),
+      smallest: fields.key(),
+      largest: fields.key(),
+    });
+  }
+  return edit;
 }
 
 /** Whether the bytes are a table's footer, which LevelDB writes last. */
@@ -148,7 +187,7 @@ export function isFooter(bytes: Buffer): boolean {
 }
 
 /** A table's two index blocks: one lists the filter block, the other the data blocks. */
-export function indexHandles(footer: Buffer): BlockHandle[] {
+export function indexHandles(footer: Buffer): [BlockHandle, BlockHandle] {
   if (!isFooter(footer)) throw new StoreDamagedError('the footer is wrong');
   const fields = new Decoder(footer);
   return [fields.handle(), fields.handle()];
@@ -159,10 +198,15 @@ export function isIntact(block: Buffer): boolean {
   return maskedCrc32c(block.subarray(0, -4)) === block.readUInt32LE(block.length - 4);
 }
 
+/** An intact block without its trailer, decompressed. */
+export function contentOf(block: Buffer): Buffer {
+  const stored = block.subarray(0, -TRAILER_BYTES);
+  return block[stored.length] === UNCOMPRESSED ? stored : decompressSnappy(stored);
+}
+
 /** The blocks that an intact index block lists, in file order. */
 export function listedHandles(block: Buffer): BlockHandle[] {
-  const stored = block.subarray(0, -TRAILER_BYTES);
-  const content = block[stored.length] === UNCOMPRESSED ? stored : decompressSnappy(stored);
+  const content = contentOf(block);
   const restartPoints = content.readUInt32LE(content.length - 4);
   const entries = new Decoder(content.subarray(0, -4 * (restartPoints + 1)));
   const handles: BlockHandle[] = [];

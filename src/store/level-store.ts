@@ -4,20 +4,24 @@
  * An LSM tree, because index keys fall all over the key space and a B-tree would rewrite a page for each.
  * Every batch is synced: LevelDB's recovery skips damaged records, so after a power cut an unsynced position
  * key could be there while earlier batches are not. Whatever still gets lost in the middle, the marks tell
- * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, table-verification.ts). On macOS the
+ * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, read-verifier.ts). On macOS the
  * store depends on both: LevelDB's plain fsync does not flush the drive's cache there.
  */
+import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
-import { createNodeDisk, GradualDeletion, isDiskFull } from '../runtime/index.ts';
+import { createNodeDisk, createNodeRuntime, GradualDeletion, isDiskFull, sleep } from '../runtime/index.ts';
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
+import { ENCODINGS, type Level, type LevelParts, LevelSnapshot, readOne } from './level-reads.ts';
 import { clearRange } from './range-clearing.ts';
+import { compactRange } from './range-compaction.ts';
+import { ReadVerifier } from './read-verifier.ts';
 import {
-  type ScanRange,
   type Store,
   type StoreBatch,
-  type StoreCursor,
+  StoreDamagedError,
   StoreFailedError,
+  type StoreFiles,
   StoreLockedError,
   StoreShortageError,
   type StoreSnapshot,
@@ -25,19 +29,15 @@ import {
   type StoreWrite,
 } from './store.ts';
 import { StoreLife } from './store-life.ts';
-import { fromStored, toStored } from './stored-value.ts';
-import { removeLinks, watchTables } from './table-links.ts';
+import { toStored } from './stored-value.ts';
+import { ReplacedTables, removeLinks } from './table-links.ts';
 import { CAN_LIMIT_MAPPINGS, limitMappings } from './table-mappings.ts';
-import { type TableFiles, verifyTables } from './table-verification.ts';
+import { TableSet } from './table-set.ts';
+import { readLiveTables, type TableFiles, verifyTables } from './table-verification.ts';
 import { lastMark, MARK_VALUE, markKey, RESERVED } from './write-marks.ts';
 import { WriteTurns } from './write-turns.ts';
 
 const MIB = 1024 * 1024;
-/**
- * Bytes that one call into the engine may gather for a cursor. Its default is the size of a few items; and a
- * call that gives thousands makes buffers for all of them in one turn of the event loop.
- */
-const CURSOR_BYTES = MIB / 8;
 /** Size of a table file. Smaller ones make shorter compactions. */
 const TABLE_BYTES = 3 * MIB;
 /** A read decompresses a whole block. Smaller ones compress worse and cost compactions more system calls. */
@@ -51,10 +51,7 @@ const SHORTAGE = /No space left on device|quota exceeded|Too many open files|Can
 /** Node.js reports the same by code. */
 const SHORTAGE_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM'];
 const FORMAT_KEY = Buffer.concat([RESERVED, Buffer.from('format')]);
-const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
-
-type Level = ClassicLevel<Uint8Array, Uint8Array>;
-type LevelSnapshotHandle = ReturnType<Level['snapshot']>;
+const SNAPSHOT_POLL_MS = 50;
 
 export interface LevelStoreOptions {
   /** Made when missing, with its parents. */
@@ -98,18 +95,24 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
   } catch (error) {
     throw openingError(error, options.directory);
   }
+  let store: LevelStore | undefined;
   try {
     const reserved = await readReserved(level);
     const last = lastMark(reserved);
     if (last === undefined)
       throw new StoreFailedError(`a write in the middle is missing from ${options.directory}`);
-    const store = new LevelStore(level, last);
+    // Old links were verified above.
+    await removeLinks(files, 'all');
+    const life = new StoreLife();
+    const tables = await TableSet.open(files, (damage) => life.fail(damage));
+    store = new LevelStore({ level, life, tables, files }, last);
+    tables.refresh();
+    await tables.linked();
     await settleFormat(store, reserved, options);
-    await store.verifyCompactions(files);
     store.deleteGradually();
     return store;
   } catch (error) {
-    await level.close();
+    await (store ?? level).close();
     if (error instanceof StoreVersionError || error instanceof StoreFailedError) throw error;
     throw openingError(error, options.directory);
   }
@@ -169,9 +172,18 @@ async function settleFormat(
   return store.writeFormat(formatVersion);
 }
 
+interface OpenLevel extends Pick<LevelParts, 'level' | 'life'> {
+  readonly tables: TableSet;
+  readonly files: TableFiles;
+}
+
 class LevelStore implements Store {
+  readonly files: StoreFiles;
+  readonly #parts: LevelParts & OpenLevel;
+  readonly #runtime = createNodeRuntime();
+  readonly #replaced: ReplacedTables;
   readonly #level: Level;
-  readonly #life = new StoreLife();
+  readonly #life: StoreLife;
   readonly #turns = new WriteTurns();
   readonly #batches: LevelBatches;
   /** Number of the last batch; see write-marks.ts. */
@@ -179,31 +191,36 @@ class LevelStore implements Store {
   /** A write failed for lack of space. Until the store is reopened it takes no write, but can be read. */
   #full: StoreFailedError | undefined;
   #deletion: GradualDeletion | undefined;
-  #stopWatching: (() => Promise<void>) | undefined;
+  #closing: Promise<void> | undefined;
 
-  constructor(level: Level, lastBatch: number) {
+  constructor(open: OpenLevel, lastBatch: number) {
+    const { level, life, tables, files } = open;
+    this.#parts = { ...open, verifier: new ReadVerifier(tables, this.#runtime), snapshots: new Set() };
     this.#level = level;
+    this.#life = life;
     this.#batches = new LevelBatches(level);
     this.#lastBatch = lastBatch;
+    this.#replaced = new ReplacedTables(files, tables, (damage) => life.fail(damage));
+    this.files = {
+      damaged: life.damaged,
+      sizeOf: (from, to) => this.#whileOpen(() => this.#sizeOf(from, to)),
+      compact: (from, to) => this.#whileOpen(() => this.#compact(from, to)),
+    };
   }
 
   get(key: Uint8Array): Buffer | undefined {
     this.#life.check();
-    try {
-      return fromStoredIfAny(key, this.#level.getSync(key));
-    } catch (error) {
-      throw this.#life.fail(error);
-    }
+    return readOne(this.#parts, key);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Buffer | undefined)[]> {
-    this.#life.check();
-    return readMany(this.#level, this.#life, keys, ENCODINGS);
+    const snapshot = this.snapshot();
+    return snapshot.getMany(keys).finally(() => snapshot.close());
   }
 
   snapshot(): StoreSnapshot {
     this.#life.check();
-    return new LevelSnapshot(this.#level, this.#life);
+    return new LevelSnapshot(this.#parts);
   }
 
   async write(writes: readonly StoreWrite[]): Promise<void> {
@@ -243,23 +260,69 @@ class LevelStore implements Store {
     await clearRange(this, from, to);
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    // No snapshot of a failed store can be read, so its rebuild need not wait for their owners.
+    if (this.#life.hasFailed) for (const snapshot of this.#parts.snapshots) await snapshot.close();
     await this.#life.end();
     try {
       await this.#level.close();
+      if (this.#full !== undefined) await removeUnusedTables(this.#parts.files);
     } catch (error) {
       throw this.#life.fail(error);
     } finally {
-      await this.#stopWatching?.();
+      await this.#replaced.stop();
+      await this.#parts.tables.close();
+      // Links to tables in use would double the size of a backup. The next opening removes any that remain.
+      await removeLinks(this.#parts.files, 'inUse').catch(() => undefined);
       await this.#deletion?.close();
     }
   }
 
-  /** Fails the store when a compaction has read a damaged table. */
-  async verifyCompactions(files: TableFiles): Promise<void> {
-    // Old links were verified on opening, and LevelDB may reuse the number of an unfinished table.
-    await removeLinks(files, 'all');
-    this.#stopWatching = await watchTables(files, (damage) => this.#life.fail(damage));
+  async #whileOpen<T>(work: () => Promise<T>): Promise<T> {
+    this.#life.check();
+    this.#life.enter();
+    try {
+      return await work();
+    } catch (error) {
+      throw error instanceof StoreDamagedError ? this.#life.fail(error) : error;
+    } finally {
+      this.#life.leave();
+    }
+  }
+
+  #sizeOf(from: Uint8Array, to: Uint8Array): Promise<number> {
+    return this.#parts.verifier.getMany([from, to], () => this.#level.approximateSize(from, to));
+  }
+
+  async #compact(from: Uint8Array, to: Uint8Array): Promise<void> {
+    const { snapshots } = this.#parts;
+    // A compaction keeps every record that a snapshot can see.
+    for (const snapshot of [...snapshots])
+      while (snapshots.has(snapshot)) await sleep(this.#runtime, SNAPSHOT_POLL_MS);
+    const plant = (keys: readonly Uint8Array[], then: () => Promise<void>) =>
+      this.#turns.take(() => this.#plant(keys).then(then));
+    await compactRange({ ...this.#parts, plant, release: () => this.#replaced.release() }, from, to);
+  }
+
+  async #plant(keys: readonly Uint8Array[]): Promise<void> {
+    this.#life.check();
+    const batch = this.#batches.take();
+    try {
+      // No record has this key. It keeps the batch from being skipped as empty.
+      batch.set(RESERVED, undefined);
+      for (let key of keys.filter((one) => compareBytes(one, RESERVED) < 0)) {
+        while (this.get(key) !== undefined) key = Buffer.concat([key, Buffer.of(0)]);
+        batch.set(key, undefined);
+      }
+      await this.#apply(batch);
+    } finally {
+      await this.#batches.giveBack(batch);
+    }
   }
 
   /**
@@ -311,140 +374,17 @@ class LevelStore implements Store {
   }
 }
 
+/** A compaction that runs out of space leaves its output, which LevelDB deletes only once it has reopened. */
+async function removeUnusedTables(files: TableFiles): Promise<void> {
+  const { disk, directory } = files;
+  const live = await readLiveTables(files);
+  for (const name of await disk.list(directory))
+    if (name.endsWith('.ldb') && !live.has(name)) await disk.remove(join(directory, name));
+}
+
 /** The write-ahead logs, then tables and their links, youngest first. Their numbers never come again. */
 function soonestToGo(names: readonly string[]): string[] {
   const tables = names.filter((name) => /^\d+\.ldb(\.link)?$/.test(name));
   tables.sort((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
   return [...names.filter((name) => /^\d+\.log$/.test(name)), ...tables];
-}
-
-async function readMany(
-  level: Level,
-  life: StoreLife,
-  keys: readonly Uint8Array[],
-  options: typeof ENCODINGS & { readonly snapshot?: LevelSnapshotHandle },
-): Promise<(Buffer | undefined)[]> {
-  life.enter();
-  try {
-    // The engine reads the list before it returns the promise and does not change it.
-    const stored = await level.getMany(keys as Uint8Array[], options);
-    return keys.map((key, index) => fromStoredIfAny(key, stored[index]));
-  } catch (error) {
-    throw life.fail(error);
-  } finally {
-    life.leave();
-  }
-}
-
-function fromStoredIfAny(key: Uint8Array, stored: Uint8Array | undefined): Buffer | undefined {
-  return stored === undefined ? undefined : fromStored(key, stored as Buffer);
-}
-
-class LevelSnapshot implements StoreSnapshot {
-  readonly #level: Level;
-  readonly #life: StoreLife;
-  /** One object for all reads: the engine clones options that lack the encodings. */
-  readonly #options: typeof ENCODINGS & { readonly snapshot: LevelSnapshotHandle };
-  #cursors = 0;
-  #isClosed = false;
-
-  constructor(level: Level, life: StoreLife) {
-    this.#level = level;
-    this.#life = life;
-    this.#options = { ...ENCODINGS, snapshot: level.snapshot() };
-    life.enter();
-  }
-
-  get(key: Uint8Array): Buffer | undefined {
-    this.#check();
-    try {
-      return fromStoredIfAny(key, this.#level.getSync(key, this.#options));
-    } catch (error) {
-      throw this.#life.fail(error);
-    }
-  }
-
-  async getMany(keys: readonly Uint8Array[]): Promise<(Buffer | undefined)[]> {
-    this.#check();
-    return readMany(this.#level, this.#life, keys, this.#options);
-  }
-
-  scan(range: ScanRange): StoreCursor {
-    this.#check();
-    const iterator = this.#level.iterator({
-      ...this.#options,
-      gte: range.from,
-      lt: compareBytes(range.to, RESERVED) < 0 ? range.to : RESERVED,
-      reverse: range.reverse === true,
-      fillCache: true,
-      highWaterMarkBytes: CURSOR_BYTES,
-    });
-    this.#cursors += 1;
-    return new LevelCursor(iterator, this.#life, () => {
-      this.#cursors -= 1;
-    });
-  }
-
-  async close(): Promise<void> {
-    if (this.#isClosed) return;
-    assert(this.#cursors === 0, 'cursors are closed before their snapshot');
-    this.#isClosed = true;
-    await this.#options.snapshot.close();
-    this.#life.leave();
-  }
-
-  #check(): void {
-    assert(!this.#isClosed, 'a closed snapshot is not read');
-    this.#life.checkFailure();
-  }
-}
-
-class LevelCursor implements StoreCursor {
-  readonly #iterator: ReturnType<Level['iterator']>;
-  readonly #life: StoreLife;
-  readonly #onClose: () => void;
-  #isReading = false;
-  #isClosed = false;
-
-  constructor(iterator: ReturnType<Level['iterator']>, life: StoreLife, onClose: () => void) {
-    this.#iterator = iterator;
-    this.#life = life;
-    this.#onClose = onClose;
-  }
-
-  async next(count: number): Promise<[key: Buffer, value: Buffer][]> {
-    assert(!this.#isClosed, 'a closed cursor is not read');
-    assert(!this.#isReading, 'a cursor takes one call at a time');
-    this.#life.checkFailure();
-    this.#isReading = true;
-    try {
-      return await this.#read(count);
-    } catch (error) {
-      throw this.#life.fail(error);
-    } finally {
-      this.#isReading = false;
-    }
-  }
-
-  /** One call gives what fits CURSOR_BYTES, so fewer than asked for do not mean the end: nothing does. */
-  async #read(count: number): Promise<[Buffer, Buffer][]> {
-    const pairs = (await this.#iterator.nextv(count)) as [Buffer, Buffer][];
-    while (pairs.length > 0 && pairs.length < count) {
-      const more = (await this.#iterator.nextv(count - pairs.length)) as [Buffer, Buffer][];
-      if (more.length === 0) break;
-      for (const pair of more) pairs.push(pair);
-    }
-    for (const pair of pairs) pair[1] = fromStored(pair[0], pair[1]);
-    return pairs;
-  }
-
-  async close(): Promise<void> {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    try {
-      await this.#iterator.close();
-    } finally {
-      this.#onClose();
-    }
-  }
 }

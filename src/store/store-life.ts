@@ -7,6 +7,15 @@ export class StoreLife {
   #isClosing = false;
   #users = 0;
   #onUnused: (() => void)[] = [];
+  #onDamage: (damage: StoreDamagedError) => void = () => undefined;
+  /** Resolves when the store fails because of damage. */
+  readonly damaged = new Promise<StoreDamagedError>((resolve) => {
+    this.#onDamage = resolve;
+  });
+
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
 
   /** @throws StoreFailedError once the store failed or was closed. */
   check(): void {
@@ -22,6 +31,7 @@ export class StoreLife {
   /** Notes that the engine cannot be trusted any more; the result is to be thrown. The first cause stays. */
   fail(cause: unknown): StoreFailedError {
     this.#failure ??= { cause };
+    if (cause instanceof StoreDamagedError) this.#onDamage(cause);
     return this.#failedError();
   }
 

@@ -45,6 +45,8 @@ export class StoreShortageError extends Error {
  * `getMany` is not changed until it resolves; buffers that come from the store are never changed.
  */
 export interface Store {
+  /** Undefined for a store in memory. */
+  readonly files?: StoreFiles;
   /** The cheapest single read. May block on an uncached block, so use it only for point lookups. */
   get(key: Uint8Array): Buffer | undefined;
   getMany(keys: readonly Uint8Array[]): Promise<(Buffer | undefined)[]>;
@@ -64,6 +66,16 @@ export interface Store {
   clear(from: Uint8Array, to: Uint8Array): Promise<void>;
   /** Completes in-flight writes and waits until every snapshot is closed. */
   close(): Promise<void>;
+}
+
+/** What only a store on disk has. */
+export interface StoreFiles {
+  /** Resolves when the store finds damage, in a read or in the background. */
+  readonly damaged: Promise<StoreDamagedError>;
+  /** About how much disk the keys in [from, to) take, deleted ones included and recent writes excluded. */
+  sizeOf(from: Uint8Array, to: Uint8Array): Promise<number>;
+  /** Frees the space of deleted and overwritten records in [from, to). Waits for the open snapshots. */
+  compact(from: Uint8Array, to: Uint8Array): Promise<void>;
 }
 
 /** An atomic write batch. Call either `commit` or `abandon`, exactly once. */

@@ -1,5 +1,5 @@
 /**
- * Verifies the block checksums that LevelDB writes and classic-level never asks it to check.
+ * Verifies the block checksums of whole tables: on opening, after a compaction and in the scrub.
  *
  * A record checksum (stored-value.ts) covers only records that a read finds. Damage to a key, a tombstone,
  * a filter or an index hides a record or uncovers an older version, and only the block checksum shows that.
@@ -103,10 +103,19 @@ export function scrubTables(
   };
 }
 
-async function readLiveTables(files: TableFiles): Promise<Map<string, number>> {
-  const readWhole = (name: string) => withFile(files, name, async (file) => file.read(0, await file.size()));
-  const name = (await readWhole('CURRENT'))?.toString('latin1').match(/^MANIFEST-\d+/)?.[0];
-  const manifest = name === undefined ? undefined : await readWhole(name);
+function readWhole(files: TableFiles, name: string): Promise<Buffer | undefined> {
+  return withFile(files, name, async (file) => file.read(0, await file.size()));
+}
+
+/** The file name of the manifest in use. */
+export async function currentManifest(files: TableFiles): Promise<string | undefined> {
+  return (await readWhole(files, 'CURRENT'))?.toString('latin1').match(/^MANIFEST-\d+/)?.[0];
+}
+
+/** Sizes by file name of the tables in use. */
+export async function readLiveTables(files: TableFiles): Promise<Map<string, number>> {
+  const name = await currentManifest(files);
+  const manifest = name === undefined ? undefined : await readWhole(files, name);
   return manifest === undefined ? new Map() : liveTables(manifest);
 }
 
