@@ -2,23 +2,43 @@
 export type Json = null | boolean | number | string | Json[] | JsonObject;
 export type JsonObject = { [name: string]: Json };
 
+/**
+ * A number with the text that it was written in, where a double would print differently. Only `parseExact`
+ * and `exactNumber` make one. It travels as a `Json` scalar, and `stringifyJson` writes the text back.
+ */
+export class NumberText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+
+  toJSON(): number {
+    return Number(this.text);
+  }
+}
+
 export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+  return (
+    typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof NumberText)
+  );
 }
 
-/** As `JSON.stringify`, which writes 0 for -0: as partition key values the two have different hashes. */
+/** As `JSON.stringify`, but keeps each `NumberText`, and -0, which as a partition key differs from 0. */
 export function stringifyJson(value: Json): string {
-  return hasNegativeZero(value) ? signedText(value) : JSON.stringify(value);
+  return hasSpecialNumber(value) ? exactText(value) : JSON.stringify(value);
 }
 
-function hasNegativeZero(value: Json): boolean {
+function hasSpecialNumber(value: Json): boolean {
   if (typeof value !== 'object' || value === null) return Object.is(value, -0);
-  return (Array.isArray(value) ? value : Object.values(value)).some(hasNegativeZero);
+  if (value instanceof NumberText) return true;
+  return (Array.isArray(value) ? value : Object.values(value)).some(hasSpecialNumber);
 }
 
-function signedText(value: Json): string {
-  if (Array.isArray(value)) return `[${value.map(signedText).join()}]`;
+function exactText(value: Json): string {
+  if (value instanceof NumberText) return value.text;
+  if (Array.isArray(value)) return `[${value.map(exactText).join()}]`;
   if (!isJsonObject(value)) return Object.is(value, -0) ? '-0' : JSON.stringify(value);
-  const members = Object.entries(value).map(([name, one]) => `${JSON.stringify(name)}:${signedText(one)}`);
+  const members = Object.entries(value).map(([name, one]) => `${JSON.stringify(name)}:${exactText(one)}`);
   return `{${members.join()}}`;
 }

@@ -1,6 +1,6 @@
 /** Reads a CSV file in two passes: the first decides how columns are typed, the second yields the rows. */
 
-import type { Json } from '../../base/index.ts';
+import { type Json, stringifyJson } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
 import { type Cell, type CsvRecord, csvRecords } from './csv-records.ts';
@@ -116,7 +116,7 @@ class Table {
       if (!column.isText && !column.hasNote) this.#noteDoubt(column, { line, text }, value);
       entries.push([column.name, value]);
     }
-    return JSON.stringify(Object.fromEntries(entries));
+    return stringifyJson(Object.fromEntries(entries));
   }
 
   #valueOf(text: string, column: Column, isMarkedText: boolean): Json {

@@ -1,5 +1,5 @@
 /** How the text of a CSV cell and a JSON value map to each other. */
-import type { Json } from '../../base/index.ts';
+import { type Json, parseExact } from '../../base/index.ts';
 
 export type DecimalMark = 'point' | 'comma';
 
@@ -65,7 +65,7 @@ export function typedValue(text: string, mark: DecimalMark): Json {
 export function textOrNested(text: string): Json {
   if (!/^[[{]/.test(text)) return unescapeFormula(text);
   try {
-    return JSON.parse(text);
+    return parseExact(text);
   } catch {
     return text;
   }

@@ -3,7 +3,7 @@ import { appendFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'csv-stringify/sync';
-import type { Json } from '../../base/index.ts';
+import { type Json, parseExact, stringifyJson } from '../../base/index.ts';
 import { escapeFormula } from './csv-values.ts';
 import type { Format } from './item-rows.ts';
 import { TextFile } from './text-file.ts';
@@ -44,7 +44,7 @@ async function* csv(pages: Pages, delimiter: string): AsyncGenerator<string> {
     // Excel reads UTF-8 only after a byte order mark.
     yield `\ufeff${stringify([Array.from(names, escapeFormula)], options)}`;
     for (const { text } of new TextFile(spool, 'utf-8').lines()) {
-      const records = (JSON.parse(text) as object[]).map((item) => {
+      const records = (parseExact(text) as object[]).map((item) => {
         const values = new Map(Object.entries(item));
         return Array.from(names, (name) => ({ value: values.get(name) }));
       });
@@ -61,5 +61,5 @@ async function* csv(pages: Pages, delimiter: string): AsyncGenerator<string> {
 /** Text is always quoted, which tells `"42"` from `42` at import. */
 function cellOf(value: Json | undefined): { value: string; quoted?: true; quoted_empty?: true } {
   if (typeof value === 'string') return { value: escapeFormula(value), quoted: true, quoted_empty: true };
-  return { value: value === undefined ? '' : JSON.stringify(value) };
+  return { value: value === undefined ? '' : stringifyJson(value) };
 }

@@ -100,3 +100,21 @@ test.each(['json', 'jsonl', 'csv'])('an export as %s is imported as it was', asy
   expect(read(format, exported)).toEqual(items);
   if (format === 'csv') expect(exported).not.toMatch(/(^|,)"?[=@]/m);
 });
+
+const LONG = '9007199254740993';
+
+test.each([
+  ['json', `{"id":1,"t":${LONG}}`, `{"id":"1","t":${LONG}}`],
+  ['json', `{"id":${LONG}}`, `{"id":"${LONG}"}`],
+  ['json', `{"Documents":[{"id":"1","t":[${LONG}]}]}`, `{"id":"1","t":[${LONG}]}`],
+  ['csv', `id,t\n1,[${LONG}]\n`, `{"id":"1","t":[${LONG}]}`],
+])('import keeps the digits of a long integer: %s %s', (extension, content, text) => {
+  const path = join(folder, `long.${extension}`);
+  writeFileSync(path, content);
+  expect([...openItems(path, { note: () => undefined }).rows]).toMatchObject([{ text }]);
+});
+
+test('CSV export keeps the digits of a long integer', async () => {
+  const pages = Readable.from([[`{"id":"1","t":${LONG},"a":[${LONG}]}`]]);
+  expect(await readText(formatItems(pages, 'csv'))).toContain(`"1",${LONG},[${LONG}]`);
+});

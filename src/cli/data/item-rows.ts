@@ -1,7 +1,14 @@
 /** Turns a JSON, JSON Lines or CSV file into items, each with its line. */
 import { createHash } from 'node:crypto';
 import { extname } from 'node:path';
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import {
+  integerOf,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  parseExact,
+  stringifyJson,
+} from '../../base/index.ts';
 import { messageOf } from '../terminal.ts';
 import { type CsvOptions, csvRows } from './csv-rows.ts';
 import { jsonValues } from './json-values.ts';
@@ -99,16 +106,17 @@ function parseRow({ line, text: padded }: Located): (ItemRow | BadRow)[] {
   if (text === '') return [];
   let item: Json;
   try {
-    item = JSON.parse(text);
+    item = parseExact(text);
   } catch (error) {
     return [{ line, problem: `it is not valid JSON (${messageOf(error)})` }];
   }
   if (!isJsonObject(item)) return [{ line, problem: 'it is not a JSON object' }];
   // A saved response of the SQL API.
   if (item.id === undefined && Array.isArray(item.Documents)) {
-    return item.Documents.flatMap((inner) => parseRow({ line, text: JSON.stringify(inner) }));
+    return item.Documents.flatMap((inner) => parseRow({ line, text: stringifyJson(inner) }));
   }
-  if (!Number.isSafeInteger(item.id)) return [{ line, text, item }];
-  const named = { ...item, id: String(item.id) };
-  return [{ line, text: JSON.stringify(named), item: named }];
+  const id = integerOf(item.id);
+  if (id === undefined) return [{ line, text, item }];
+  const named = { ...item, id: String(id) };
+  return [{ line, text: stringifyJson(named), item: named }];
 }

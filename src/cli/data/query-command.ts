@@ -1,4 +1,4 @@
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
 import { EXPLAIN_OPTIONS } from '../../config/index.ts';
 import { printable } from '../terminal.ts';
 import { containerCommand } from './container-command.ts';
@@ -63,8 +63,8 @@ function tableLines(texts: readonly string[], widths: Map<string, number>): stri
 }
 
 function cellsOf(text: string): Map<string, string> {
-  const value: Json = JSON.parse(withoutSystemProperties(text));
+  const value = parseExact(withoutSystemProperties(text));
   const row: JsonObject = isJsonObject(value) ? value : { value };
-  const show = (cell: Json | undefined) => printable(typeof cell === 'string' ? cell : JSON.stringify(cell));
+  const show = (cell: Json) => printable(typeof cell === 'string' ? cell : stringifyJson(cell));
   return new Map(Object.entries(row).map(([name, cell]) => [show(name), show(cell)]));
 }

@@ -1,4 +1,4 @@
-import { assert, type Json, type JsonObject } from '../../base/index.ts';
+import { assert, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { type ItemVersion, idIn } from '../../partition/index.ts';
 import { valueAt } from '../../resource/index.ts';
@@ -28,13 +28,13 @@ export function versionRow(handle: ContainerHandle, version: ItemVersion, withDe
     Buffer.from('{"current":'),
     current,
     ...(withDetails && previous?.body ? [Buffer.from(',"previous":'), previous.body] : []),
-    Buffer.from(`,"metadata":${JSON.stringify(metadata)}}`),
+    Buffer.from(`,"metadata":${stringifyJson(metadata)}}`),
   ]);
 }
 
 /** By the paths of the key, without their first slash. */
 function keyOf({ keyPaths }: ContainerHandle, body: Uint8Array): JsonObject {
-  const item = JSON.parse(Buffer.from(body).toString()) as Json;
+  const item = parseExact(Buffer.from(body).toString());
   const key: JsonObject = {};
   for (const path of keyPaths) {
     const value = valueAt(item, path);

@@ -77,6 +77,7 @@ export async function runMergeProcedure(
 ): Promise<MergeOutcome> {
   const { handle, key, loser, partition } = conflict;
   const transaction = new ScriptTransaction(options, scopeOf(conflict));
+  transaction.incoming = loser.body;
   let outcome: ScriptOutcome;
   try {
     outcome = await options.runner.run(

@@ -129,6 +129,8 @@ export class ScriptOperations {
     const scope = await this.#scope(handle, key, request);
     const resolved = 'write' in triggered ? triggered : await this.#byId(scope, triggered);
     return this.#transact(scope, request, async (transaction, endMs) => {
+      if (triggered.op !== 'delete')
+        transaction.incoming = 'write' in triggered ? triggered.write.body : triggered.body;
       let requestBody: Json | undefined = body;
       const event = { kind: 'trigger', operationType: operationName(triggered.op), arguments: [] } as const;
       for (const script of triggers.pre) {

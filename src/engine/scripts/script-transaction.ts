@@ -4,11 +4,20 @@
  */
 
 import type { PartitionRecord } from '../../account/index.ts';
-import { asBuffer, isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import {
+  asBuffer,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  parseExact,
+  restoreDigits,
+  stringifyJson,
+} from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import {
+  etagOf,
   type ItemKey,
   itemKey,
   type PartitionWriter,
@@ -84,6 +93,8 @@ const NO_PLACE = Buffer.alloc(0);
 export class ScriptTransaction {
   /** How long the functions of its queries have waited for threads, and whoever else is noted here. */
   readonly waits: ThreadWaits;
+  /** The item that the script is called about: the request of a trigger, or the loser of a conflict. */
+  incoming: Uint8Array | undefined;
   readonly #options: ScriptTransactionOptions;
   readonly #scope: ScriptScope;
   readonly #transaction: Transaction;
@@ -220,13 +231,31 @@ export class ScriptTransaction {
   #item(body: JsonObject): { readonly item: ReadItem; readonly key: ItemKey } {
     const { handle, key, epk } = this.#scope;
     signZeros(body, handle.keyPaths, key);
-    const item = readItem(Buffer.from(stringifyJson(body)), handle.wanted, handle.idBytesMax);
+    const item = readItem(
+      Buffer.from(stringifyJson(this.#withDigits(body))),
+      handle.wanted,
+      handle.idBytesMax,
+    );
     matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
     this.#writtenBytes += item.text.length;
     if (this.#writtenBytes > WRITTEN_BYTES_MAX) {
       throw new DatabaseError('RequestEntityTooLarge', 'The script writes more than a transaction holds.');
     }
     return { item, key: itemKey(epk, idOf(item.members)) };
+  }
+
+  /** The sandbox has only doubles. Numbers that a script did not change get their digits back. */
+  #withDigits(body: JsonObject): Json {
+    if (typeof body.id !== 'string' || !hasLongNumber(body)) return body;
+    const stored = this.get(itemKey(this.#scope.epk, body.id));
+    const originals = [this.incoming, stored?.body];
+    // Where both have the same double, the version that the script started from decides.
+    if (stored !== undefined && body._etag === etagOf(stored)) originals.reverse();
+    return originals.reduce<Json>(
+      (value, text) =>
+        text === undefined ? value : restoreDigits(value, parseExact(asBuffer(text).toString())),
+      body,
+    );
   }
 
   #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {
@@ -323,6 +352,12 @@ function signZeros(body: JsonObject, paths: ContainerHandle['keyPaths'], key: Pa
     const component = key[place];
     if (component === 0 && valueAt(body, path) === 0) setAt(body, path, component);
   }
+}
+
+/** Whether the value has a number that a double may have rounded. */
+function hasLongNumber(value: Json): boolean {
+  if (typeof value === 'number') return !Number.isSafeInteger(value);
+  return typeof value === 'object' && value !== null && Object.values(value).some(hasLongNumber);
 }
 
 function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {

@@ -3,7 +3,7 @@ import type { Value } from '../../scan/index.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import { expressionSteps, type Predicate } from '../eval/evaluate.ts';
 import { LongWork } from '../eval/long-work.ts';
-import { outputNames, type Projection } from '../eval/projection.ts';
+import { isOrderedRow, outputNames, type Projection } from '../eval/projection.ts';
 import { NO_FUNCTIONS } from '../eval/user-functions.ts';
 import type { Condition } from '../planner/condition.ts';
 import { conditionSteps, findCondition } from '../planner/condition-finder.ts';
@@ -114,9 +114,6 @@ export function prepareQuery(text: string, turn: () => Promise<void>): Promise<v
   });
 }
 
-/** Of the rows that clients put in order. */
-const ORDERED_ROW_NAMES = ['_rid', 'orderByItems', 'payload'];
-
 const ANY_NAME = { has: () => true };
 
 /** The same without the cache. */
@@ -201,8 +198,7 @@ function placeTextOf(text: string, tree: Query): string {
 
 function isPartOfOrder({ selection, orderBy }: Query): boolean {
   if (orderBy === undefined || selection.kind !== 'list') return false;
-  if (selection.items.length !== ORDERED_ROW_NAMES.length) return false;
-  return outputNames(selection.items).join() === ORDERED_ROW_NAMES.join();
+  return isOrderedRow(outputNames(selection.items));
 }
 
 /** The service publishes this limit. */

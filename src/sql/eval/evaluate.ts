@@ -23,6 +23,7 @@ import {
 import { isAggregateName } from './aggregates.ts';
 import { NO_ENVIRONMENT } from './environment.ts';
 import { callOf, onceInExecution, userCallOf } from './function-call.ts';
+import { aliasAt, asChild } from './item-digits.ts';
 import { compileLike, likeEffort, likeSteps, matchesLike } from './like-pattern.ts';
 import { EFFORT_OF_LARGE, LATER, LongWork } from './long-work.ts';
 import {
@@ -164,7 +165,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       if (isInfinite(expression, binder)) return () => undefined;
       const slot = binder.slotOf(expression.name, expression.location);
       if (slot === ITEM_SLOT) binder.touched = undefined;
-      return (frame) => frame.slots[slot];
+      return aliasAt(slot);
     }
     case 'member': {
       const { touched } = binder;
@@ -172,7 +173,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       const path = pathOf(expression, { has: (name) => binder.isItem(name) });
       // Of what the object is only this member is looked at.
       if (path !== undefined) binder.touched = withPath(touched, path);
-      return compileMember(object, expression.name);
+      return asChild(compileMember(object, expression.name), object, expression.name);
     }
     case 'element':
       if (!isPlainIndex(expression.index)) {
@@ -271,12 +272,13 @@ function isPlainIndex(index: Expression): boolean {
 }
 
 function compileElement(object: Evaluator, index: Evaluator): Evaluator {
-  return (frame) => {
+  const evaluate: Evaluator = (frame) => {
     const value = object(frame);
     const key = index(frame);
     if (typeof key === 'string') return memberOf(value, key);
     return typeof key === 'number' ? elementOf(value, key) : undefined;
   };
+  return asChild(evaluate, object, index);
 }
 
 function compileUnary(node: UnaryNode, binder: Binder): Evaluator {

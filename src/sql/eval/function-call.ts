@@ -11,7 +11,7 @@ import type {
 } from '../functions/built-in-function.ts';
 import { effortOf, jsonSteps } from './long-values.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
-import { exactWriterOf, integerCallOf, withDigitsOf } from './whole-numbers.ts';
+import { exactWriterOf, integerCallOf, textCallOf, withDigitsOf } from './whole-numbers.ts';
 
 /** For what depends on no row; frames are made for one execution. */
 export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator {
@@ -38,7 +38,10 @@ export function callOf(
   const write = found.isText === true && first !== undefined ? exactWriterOf(first) : undefined;
   if (write !== undefined) return write;
   const evaluate = found.bind();
-  if (found.long !== undefined) return longCallOf(evaluate, found.long(), operands, site);
+  if (found.long !== undefined) {
+    const long = longCallOf(evaluate, found.long(), operands, site);
+    return found.isText === true && first !== undefined ? textCallOf(long, first) : long;
+  }
   const plain = plainCallOf(evaluate, operands);
   return found.integers === undefined ? plain : integerCallOf(plain, found.integers, operands);
 }

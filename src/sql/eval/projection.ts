@@ -1,4 +1,4 @@
-import type { Steps } from '../../base/index.ts';
+import { childOf, isJsonObject, type Json, mapChildren, type Steps } from '../../base/index.ts';
 import { emptyObject } from '../../scan/index.ts';
 import { type Binder, type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
 import { pathOf } from '../binder/document-path.ts';
@@ -38,11 +38,42 @@ export function* projectionSteps(
     selection.kind === 'star' ? starSlot === ITEM_SLOT : isItem(selection.expression, itemNames);
   if (isWholeItem) binder.selectItem(touched);
   const site = binder.newSite();
-  if (!isWholeItem) return { isWholeItem, value, project: writerOf(value, site) };
+  if (!isWholeItem) return { isWholeItem, value, project: withItemText(writerOf(value, site)) };
   return {
     isWholeItem,
     value,
     project: (frame, itemText) => itemText ?? rowText(value(frame), site, frame),
+  };
+}
+
+/** Only rows get the digits of long integers. Filters compare doubles, as the index does. */
+function withItemText(project: Projection['project']): Projection['project'] {
+  return (frame, itemText) => {
+    frame.itemText = itemText;
+    try {
+      return project(frame, itemText);
+    } finally {
+      frame.itemText = undefined;
+    }
+  };
+}
+
+/** Whether these are the outputs of a query whose rows a client merges into one order. */
+export function isOrderedRow(names: readonly string[]): boolean {
+  return names.length === 3 && names.join() === '_rid,orderByItems,payload';
+}
+
+/**
+ * Writes `orderByItems`, so that the client finds equal what the server sorts as equal: integers with the
+ * same double, all arrays and all objects. The .NET client would order those, and lose rows when it resumes.
+ */
+function sortValuesWriter(evaluate: Evaluator, site: number): OutputMember['write'] {
+  const emptied = (value: Json): Json => (Array.isArray(value) ? [] : isJsonObject(value) ? {} : value);
+  const isNested = (term: Json) => typeof childOf(term, 'item') === 'object';
+  return (frame) => {
+    const terms = evaluate(frame);
+    const hasNested = Array.isArray(terms) && terms.some(isNested);
+    return rowText(hasNested ? terms.map((term) => mapChildren(term, emptied)) : terms, site, frame);
   };
 }
 
@@ -75,7 +106,7 @@ function* listSteps(
       name: names[index] ?? '',
       key: `${JSON.stringify(names[index])}:`,
       evaluate,
-      write: writerOf(evaluate, site),
+      write: (index === 1 && isOrderedRow(names) ? sortValuesWriter : writerOf)(evaluate, site),
       isItem: isItem(expression, itemNames),
     });
     if (members.at(-1)?.isItem === true) binder.selectItem(touched);
@@ -100,7 +131,7 @@ function* listSteps(
     }
     return object;
   };
-  return { isWholeItem: false, project, value };
+  return { isWholeItem: false, project: withItemText(project), value };
 }
 
 /** Alias, else the last member of the path, else `$1`, `$2` … by position among those without a name. */

@@ -2,12 +2,13 @@
  * Functions of integers reckon with 64 bits, and numbers have 53: between such functions, from the text of a
  * query and into texts, integers are handed on digit by digit beside the number that all others see.
  */
-import type { Json } from '../../base/index.ts';
+import { integerOf, type Json, stringifyJson } from '../../base/index.ts';
 import { emptyObject, type Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import type { IntegerOperation } from '../functions/built-in-function.ts';
 import { reckon, toInteger, toNumber } from '../functions/integer-functions.ts';
 import type { ConstantNode, Expression } from '../syntax/syntax.ts';
+import { asConstructor, isLongInteger, isPath, mayBeRounded, withItemDigits } from './item-digits.ts';
 import { checkRowLength } from './long-values.ts';
 import { rowText } from './row-text.ts';
 
@@ -98,12 +99,36 @@ export function exactWriterOf(evaluator: Evaluator): Write | undefined {
 
 /** Writes what the evaluator gives, for a row's text. `site`: see `rowText`. */
 export function writerOf(evaluator: Evaluator, site: number): Write {
-  return exactWriterOf(evaluator) ?? ((frame) => rowText(evaluator(frame), site, frame));
+  if (isExact(evaluator)) return evaluator.write;
+  return (frame) => {
+    const value = evaluator(frame);
+    return value === undefined ? undefined : exactText(value, rowText(value, site, frame), evaluator, frame);
+  };
+}
+
+function exactText(value: Json, text: string, evaluator: Evaluator, frame: Frame): string {
+  if (frame.itemText === undefined || !mayBeRounded(value, text)) return text;
+  return stringifyJson(withItemDigits(value, evaluator, frame));
+}
+
+/** `call` is `ToString(operand)`. */
+export function textCallOf(call: Evaluator, operand: Evaluator): Evaluator {
+  if (!isPath(operand)) return call;
+  return (frame) => {
+    const text = call(frame);
+    return typeof text === 'string' ? exactText(operand(frame) ?? null, text, operand, frame) : text;
+  };
 }
 
 /** `evaluate` makes an array of the elements. */
 export function arrayOf(evaluate: Evaluator, elements: readonly Evaluator[], binder: Binder): Evaluator {
-  if (!elements.some(isExact)) return evaluate;
+  if (!elements.some(isExact)) {
+    // An undefined element is left out, and shifts those after it.
+    const isAligned = (array: Json) => Array.isArray(array) && array.length === elements.length;
+    return asConstructor(evaluate, (index, array) =>
+      isAligned(array) ? elements[Number(index)] : undefined,
+    );
+  }
   const site = binder.newSite();
   const writers = elements.map((element) => writerOf(element, site));
   const write: Write = (frame) => {
@@ -125,7 +150,13 @@ export function objectOf(
   members: readonly { readonly name: string; readonly evaluate: Evaluator }[],
   binder: Binder,
 ): Evaluator {
-  if (!members.some((member) => isExact(member.evaluate))) return evaluate;
+  if (!members.some((member) => isExact(member.evaluate))) {
+    let byName: Map<unknown, Evaluator> | undefined;
+    return asConstructor(evaluate, (name) => {
+      byName ??= new Map(members.map((member) => [member.name, member.evaluate]));
+      return byName.get(name);
+    });
+  }
   const site = binder.newSite();
   const writers = members.map(({ name, evaluate }) => ({ name, write: writerOf(evaluate, site) }));
   const write: Write = (frame) => {
@@ -155,7 +186,13 @@ function limited(digits: bigint): bigint | undefined {
 }
 
 function wholeOf(operand: Evaluator): Whole {
-  return isKnownWhole(operand) ? operand.whole : (frame) => toInteger(operand(frame));
+  if (isKnownWhole(operand)) return operand.whole;
+  return (frame) => {
+    const value = operand(frame);
+    const exact = isLongInteger(value) ? withItemDigits(value, operand, frame) : value;
+    const digits = exact === value ? undefined : integerOf(exact);
+    return (digits && limited(digits)) ?? toInteger(value);
+  };
 }
 
 /** `call` is a call of a function of one or two integers; it hears what is known of its operands. */

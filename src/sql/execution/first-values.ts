@@ -4,6 +4,7 @@
  */
 import { type JsonObject, prefixEnd } from '../../base/index.ts';
 import { allRange, decodeIndexValue, definedRange, isExact } from '../../index/index.ts';
+import { valueAt } from '../../resource/index.ts';
 import {
   type Access,
   gatherCandidates,
@@ -14,6 +15,7 @@ import {
 } from '../../scan/index.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { type DocumentPath, itemWith } from '../binder/document-path.ts';
+import { isLongInteger } from '../eval/item-digits.ts';
 import type { ColumnItem, ColumnScan } from './column-scan.ts';
 import type { Execution } from './execution.ts';
 import { parseItem } from './item-reader.ts';
@@ -69,7 +71,9 @@ async function openFirstValues(
   const isNarrowed = isWithin(access, id);
   const range = isNarrowed ? access.range : allRange();
   const firsts = await firstsOf(execution, { pathId: id, range, valuesMax }, path);
-  if (firsts === undefined) return undefined;
+  // The index has long integers only as doubles.
+  if (firsts === undefined || firsts.some(({ item }) => item && isLongInteger(valueAt(item, path))))
+    return undefined;
   if (!isNarrowed && !explicit && !isPathAlone(compiled)) {
     const missing = await firstMissing(execution, id);
     if (missing === 'unknown') return undefined;

@@ -1,4 +1,14 @@
-import { assert, finishInTurns, type Json, StepCounter, type Steps, sortInTurns } from '../../base/index.ts';
+import {
+  assert,
+  doubleOf,
+  finishInTurns,
+  type Json,
+  parseExact,
+  StepCounter,
+  type Steps,
+  sortInTurns,
+  stringifyJson,
+} from '../../base/index.ts';
 import { type CompiledQuery, compileQuery, frameFor } from '../binder/compiled-query.ts';
 import { type HybridPlan, hybridPlan, withStatistics } from '../client-plan/hybrid-plan.ts';
 import { NO_FUNCTIONS } from '../eval/user-functions.ts';
@@ -25,7 +35,7 @@ type Execute = (compiled: CompiledQuery, options: ExecuteOptions) => Promise<Que
 
 interface ScoredRow {
   readonly _rid: string;
-  readonly payload: { readonly payload?: Json; readonly componentScores: readonly number[] };
+  readonly payload: { readonly payload?: Json; readonly componentScores: readonly Json[] };
 }
 
 /** A page that goes on behind `start.after` rows: each page ranks anew, and nothing is kept between them. */
@@ -49,7 +59,7 @@ export async function executeFused(
       const page = await execute(compileQuery(text), { ...common, ...more, itemCountMax: CHUNK_ROWS });
       for (const row of page.rows) {
         memory.take(ENTRY_BYTES + 2 * row.length);
-        rows.push(JSON.parse(row.toString()) as Json);
+        rows.push(parseExact(row.toString()));
       }
       costs.retrievedCount += page.retrievedCount;
       costs.retrievedBytes += page.retrievedBytes;
@@ -65,7 +75,7 @@ export async function executeFused(
   const page = new PageRows({ skip: 0, take: Number.POSITIVE_INFINITY }, { ...options, looksAhead: true });
   const end = plan.take === null ? ranked.length : Math.min(ranked.length, plan.skip + plan.take);
   let next = plan.skip + consumed;
-  while (next < end && page.offer(JSON.stringify(ranked[next]?.payload.payload))) next++;
+  while (next < end && page.offer(stringifyJson(ranked[next]?.payload.payload ?? null))) next++;
   const { skip, take } = start;
   const continuation = next < end ? encodeContinuation({ after: next - plan.skip, skip, take }) : undefined;
   return { rows: page.rows, bytes: page.bytes, continuation, ...costs };
@@ -95,7 +105,8 @@ async function rank(
   const fused = new Map<ScoredRow, number>(rows.map((row) => [row, 0]));
   for (const [place, { orderBy }] of plan.componentQueryInfos.entries()) {
     const sign = orderBy[0] === 'Ascending' ? 1 : -1;
-    const scoreOf = (row: ScoredRow) => row.payload.componentScores[place] ?? Number.NEGATIVE_INFINITY;
+    const scoreOf = (row: ScoredRow) =>
+      doubleOf(row.payload.componentScores[place]) ?? Number.NEGATIVE_INFINITY;
     const sorted = await sortInTurns([...rows], (a, b) => sign * (scoreOf(a) - scoreOf(b)), turn);
     await finishInTurns(addRanks(fused, sorted, scoreOf, plan.componentWeights[place] ?? 1), turn);
   }

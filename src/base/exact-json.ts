@@ -1,0 +1,80 @@
+/** JSON whose numbers keep their digits, for code that parses an item and writes it again. */
+import { isJsonObject, type Json, type JsonObject, NumberText } from './json.ts';
+
+/** Matches wherever a number may change in a double. It also matches inside some strings. */
+const DOUBTFUL_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|\d+\.\d*0(?!\d)|[\d.]+[eE]|0\.0{6})/;
+const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
+const LONG_INTEGER = /^-?\d{16,20}$/;
+
+/** The number that a JSON literal spells: a `NumberText` unless a double holds it and prints it the same. */
+export function exactNumber(text: string): Json {
+  const value = Number(text);
+  if (!Number.isFinite(value) || text === '-0') return value;
+  const isPlain = String(value) === text && (Number.isSafeInteger(value) || !LONG_INTEGER.test(text));
+  return isPlain ? value : (new NumberText(text) as unknown as Json);
+}
+
+/** As `JSON.parse`, with each number as `exactNumber` returns it. @throws SyntaxError */
+export function parseExact(text: string): Json {
+  const root: JsonObject = { value: JSON.parse(text) as Json };
+  const quoted = DOUBTFUL_NUMBER.test(text) ? withQuotedNumbers(text) : text;
+  // A loop, because nobody has checked the depth of the text yet.
+  const pairs: [JsonObject, JsonObject][] = quoted === text ? [] : [[root, { value: JSON.parse(quoted) }]];
+  for (const [parent, twin] of pairs) {
+    for (const key of Object.keys(parent)) {
+      const [value, spelled] = [parent[key], twin[key]];
+      if (typeof value === 'number' && typeof spelled === 'string') parent[key] = exactNumber(spelled);
+      else if (typeof value === 'object' && value !== null)
+        pairs.push([value as JsonObject, spelled as JsonObject]);
+    }
+  }
+  return root.value as Json;
+}
+
+/** Turns the numbers that need a `NumberText` into strings. */
+function withQuotedNumbers(text: string): string {
+  let isInString = false;
+  return text.replace(TOKEN, (token) => {
+    if (token !== '"') return isInString || typeof exactNumber(token) === 'number' ? token : `"${token}"`;
+    isInString = !isInString;
+    return token;
+  });
+}
+
+/** The nearest double; undefined unless the value is a number. */
+export function doubleOf(value: Json | undefined): number | undefined {
+  if (value instanceof NumberText) return value.toJSON();
+  return typeof value === 'number' ? value : undefined;
+}
+
+/** The integer that a number is written as; undefined for fractions, and beyond 20 digits. */
+export function integerOf(value: Json | undefined): bigint | undefined {
+  const double = doubleOf(value);
+  if (double === undefined) return undefined;
+  if (Number.isSafeInteger(double)) return BigInt(double);
+  const text = value instanceof NumberText ? value.text : String(double);
+  return LONG_INTEGER.test(text) ? BigInt(text) : undefined;
+}
+
+/** A new array or object with each child converted; a scalar as it is. */
+export function mapChildren(value: Json, convert: (child: Json, key: string | number) => Json): Json {
+  if (Array.isArray(value)) return value.map((child, index) => convert(child, index));
+  if (!isJsonObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, child]) => [name, convert(child, name)]));
+}
+
+/** An element of an array or a member of an object. */
+export function childOf(value: Json | undefined, key: string | number): Json | undefined {
+  if (typeof key === 'number') return Array.isArray(value) ? value[key] : undefined;
+  return isJsonObject(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+}
+
+/**
+ * A copy of a value that went through doubles. A number gets its digits back if `original`, a result of
+ * `parseExact`, has the same double at the same path.
+ */
+export function restoreDigits(value: Json, original: Json | undefined): Json {
+  if (typeof original !== 'object') return value;
+  if (typeof value === 'number') return Object.is(doubleOf(original), value) ? original : value;
+  return mapChildren(value, (child, key) => restoreDigits(child, childOf(original, key)));
+}
