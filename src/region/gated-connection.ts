@@ -72,6 +72,17 @@ export class GatedConnection implements ConnectionHandler {
     for (const [data, isText] of held) this.onData(data, isText);
   }
 
+  /** An API that streams replies passes the gate here, because its client sends nothing. */
+  async #drained(): Promise<void> {
+    await this.#connection.drained();
+    while (!this.#isClosed) {
+      const accept = this.#gate.enter();
+      if (accept === undefined) this.close();
+      if (!(accept instanceof Promise)) return;
+      await accept;
+    }
+  }
+
   /** The connection reads only while neither the API nor the gate has paused it. */
   #forApi(): Connection {
     const connection = this.#connection;
@@ -82,7 +93,7 @@ export class GatedConnection implements ConnectionHandler {
       port,
       peer,
       write: (data) => connection.write(data),
-      drained: () => connection.drained(),
+      drained: () => this.#drained(),
       close: () => {
         this.#isClosed = true;
         connection.close();

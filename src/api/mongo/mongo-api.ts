@@ -7,6 +7,7 @@ import { Cursors } from './session/cursors.ts';
 import { Sessions } from './session/sessions.ts';
 import { runStatement } from './statement.ts';
 import { Scram } from './wire/scram.ts';
+import { Topology } from './wire/topology.ts';
 import { WireConnection } from './wire/wire-connection.ts';
 import { deleteExpired } from './write/ttl-monitor.ts';
 
@@ -16,21 +17,27 @@ const EXPIRY_INTERVAL_MS = 2000;
 /** Creates the MongoDB API of one region. */
 export function createMongoApi(context: ApiContext): ConnectionApi {
   const { runtime } = context;
+  const newObjectId = objectIdGenerator(runtime);
   const services: Services = {
     ...context,
     catalog: new Catalog(context.engine),
     cursors: new Cursors(),
     sessions: new Sessions(),
     scram: new Scram(context),
+    topology: new Topology(context, newObjectId()),
     scheduler: new CooperativeScheduler(runtime),
     startedMs: runtime.nowMs(),
     connections: { current: 0, totalCreated: 0 },
-    newObjectId: objectIdGenerator(runtime),
+    newObjectId,
   };
+  const stopExpiry = startExpiry(services);
   return {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
-    close: startExpiry(services),
+    close() {
+      stopExpiry();
+      services.topology.close();
+    },
   };
 }
 

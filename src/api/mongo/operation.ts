@@ -11,6 +11,7 @@ import type { Cursors } from './session/cursors.ts';
 import type { Sessions } from './session/sessions.ts';
 import type { Transaction } from './session/transaction.ts';
 import type { Scram, ScramChallenge } from './wire/scram.ts';
+import type { Topology } from './wire/topology.ts';
 
 const TIMEOUT_MS_DEFAULT = 60_000;
 
@@ -20,6 +21,7 @@ export interface Services extends ApiContext {
   readonly cursors: Cursors;
   readonly sessions: Sessions;
   readonly scram: Scram;
+  readonly topology: Topology;
   readonly scheduler: CooperativeScheduler;
   readonly startedMs: number;
   readonly connections: { current: number; totalCreated: number };
@@ -36,6 +38,7 @@ export interface Client {
   key?: ApiKey | undefined;
   challenge?: ScramChallenge | undefined;
   skipsEmptyExchange?: boolean;
+  isClosed?: boolean;
   lastRequest?: { readonly name: string; readonly charge: number; readonly durationMs: number };
 }
 

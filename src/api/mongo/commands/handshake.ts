@@ -37,16 +37,19 @@ export function primaryRegion(operation: Operation): string | undefined {
   return membersOf(operation).find(({ isPrimary }) => isPrimary)?.region;
 }
 
-function hello(operation: Operation): Doc {
-  const { client, startedMs, services } = operation.refuse(['loadBalanced']);
+async function hello(operation: Operation): Promise<Doc> {
+  const { client, services } = operation.refuse(['loadBalanced']);
+  if (!client.isClosed) await services.topology.awaitChange(client.id, operation);
+  const nowMs = services.runtime.nowMs();
   const { account, region } = services.engine;
   client.appName ??= operation.nested('client')?.nested('application')?.string('name');
   const members = membersOf(operation);
   const self = members.find(({ isSelf }) => isSelf);
-  const now = new DateTime(Math.floor(startedMs));
+  const now = new DateTime(Math.floor(nowMs));
   return doc({
     [operation.name === 'hello' ? 'isWritablePrimary' : 'ismaster']: self?.isPrimary === true,
     helloOk: true,
+    topologyVersion: services.topology.version,
     secondary: self?.isPrimary === false,
     setName: SET_NAME,
     setVersion: 1,
@@ -55,7 +58,7 @@ function hello(operation: Operation): Doc {
     primary: members.find(({ isPrimary }) => isPrimary)?.address,
     me: self?.address,
     tags: { region },
-    lastWrite: { opTime: { ts: timestampAt(startedMs), t: BigInt(account.epoch) }, lastWriteDate: now },
+    lastWrite: { opTime: { ts: timestampAt(nowMs), t: BigInt(account.epoch) }, lastWriteDate: now },
     maxBsonObjectSize: BSON_BYTES_MAX,
     maxMessageSizeBytes: MESSAGE_BYTES_MAX,
     maxWriteBatchSize: WRITE_BATCH_MAX,
@@ -113,6 +116,15 @@ function saslContinue(operation: Operation): Doc {
   return saslReply(serverFinal, client.skipsEmptyExchange === true);
 }
 
+/** This command serves only X.509 certificates, which Orrery does not accept as credentials. */
+function authenticate(operation: Operation): never {
+  const mechanism = operation.string('mechanism') ?? operation.missing('mechanism');
+  throw new MongoError(
+    'MechanismUnavailable',
+    `authenticate does not support ${mechanism}: use SCRAM with saslStart`,
+  );
+}
+
 function logout({ client }: Operation): Doc {
   client.key = undefined;
   return doc({});
@@ -152,6 +164,8 @@ export const HANDSHAKE_COMMANDS: Commands = {
   ismaster: { access: 'open', fields: 'any', run: hello },
   saslStart: { access: 'open', fields: ['mechanism', 'payload', 'autoAuthorize', 'options'], run: saslStart },
   saslContinue: { access: 'open', fields: ['conversationId', 'mechanism', 'payload'], run: saslContinue },
+  authenticate: { access: 'open', fields: 'any', run: authenticate },
+  _isSelf: { access: 'open', run: ({ services }) => doc({ id: services.topology.processId }) },
   logout: { access: 'open', run: logout },
   connectionStatus: { access: 'open', fields: ['showPrivileges'], run: connectionStatus },
   replSetGetStatus: { access: 'read', run: replSetGetStatus },

@@ -25,10 +25,16 @@ const OP_COMPRESSED = 2012;
 const OP_MSG = 2013;
 const CHECKSUM_PRESENT = 1;
 const MORE_TO_COME = 2;
+const EXHAUST_ALLOWED = 1 << 16;
 const UNKNOWN_REQUIRED_FLAGS = 0xfffc;
 const AWAIT_CAPABLE = 8;
 const NO_COMPRESSOR = 0;
 const ZLIB = 2;
+/** What MongoDB 7 still accepts in OP_QUERY. The .NET driver signs in this way. */
+const LEGACY_COMMANDS = new Set([
+  ...['hello', 'isMaster', 'ismaster', 'buildInfo', 'buildinfo', '_isSelf'],
+  ...['saslStart', 'saslContinue', 'authenticate'],
+]);
 
 /** A request whose documents are not yet decoded. */
 export interface Frame {
@@ -36,6 +42,8 @@ export interface Frame {
   readonly isLegacy: boolean;
   readonly isCompressed: boolean;
   readonly wantsReply: boolean;
+  /** The client accepts several replies to this request. */
+  readonly allowsExhaust: boolean;
   /** What lies between the flags and the checksum. */
   readonly payload: Buffer;
 }
@@ -63,6 +71,7 @@ export function readFrame(message: Buffer, bytesMax: number): Frame {
     isLegacy,
     isCompressed,
     wantsReply: !(flags & MORE_TO_COME),
+    allowsExhaust: (flags & EXHAUST_ALLOWED) !== 0,
     payload,
   };
 }
@@ -134,19 +143,19 @@ function readLegacyCommand(payload: Buffer): Doc {
   const wrapped = query.get('$query');
   const command = isDoc(wrapped) ? wrapped : query;
   const [name = ''] = command.keys();
-  if (!['hello', 'isMaster', 'ismaster'].includes(name))
+  if (!LEGACY_COMMANDS.has(name))
     throw new MongoError('UnsupportedOpQueryCommand', `Unsupported OP_QUERY command: ${name}`);
   return command.set('$db', 'admin');
 }
 
 /** Encodes a reply in the form of its request. */
-export function writeReply(frame: Frame, reply: Doc): Buffer {
+export function writeReply(frame: Frame, reply: Doc, isMoreToCome: boolean): Buffer {
   const opCode = frame.isLegacy ? OP_REPLY : OP_MSG;
   const message = withHeader(frame, opCode, frame.isLegacy ? 20 : 5, encodeDocument(reply));
   if (frame.isLegacy) {
     message.writeInt32LE(AWAIT_CAPABLE, 16);
     message.writeInt32LE(1, 32);
-  }
+  } else if (isMoreToCome) message.writeInt32LE(MORE_TO_COME, HEADER_BYTES);
   if (!frame.isCompressed) return message;
   const body = message.subarray(HEADER_BYTES);
   const compressed = withHeader(frame, OP_COMPRESSED, 9, deflateSync(body, { level: 1 }));

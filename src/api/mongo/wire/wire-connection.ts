@@ -49,14 +49,18 @@ export class WireConnection implements ConnectionHandler {
   /** Commands that arrived in full still run: a client may close right after an unacknowledged write. */
   onClose(): void {
     this.#services.connections.current--;
+    this.#client.isClosed = true;
+    this.#services.topology.release(this.#client.id);
   }
 
   async #serve(): Promise<void> {
     this.#isBusy = true;
     try {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
-        const reply = await this.#run(frame);
-        if (frame.wantsReply && !this.#connection.write(writeReply(frame, reply)))
+        let reply = await this.#run(frame);
+        if (!frame.wantsReply) continue;
+        if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
+        if (!this.#connection.write(writeReply(frame, this.#services.topology.stamp(reply), false)))
           await this.#connection.drained();
       }
     } catch (error) {
@@ -68,6 +72,21 @@ export class WireConnection implements ConnectionHandler {
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#connection.resume();
+  }
+
+  /** Repeats an awaitable `hello` until it fails or the connection closes. Returns the last reply unsent. */
+  async #streamHello(frame: Frame, first: Doc): Promise<Doc> {
+    const command = first.has('topologyVersion') ? readCommand(frame) : undefined;
+    let reply = first;
+    while (command?.get('topologyVersion')) {
+      const version = reply.get('topologyVersion');
+      // This also waits while the region is paused, so that the monitor notices the silence.
+      await this.#connection.drained();
+      if (version === undefined || this.#client.isClosed) break;
+      this.#connection.write(writeReply(frame, reply, true));
+      reply = await dispatch(this.#services, this.#client, command.set('topologyVersion', version));
+    }
+    return reply;
   }
 
   #run(frame: Frame): Doc | Promise<Doc> {

@@ -1,0 +1,101 @@
+/**
+ * The topology version, with which drivers stream `hello` instead of polling it. Without one, the Node.js
+ * driver keeps its monitor's socket after a network error, and can wait on that closed socket for ever.
+ */
+import type { Cancel } from '../../../runtime/index.ts';
+import type { ApiContext } from '../../protocol/index.ts';
+import { type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
+import type { Fields } from '../fields.ts';
+
+/** How often waiting monitors are checked. One timer serves all of them. */
+const CHECK_MS = 200;
+/** After these errors a driver does not use the server until its monitor gets the next `hello`. */
+const STATE_CHANGES: ReadonlySet<unknown> = new Set([
+  'NotWritablePrimary',
+  'NotPrimaryNoSecondaryOk',
+  'ShutdownInProgress',
+]);
+
+interface Waiter {
+  readonly counter: number;
+  readonly endMs: number;
+  resolve(): void;
+}
+
+export class Topology {
+  readonly processId: ObjectId;
+  readonly #context: ApiContext;
+  /** By connection id. */
+  readonly #waiters = new Map<number, Waiter>();
+  #account: unknown;
+  #changes = 0;
+  #cancelCheck: Cancel | undefined;
+
+  constructor(context: ApiContext, processId: ObjectId) {
+    this.#context = context;
+    this.processId = processId;
+  }
+
+  get version(): Doc {
+    return doc({ processId: this.processId, counter: BigInt(this.#counter) });
+  }
+
+  /** Any change of the account counts: a needless `hello` does no harm. */
+  get #counter(): number {
+    const { account } = this.#context.engine;
+    if (account !== this.#account) this.#changes++;
+    this.#account = account;
+    return this.#changes;
+  }
+
+  /** Gives a state change error a new version, so that the driver's monitor hears from the server soon. */
+  stamp(reply: Doc): Doc {
+    if (!STATE_CHANGES.has(reply.get('codeName'))) return reply;
+    this.#changes++;
+    return reply.set('topologyVersion', this.version);
+  }
+
+  /** Waits up to the `maxAwaitTimeMS` of a `hello`, while its `topologyVersion` is the current one. */
+  async awaitChange(connectionId: number, hello: Fields): Promise<void> {
+    const known = hello.nested('topologyVersion');
+    const waitMs = hello.count('maxAwaitTimeMS');
+    if (known === undefined && waitMs === undefined) return;
+    if (known === undefined || waitMs === undefined)
+      throw new MongoError(31368, "'topologyVersion' and 'maxAwaitTimeMS' must be given together");
+    const processId = known.value('processId') ?? known.missing('processId');
+    const counter = known.count('counter') ?? known.missing('counter');
+    if (!(processId instanceof ObjectId)) return known.wrongType('processId', 'objectId');
+    if (processId.hex !== this.processId.hex || counter < this.#counter) return;
+    if (counter > this.#counter)
+      throw new MongoError(
+        31382,
+        `The topology version ${counter} is ahead of the server's, ${this.#counter}`,
+      );
+    const { runtime } = this.#context;
+    this.release(connectionId);
+    this.#cancelCheck ??= runtime.after(CHECK_MS, this.#check);
+    const endMs = runtime.monotonicMs() + waitMs;
+    return new Promise((resolve) => this.#waiters.set(connectionId, { counter, endMs, resolve }));
+  }
+
+  /** Ends the wait of a connection, if it has one. */
+  release(connectionId: number): void {
+    this.#waiters.get(connectionId)?.resolve();
+    this.#waiters.delete(connectionId);
+    if (this.#waiters.size > 0) return;
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
+  }
+
+  close(): void {
+    for (const id of this.#waiters.keys()) this.release(id);
+  }
+
+  readonly #check = (): void => {
+    const { runtime } = this.#context;
+    const [current, nowMs] = [this.#counter, runtime.monotonicMs()];
+    this.#cancelCheck = runtime.after(CHECK_MS, this.#check);
+    for (const [id, { counter, endMs }] of this.#waiters)
+      if (counter < current || endMs <= nowMs) this.release(id);
+  };
+}
