@@ -6,10 +6,13 @@
  * the base of whoever patches it next: a whole write that they had not seen, and, where somebody is to
  * decide, two of them that did something to one place. Whatever else takes a head from the siblings only
  * withdraws it, since somebody who has not heard of that may still patch it (decision 050).
+ * A lineage of upserts spans incarnations, so a delete that its patches had not seen breaks it up too.
  */
+
 import { assert } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
-import { CELLS_PRIORITY } from '../resource/index.ts';
+import { CELLS_PRIORITY, hasSeed } from '../resource/index.ts';
+import { isCreationBase } from './creation.ts';
 import {
   headsOf,
   type ItemState,
@@ -42,7 +45,27 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   // the regions that heard of the delete first.
   if (!isPatch(operation)) return applyWhole(state, operation, grave !== undefined);
   const rest = withdraw(state, seenBy(operation), operation.dot);
-  return grave === undefined ? applyPatch(state, rest, operation) : rest;
+  if (grave !== undefined) return rest;
+  return applyPatch(state, hasSeed(operation.patch.edits) ? withFreeBase(rest, operation) : rest, operation);
+}
+
+/** An upsert reuses the base of a lineage that it had seen only if its origin has collected that lineage. */
+function withFreeBase(state: ItemState, { context, patch: { base } }: PatchPut): ItemState {
+  const mark = state.contested?.find((one) => sameDot(one.base, base));
+  const heads = mark?.heads ?? headsOf(state, base).map(({ dot }) => dot);
+  return heads.some((dot) => context.covers(dot)) ? brokenUp(state, (one) => sameDot(one, base)) : state;
+}
+
+/** The siblings of the chosen lineages compete as whole writes, and the rest of those is forgotten. */
+function brokenUp(state: ItemState, isChosen: (base: Dot) => boolean): ItemState {
+  const isPart = (put: StoredPut) => isInLineage(put) && isChosen(put.patch.base);
+  return writesOf({
+    ...state,
+    siblings: sorted(state.siblings.map((one) => (isPart(one) ? alone(one) : one))),
+    withdrawn: state.withdrawn?.filter(({ put }) => !isPart(put)),
+    pending: state.pending?.filter(({ base }) => !isChosen(base)),
+    contested: state.contested?.filter(({ base }) => !isChosen(base)),
+  });
 }
 
 function isPatch(put: Put): put is PatchPut {
@@ -78,7 +101,11 @@ function applyPatch(state: ItemState, rest: ItemState, put: PatchPut): ItemState
   const missesWhole =
     rest.wholes?.some((dot) => !context.covers(dot)) === true ||
     rest.siblings.some((one) => one.patch === undefined);
-  if (missesWhole) return writesOf({ ...rest, siblings: sorted([...rest.siblings, alone(stored(put))]) });
+  const missesDelete =
+    isCreationBase(patch.base) &&
+    rest.tombstones.some(({ deletes }) => !deletes.some((dot) => context.covers(dot)));
+  if (missesWhole || missesDelete)
+    return writesOf({ ...rest, siblings: sorted([...rest.siblings, alone(stored(put))]) });
   const { pending = [], contested = [] } = rest;
   const isBroken = contested.some(({ base }) => sameDot(base, patch.base));
   if (isBroken || (put.keeps === true && isContested(pending, put))) return applyContested(rest, put);
@@ -95,17 +122,15 @@ function applyPatch(state: ItemState, rest: ItemState, put: PatchPut): ItemState
 
 /** Somebody is to decide, and so to see each patch of the lineage as it was written. */
 function applyContested(state: ItemState, put: PatchPut): ItemState {
-  const { dot, context, incarnation } = put;
+  const { dot, context } = put;
   const { base } = put.patch;
+  const incarnation = isCreationBase(base) ? 0 : put.incarnation;
   const known = state.contested?.find((mark) => sameDot(mark.base, base));
   const before = known?.heads ?? headsOf(state, base).map((head) => head.dot);
   const heads = [...before.filter((head) => !context.covers(head)), dot].sort(compareDots);
   const others = state.contested?.filter((mark) => mark !== known) ?? [];
   return writesOf({
-    ...state,
-    siblings: sorted([...state.siblings, stored(put)].map((one) => (isOfBase(one, base) ? alone(one) : one))),
-    withdrawn: state.withdrawn?.filter((one) => !isOfBase(one.put, base)),
-    pending: state.pending?.filter((edit) => !sameDot(edit.base, base)),
+    ...brokenUp({ ...state, siblings: [...state.siblings, stored(put)] }, (one) => sameDot(one, base)),
     contested: [...others, { base, incarnation, heads }].sort((a, b) => compareDots(a.base, b.base)),
   });
 }
@@ -114,9 +139,14 @@ function applyDelete(state: ItemState, deletion: Delete): ItemState {
   const { incarnations, dot } = deletion;
   const isEnded = (one: { readonly incarnation: Incarnation }) => incarnations.includes(one.incarnation);
   const isSeen = seenBy(deletion);
-  const rest = withdraw(state, (put) => isSeen(put) || isEnded(put), dot);
   let { tombstones } = state;
   for (const incarnation of incarnations) tombstones = withDeath(tombstones, incarnation, dot);
+  const isFirst = tombstones.length > state.tombstones.length;
+  const rest = withdraw(
+    isFirst ? brokenUp(state, isCreationBase) : state,
+    (put) => isSeen(put) || isEnded(put),
+    dot,
+  );
   const withdrawn = rest.withdrawn?.filter(({ put }) => !isEnded(put));
   const live = {
     ...rest,

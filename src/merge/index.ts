@@ -1,4 +1,6 @@
 /** The item CRDT: merges operations into the visible item. Pure: no I/O, clock or randomness. */
+
+export { absorb, uniqueSeedOf } from './absorption.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { collect } from './collection.ts';
 export { applyOperation, conflictsOf, losersOf } from './conflict.ts';
@@ -13,6 +15,7 @@ export {
   encodePutHead,
 } from './item-codec.ts';
 export {
+  creationBase,
   EMPTY_ITEM,
   etagOf,
   hasConflictBook,
@@ -24,6 +27,7 @@ export {
   liveIncarnations,
   patchBase,
   type StoredPut,
+  visibleIncarnation,
   visiblePut,
 } from './item-state.ts';
 export type {

@@ -1,6 +1,6 @@
 import { assert, type ByteReader, type ByteWriter, type Json, stringifyJson } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
-import { decodePath, encodePath } from '../resource/index.ts';
+import { decodePath, decodeSeed, encodePath, encodeSeed } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
 import {
   type ContestedLineage,
@@ -12,7 +12,7 @@ import {
   writesOf,
 } from './item-state.ts';
 import type { Loser } from './operation.ts';
-import type { Counter, PendingEdit, PlacedEdit } from './pending-edit.ts';
+import { type Counter, makingParents, type PendingEdit, type PlacedEdit } from './pending-edit.ts';
 
 /**
  * An item's state as bytes for the store. Nearly all items are settled and have their visible body in the
@@ -26,8 +26,9 @@ import type { Counter, PendingEdit, PlacedEdit } from './pending-edit.ts';
  *   conflicts, settled (when flagged): see `encodeLosers`; number, (conflict, settles) of each
  *   referred (when flagged): number, (conflict, refers) of each
  *   buried (when flagged): see `encodeLosers`
- *   pending: kind, base, then a counter; or dot, index, context, priority, time, path, value, counters
- *   counter: path, terms, increments
+ *   pending: kind, base, then a counter; or dot, index, context, priority, time, path, value, counters;
+ *     or dot, time, seed
+ *   counter: [an empty path, if it makes its parents], path, terms, increments
  */
 const FLAG_SETTLED = 1;
 const FLAG_BODY_ELSEWHERE = 2;
@@ -292,23 +293,34 @@ function decodePatch(reader: ByteReader, flags: number): StoredPatch {
 const PENDING_COUNT = 0;
 const PENDING_SET = 1;
 const PENDING_REMOVED = 2;
+const PENDING_SEED = 3;
+const PENDING_SET_WITH_PARENTS = 4;
+
+function codeOf(edit: PendingEdit): number {
+  if (edit.kind !== 'placed') return edit.kind === 'count' ? PENDING_COUNT : PENDING_SEED;
+  if (edit.value === undefined) return PENDING_REMOVED;
+  return edit.makesParents ? PENDING_SET_WITH_PARENTS : PENDING_SET;
+}
 
 function encodePending(writer: ByteWriter, edit: PendingEdit): void {
-  const isSet = edit.kind === 'placed' && edit.value !== undefined;
-  writer.u8(edit.kind === 'count' ? PENDING_COUNT : isSet ? PENDING_SET : PENDING_REMOVED);
+  writer.u8(codeOf(edit));
   encodeDot(writer, edit.base);
   if (edit.kind === 'count') {
     encodeCounter(writer, edit);
     return;
   }
   encodeDot(writer, edit.dot);
+  if (edit.kind === 'seed') {
+    encodeSeed(writer.f64(edit.time), edit);
+    return;
+  }
   writer.uint(edit.index);
   edit.context.encode(writer);
   writer.u8(edit.priority === undefined ? 0 : 1);
   if (edit.priority !== undefined) writer.f64(edit.priority);
   writer.f64(edit.time);
   encodePath(writer, edit.path);
-  if (isSet) writer.string(stringifyJson(edit.value));
+  if (edit.value !== undefined) writer.string(stringifyJson(edit.value));
   writer.uint(edit.counters.length);
   for (const counter of edit.counters) encodeCounter(writer, counter);
 }
@@ -318,26 +330,30 @@ function decodePending(reader: ByteReader): PendingEdit {
   const base = decodeDot(reader);
   if (kind === PENDING_COUNT) return { kind: 'count', base, ...decodeCounter(reader) };
   const dot = decodeDot(reader);
+  if (kind === PENDING_SEED) return { base, path: [], dot, time: reader.f64(), ...decodeSeed(reader) };
   const index = reader.uint();
   const context = VersionVector.decode(reader);
   const priority = reader.u8() === 1 ? reader.f64() : undefined;
   const time = reader.f64();
   const path = decodePath(reader);
-  const value = kind === PENDING_SET ? (JSON.parse(reader.string()) as Json) : undefined;
+  const value = kind === PENDING_REMOVED ? undefined : (JSON.parse(reader.string()) as Json);
   const counters: Counter[] = [];
   for (let left = reader.uint(); left > 0; left--) counters.push(decodeCounter(reader));
   const own = { dot, index, context, priority, time, path, value, counters };
-  return { kind: 'placed', base, ...own } satisfies PlacedEdit;
+  return makingParents<PlacedEdit>({ kind: 'placed', base, ...own }, kind === PENDING_SET_WITH_PARENTS);
 }
 
-function encodeCounter(writer: ByteWriter, { path, terms, increments }: Counter): void {
+function encodeCounter(writer: ByteWriter, { path, terms, increments, makesParents }: Counter): void {
+  if (makesParents) encodePath(writer, []);
   encodePath(writer, path);
   encodeTerms(writer, terms);
   encodeDots(writer, increments);
 }
 
 function decodeCounter(reader: ByteReader): Counter {
-  return { path: decodePath(reader), terms: decodeTerms(reader), increments: decodeDots(reader) };
+  const first = decodePath(reader);
+  const path = first.length === 0 ? decodePath(reader) : first;
+  return makingParents({ path, terms: decodeTerms(reader), increments: decodeDots(reader) }, path !== first);
 }
 
 function encodeTerms(writer: ByteWriter, terms: readonly number[]): void {

@@ -1,5 +1,5 @@
 import { asBuffer, assert, type JsonObject, murmur3x64Hash128, stringifyJson } from '../base/index.ts';
-import { compareDots, type Dot, sameDot, unixMs, type VersionVector } from '../causality/index.ts';
+import { compareDots, type Dot, sameDot, unixMs, VersionVector } from '../causality/index.ts';
 import {
   CELLS_PRIORITY,
   decodeRow,
@@ -12,6 +12,7 @@ import {
   SYSTEM_PROPERTIES,
   withSystemProperties,
 } from '../resource/index.ts';
+import { CREATION_ORIGIN, isCreationBase, seedOf } from './creation.ts';
 import type { Incarnation, Loser, Put } from './operation.ts';
 import { applyPending, isSeenBy, type PendingEdit } from './pending-edit.ts';
 
@@ -151,7 +152,7 @@ export function sorted(siblings: StoredPut[]): StoredPut[] {
 
 function yields(one: StoredPatchPut, to: StoredPatchPut): boolean {
   const knows = ({ dot, patch }: StoredPatchPut, other: StoredPatchPut) =>
-    isSeenBy(other.patch.base, { dot, context: patch.context });
+    isCreationBase(other.patch.base) || isSeenBy(other.patch.base, { dot, context: patch.context });
   return compareDots(one.patch.base, to.patch.base) < 0 && knows(one, to) && knows(to, one);
 }
 
@@ -186,19 +187,39 @@ export function isMerged(state: ItemState): boolean {
   return best !== undefined && isInLineage(best) && headsOf(state, best.patch.base).length > 1;
 }
 
+/** The incarnation of `visiblePut`, which does not read the bodies. */
+export function visibleIncarnation(state: ItemState): Incarnation | undefined {
+  const [best] = state.siblings;
+  return best && eldestOf(state, best).incarnation;
+}
+
+/** Merged upserts differ in their incarnations. All regions go on with the lowest. */
+function eldestOf({ siblings }: ItemState, best: StoredPut): StoredPut {
+  return siblings.reduce((a, b) => (b.incarnation < a.incarnation && !isRival(best, b) ? b : a), best);
+}
+
 /** The best patch, with everything that the others of its lineage did added to its body. */
 function mergePatches(state: ItemState): StoredPut {
   const [best] = state.siblings;
   assert(best?.patch !== undefined, 'patches are merged with patches');
-  const { dot, incarnation, priority, patch } = best;
+  const { dot, priority, patch } = best;
   const heads = headsOf(state, patch.base);
   const merged = heads.flatMap((one) => one.patch?.merged ?? [one.dot]).sort(compareDots);
   const time = Math.max(...heads.map((one) => one.time));
-  const item = parseItem(best.body);
-  const { _rid: rid, _self: self } = item;
+  const eldest = eldestOf(state, best);
+  const { incarnation } = eldest;
+  let item = parseItem(best.body);
+  const { _rid: rid, _self: self } = eldest === best ? item : parseItem(eldest.body);
   for (const name of SYSTEM_PROPERTIES) delete item[name];
   const own = state.pending?.filter((edit) => sameDot(edit.base, patch.base)) ?? [];
-  applyPending(item, own, { dot, context: patch.context }, compareWinners);
+  const seed = seedOf(own, patch.base);
+  let shown = { dot, context: patch.context };
+  if (seed !== undefined && !isSeenBy(seed.dot, shown)) {
+    // The body grew from a seed that lost, so every edit is applied to the one that won.
+    item = structuredClone(seed.value);
+    shown = { dot: patch.base, context: new VersionVector() };
+  }
+  applyPending(item, own, shown, compareWinners);
   const body = mergedBody(item, { rid, self }, merged, time);
   const ttl = ownTtl(item);
   const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
@@ -287,11 +308,24 @@ const GATHERED_MAX = { count: 128, bytes: 4 << 20 };
  * to be a whole write: where it would begin one more lineage beside too many that wait to be stable. So it
  * goes while a region that lacks a whole write keeps winning with its patches, each the base of a new one.
  */
-export function patchBase({ siblings: [best], withdrawn = [], contested = [] }: ItemState): Dot | undefined {
+export function patchBase(state: ItemState): Dot | undefined {
+  const [best] = state.siblings;
   if (best === undefined || isInLineage(best)) return best?.patch.base;
+  return hasGatheredTooMuch(state) ? undefined : best.dot;
+}
+
+/** The base of an inserting upsert: one that no lineage of an expired item has. Undefined as above. */
+export function creationBase(state: ItemState): Dot | undefined {
+  if (hasGatheredTooMuch(state)) return undefined;
+  const { siblings, withdrawn = [], contested = [] } = state;
+  const patches = [...siblings, ...withdrawn.map(({ put }) => put)].flatMap(({ patch }) => patch ?? []);
+  const used = [...patches, ...contested].map(({ base }) => (isCreationBase(base) ? base.n : 0));
+  return { origin: CREATION_ORIGIN, n: Math.max(0, ...used) + 1 };
+}
+
+function hasGatheredTooMuch({ withdrawn = [], contested = [] }: ItemState): boolean {
   const bytes = withdrawn.reduce((sum, { put }) => sum + put.body.length, 0);
-  const isTooMuch = withdrawn.length + contested.length >= GATHERED_MAX.count || bytes >= GATHERED_MAX.bytes;
-  return isTooMuch ? undefined : best.dot;
+  return withdrawn.length + contested.length >= GATHERED_MAX.count || bytes >= GATHERED_MAX.bytes;
 }
 
 /** Whether nothing but the visible put needs to be remembered: the state of nearly every item. */
@@ -327,7 +361,7 @@ export function isCollectible(state: ItemState): boolean {
   // A mark of the write that is shown stays for as long as that.
   if (referred?.some(({ conflict }) => !siblings.some(({ dot }) => sameDot(dot, conflict)))) return true;
   if (siblings[0]?.patch?.context !== undefined) return true;
-  return pending?.some((edit) => edit.kind === 'placed' || edit.increments.length > 0) === true;
+  return pending?.some((edit) => edit.kind !== 'count' || edit.increments.length > 0) === true;
 }
 
 /** @internal Without the conflicts, and without what is empty, so that equal states are equal objects. */

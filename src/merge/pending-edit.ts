@@ -7,15 +7,17 @@
  *
  * - one that had seen another replaces it if it is at the same place or around it, and else goes on top;
  * - of two that had not seen each other the one that ranks higher (`compareWinners`) wins what both touch;
- * - one whose surroundings are no object any more has no effect: nothing is made up around it;
+ * - one whose surroundings are no object any more has no effect, but see `PathEdit.makesParents`;
  * - increments do not compete: they add to the value that they had seen, and are lost with it only.
  *
  * Which edits are pending is a function of the set of patches, not of their order, so an edit that lost
  * stays: it may still win when its winner is replaced by somebody who had not seen it.
  */
-import { asBuffer, isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+
+import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot, type VersionVector } from '../causality/index.ts';
-import { isAtOrAbove, type PathEdit, removeAt, setAt, valueAt } from '../resource/index.ts';
+import { canSetAt, isAtOrAbove, type PathEdit, removeAt, setAt, valueAt } from '../resource/index.ts';
+import { type PendingSeed, seedOf, withSeed } from './creation.ts';
 import { exactSum } from './exact-sum.ts';
 import type { Patch, Put } from './operation.ts';
 import { PathTree } from './path-tree.ts';
@@ -27,6 +29,7 @@ export interface Counter {
   readonly terms: readonly number[];
   /** The increments in it that are not done (see `withoutDone`): the last of each origin. */
   readonly increments: readonly Dot[];
+  readonly makesParents?: true;
 }
 
 /** A number of the base, increments included. */
@@ -50,9 +53,10 @@ export interface PlacedEdit {
   readonly context: VersionVector;
   readonly priority: number | undefined;
   readonly time: number;
+  readonly makesParents?: true;
 }
 
-export type PendingEdit = PlacedEdit | CountEdit;
+export type PendingEdit = PlacedEdit | CountEdit | PendingSeed;
 
 /** @internal */
 export type PatchPut = Put & { readonly patch: Patch };
@@ -68,10 +72,9 @@ export function withPatch(
 ): readonly PendingEdit[] {
   let next = pending;
   for (const [index, edit] of put.patch.edits.entries()) {
-    next =
-      edit.kind === 'increment'
-        ? withIncrement(next, put, edit, baseItem)
-        : withPlaced(next, put, edit, index);
+    if (edit.kind === 'seed') next = withSeed(next, put, edit);
+    else if (edit.kind === 'increment') next = withIncrement(next, put, edit, baseItem);
+    else next = withPlaced(next, put, edit, index);
   }
   // In one order everywhere, whatever came first here.
   return next.length < 2 ? next : [...next].sort(compareEdits);
@@ -88,6 +91,7 @@ export function isContested(pending: readonly PendingEdit[], put: PatchPut): boo
     const isTouched = (one: EditPath) => isAtOrAbove(one.path, path) || isAtOrAbove(path, one.path);
     const isCounted = (one: Counter) => isTouched(one) && one.increments.some(isNew);
     return own.some((one) => {
+      if (kind === 'seed' || one.kind === 'seed') return false;
       if (one.kind === 'placed' && isNew(one.dot)) return isTouched(one);
       return kind !== 'increment' && (one.kind === 'count' ? [one] : one.counters).some(isCounted);
     });
@@ -97,7 +101,7 @@ export function isContested(pending: readonly PendingEdit[], put: PatchPut): boo
 /** By base and place, then by write: pending edits stand in this order everywhere. */
 function compareEdits(a: PendingEdit, b: PendingEdit): number {
   const byPlace = a.base.origin - b.base.origin || a.base.n - b.base.n || comparePlaces(a, b);
-  if (byPlace !== 0 || a.kind === 'count' || b.kind === 'count') return byPlace;
+  if (byPlace !== 0 || a.kind !== 'placed' || b.kind !== 'placed') return byPlace;
   return a.dot.origin - b.dot.origin || a.dot.n - b.dot.n || a.index - b.index;
 }
 
@@ -108,7 +112,7 @@ function hasSeen(put: Put, dot: Dot): boolean {
 function withPlaced(
   pending: readonly PendingEdit[],
   put: PatchPut,
-  edit: Exclude<PathEdit, { kind: 'increment' }>,
+  edit: Extract<PathEdit, { kind: 'set' | 'remove' }>,
   index: number,
 ): readonly PendingEdit[] {
   const { dot, context, priority, time, patch } = put;
@@ -122,7 +126,7 @@ function withPlaced(
   );
   const value = edit.kind === 'set' ? edit.value : undefined;
   const placed = { kind: 'placed' as const, base: patch.base, path, value, counters: [] };
-  return [...left, { ...placed, dot, index, context, priority, time }];
+  return [...left, makingParents({ ...placed, dot, index, context, priority, time }, edit.makesParents)];
 }
 
 function withIncrement(
@@ -133,10 +137,10 @@ function withIncrement(
 ): readonly PendingEdit[] {
   const { base } = put.patch;
   const { path, by } = edit;
-  const more = { path, by, dot: put.dot };
+  const more = { path, by, dot: put.dot, makesParents: edit.makesParents };
   let isReplaced = false;
   const next = pending.map((one) => {
-    if (one.kind === 'count' || !sameDot(one.base, base) || !isAtOrAbove(one.path, path)) return one;
+    if (one.kind !== 'placed' || !sameDot(one.base, base) || !isAtOrAbove(one.path, path)) return one;
     isReplaced = true;
     return hasSeen(put, one.dot) ? withIncrementInside(one, more) : one;
   });
@@ -150,7 +154,8 @@ function withIncrement(
     next[place] = { ...known, ...increased(known, more) };
     return next;
   }
-  const before = baseItem === undefined ? foundBy(put, edit) : valueAt(baseItem(), path);
+  const start = seedOf(pending, base)?.value ?? baseItem?.();
+  const before = start === undefined ? foundBy(put, edit) : valueAt(start, path);
   const terms = [typeof before === 'number' ? before : 0];
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];
 }
@@ -167,6 +172,7 @@ interface Increment {
   readonly path: readonly string[];
   readonly by: number;
   readonly dot: Dot;
+  readonly makesParents: true | undefined;
 }
 
 function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
@@ -181,13 +187,16 @@ function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
 }
 
 /** The last increment of each origin is enough: whoever has it has those before. */
-function increased({ path, terms, increments }: Counter, { by, dot }: Increment): Counter {
-  const others = increments.filter((one) => one.origin !== dot.origin);
-  return {
-    path,
-    terms: exactSum([...terms, by]),
-    increments: [...others, dot].sort((a, b) => a.origin - b.origin),
-  };
+function increased(counter: Counter, { by, dot, makesParents }: Increment): Counter {
+  const others = counter.increments.filter((one) => one.origin !== dot.origin);
+  const increments = [...others, dot].sort((a, b) => a.origin - b.origin);
+  const next = { path: counter.path, terms: exactSum([...counter.terms, by]), increments };
+  return makingParents(next, makesParents ?? counter.makesParents);
+}
+
+/** @internal Leaves an unset flag out, so that equal states are equal objects. */
+export function makingParents<T extends object>(edit: T, makesParents: boolean | undefined): T {
+  return makesParents ? { ...edit, makesParents } : edit;
 }
 
 /** A write that is being shown: which pending edits its body already has. */
@@ -199,13 +208,6 @@ export interface Shown {
 
 export function isSeenBy(dot: Dot, shown: Shown): boolean {
   return shown.context === undefined || sameDot(dot, shown.dot) || shown.context.covers(dot);
-}
-
-/** Whether the body has all of an edit. */
-export function isWithin(edit: PendingEdit, shown: Shown): boolean {
-  const isSeen = (dot: Dot) => isSeenBy(dot, shown);
-  if (edit.kind === 'count') return edit.increments.every(isSeen);
-  return isSeen(edit.dot) && edit.counters.every(({ increments }) => increments.every(isSeen));
 }
 
 export type Ranking = (a: PlacedEdit, b: PlacedEdit) => number;
@@ -228,14 +230,14 @@ export function applyPending(
     .flatMap((one) => byPlace.atOrAbove(one.path).filter((over) => beats(over, one, compare)));
   const places = new PathTree(new Set([...fresh, ...around]));
   const due = survivors.filter(({ path }) => places.atOrAbove(path).length > 0);
-  for (const { path, value } of due.sort(compareOrder)) {
-    if (!isJsonObject(valueAt(item, path.slice(0, -1)))) continue;
+  for (const { path, value, makesParents } of due.sort(compareOrder)) {
+    if (!canSetAt(item, path, makesParents)) continue;
     if (value === undefined) removeAt(item, path);
     else setAt(item, path, structuredClone(value));
   }
   // Also where nothing is new: the origin of the body added up in its own order, and rounded on the way.
-  for (const { path, terms } of shownCounters(pending, survivors)) {
-    if (isJsonObject(valueAt(item, path.slice(0, -1))) && isCountable(valueAt(item, path))) {
+  for (const { path, terms, makesParents } of shownCounters(pending, survivors)) {
+    if (canSetAt(item, path, makesParents) && isCountable(valueAt(item, path))) {
       setAt(item, path, terms[0] ?? 0);
     }
   }
@@ -325,6 +327,7 @@ export function withoutDone(
   isShown: (counter: Counter) => boolean,
   compare: Ranking,
 ): readonly PendingEdit[] {
+  if (pending.some((one) => one.kind === 'seed' && !isDone(one.dot))) return pending;
   const open = openEdits(placedOf(pending), isDone);
   const withUndone = <T extends Counter>(counter: T): T => {
     const increments = counter.increments.filter((dot) => !isDone(dot));

@@ -92,7 +92,7 @@ export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 
 }
 
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
-export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'expire'> {
+export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'begin' | 'expire'> {
   readonly dirty: PartitionReader['dirty'] & Pick<DirtyItems, 'feed'>;
   readonly horizon: CollectionHorizon;
   /** The store is now at `position`; `flushedItem` follows for each item of the batch. */

@@ -84,13 +84,19 @@ export {
 export { KEYLESS_BODY } from './partition-key-definition.ts';
 export {
   appendEdit,
+  canSetAt,
   decodePath,
   decodePathEdits,
+  decodeSeed,
   encodePath,
   encodePathEdits,
+  encodeSeed,
+  hasSeed,
   isAtOrAbove,
+  numberAt,
   type PathEdit,
   removeAt,
+  type SeedEdit,
   setAt,
   valueAt,
 } from './path-edit.ts';

@@ -11,16 +11,29 @@ import {
   stringifyJson,
 } from '../base/index.ts';
 
-export type PathEdit =
-  | { readonly kind: 'set'; readonly path: readonly string[]; readonly value: Json }
-  | { readonly kind: 'remove'; readonly path: readonly string[] }
+export type PathEdit = (
+  | { readonly kind: 'set'; readonly value: Json }
+  | { readonly kind: 'remove' }
   /** Adds to the number at the path, which was `from` for its writer; a missing one counts as 0. */
-  | {
-      readonly kind: 'increment';
-      readonly path: readonly string[];
-      readonly by: number;
-      readonly from?: number | undefined;
-    };
+  | { readonly kind: 'increment'; readonly by: number; readonly from?: number | undefined }
+  | SeedEdit
+) & {
+  readonly path: readonly string[];
+  /** A merge creates the missing objects on the path, as MongoDB's operators do. */
+  readonly makesParents?: true | undefined;
+};
+
+/** The first edit of an upsert that inserts: the item to which the other edits apply. Its path is empty. */
+export interface SeedEdit {
+  readonly kind: 'seed';
+  readonly value: JsonObject;
+  /** If the item's id was generated: the name of the unique key by which the upsert searched. */
+  readonly uniqueKey?: string | undefined;
+}
+
+export function hasSeed(edits: readonly PathEdit[] | undefined): boolean {
+  return edits?.[0]?.kind === 'seed';
+}
 
 /** Whether `above` names the same place as `path`, or an object around it. */
 export function isAtOrAbove(above: readonly string[], path: readonly string[]): boolean {
@@ -51,6 +64,23 @@ export function valueAt(item: Json, path: readonly string[]): Json | undefined {
   return value;
 }
 
+/** The number at a path, or 0. */
+export function numberAt(item: Json, path: readonly string[]): number {
+  const value = valueAt(item, path);
+  return typeof value === 'number' ? value : 0;
+}
+
+/** Whether the path leads through objects only. With `makesParents`, they may also be missing. */
+export function canSetAt(item: JsonObject, path: readonly string[], makesParents = false): boolean {
+  let parent: Json | undefined = item;
+  for (const segment of path.slice(0, -1)) {
+    parent = valueAt(parent, [segment]);
+    if (parent === undefined) return makesParents;
+    if (!isJsonObject(parent)) return false;
+  }
+  return true;
+}
+
 /** Sets a value in place. What stands in the way, or is missing on it, becomes an object. */
 export function setAt(item: JsonObject, path: readonly string[], value: Json): void {
   let parent = item;
@@ -78,17 +108,18 @@ export function defineMember(object: JsonObject, name: string, value: Json): voi
   Object.defineProperty(object, name, { value, enumerable: true, configurable: true, writable: true });
 }
 
-const KINDS = ['set', 'remove', 'increment'] as const;
-/** The code of an increment that says `from`, as those of earlier programs do not. */
-const INCREMENT_FROM = 3;
+/** Increments of earlier programs do not say `from`. */
+const CODES = { set: 0, remove: 1, increment: 2, incrementFrom: 3, seed: 4 } as const;
+const FLAG_MAKES_PARENTS = 128;
 
 export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]): void {
   writer.uint(edits.length);
   for (const edit of edits) {
     const hasFrom = edit.kind === 'increment' && edit.from !== undefined;
-    writer.u8(hasFrom ? INCREMENT_FROM : KINDS.indexOf(edit.kind));
+    writer.u8(CODES[hasFrom ? 'incrementFrom' : edit.kind] | (edit.makesParents ? FLAG_MAKES_PARENTS : 0));
     encodePath(writer, edit.path);
     if (edit.kind === 'set') writer.string(stringifyJson(edit.value));
+    if (edit.kind === 'seed') encodeSeed(writer, edit);
     if (edit.kind === 'increment') writer.f64(edit.by);
     if (hasFrom) writer.f64(edit.from);
   }
@@ -99,16 +130,36 @@ export function decodePathEdits(reader: ByteReader): PathEdit[] {
   const edits: PathEdit[] = [];
   for (let left = reader.uint(); left > 0; left--) {
     const code = reader.u8();
-    const kind = KINDS[code];
-    const path = decodePath(reader);
-    if (kind === 'set') edits.push({ kind, path, value: JSON.parse(reader.string()) as Json });
-    else if (kind === 'remove') edits.push({ kind, path });
-    else if (kind === 'increment') edits.push({ kind, path, by: reader.f64() });
-    else if (code === INCREMENT_FROM)
-      edits.push({ kind: 'increment', path, by: reader.f64(), from: reader.f64() });
-    else throw new RangeError('an edit of unknown kind');
+    const edit = decodeEdit(reader, code & ~FLAG_MAKES_PARENTS, decodePath(reader));
+    edits.push(code & FLAG_MAKES_PARENTS ? { ...edit, makesParents: true } : edit);
   }
   return edits;
+}
+
+function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): PathEdit {
+  switch (code) {
+    case CODES.set:
+      return { kind: 'set', path, value: JSON.parse(reader.string()) as Json };
+    case CODES.remove:
+      return { kind: 'remove', path };
+    case CODES.increment:
+      return { kind: 'increment', path, by: reader.f64() };
+    case CODES.incrementFrom:
+      return { kind: 'increment', path, by: reader.f64(), from: reader.f64() };
+    case CODES.seed:
+      return { ...decodeSeed(reader), path };
+    default:
+      throw new RangeError('an edit of unknown kind');
+  }
+}
+
+export function encodeSeed(writer: ByteWriter, { value, uniqueKey = '' }: SeedEdit): void {
+  writer.string(stringifyJson(value)).string(uniqueKey);
+}
+
+export function decodeSeed(reader: ByteReader): Required<SeedEdit> {
+  const value = JSON.parse(reader.string()) as JsonObject;
+  return { kind: 'seed', value, uniqueKey: reader.string() || undefined };
 }
 
 export function encodePath(writer: ByteWriter, path: readonly string[]): void {

@@ -1,5 +1,12 @@
 import type { JsonObject } from '../../src/base/index.ts';
-import { type PathEdit, removeAt, SYSTEM_PROPERTIES, setAt, valueAt } from '../../src/resource/index.ts';
+import {
+  canSetAt,
+  type PathEdit,
+  removeAt,
+  SYSTEM_PROPERTIES,
+  setAt,
+  valueAt,
+} from '../../src/resource/index.ts';
 
 /** An item as regions write it, with system properties that say nothing. */
 export function textOf(item: JsonObject): Uint8Array {
@@ -9,8 +16,7 @@ export function textOf(item: JsonObject): Uint8Array {
 
 /** Applies an edit as an origin would, and tells whether it fitted. */
 function fits(item: JsonObject, edit: PathEdit): boolean {
-  const parent = valueAt(item, edit.path.slice(0, -1));
-  if (typeof parent !== 'object' || parent === null || Array.isArray(parent)) return false;
+  if (!canSetAt(item, edit.path, edit.makesParents)) return false;
   const old = valueAt(item, edit.path);
   if (edit.kind === 'set') setAt(item, edit.path, structuredClone(edit.value));
   else if (edit.kind === 'remove' && old !== undefined) removeAt(item, edit.path);

@@ -17,6 +17,7 @@ import { documentKey } from '../codec/store-key.ts';
 import { UnsettledItems } from '../gc/unsettled-items.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import { itemOf, stateRecord } from '../read/item-loader.ts';
+import { duplicatesOf } from '../unique/duplicate-upserts.ts';
 import { applyChange } from '../write/rollback.ts';
 import { loadUniqueIndex, UniqueIndex } from '../write/unique-index.ts';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
@@ -177,7 +178,8 @@ export class PartitionItems {
   /** See Partition.collectItem. False when nothing can go. */
   collect(key: ItemKey, stable: VersionVector): boolean {
     const before = this.lookup(key);
-    if (before === undefined) return false;
+    // The edits of a duplicate are needed to absorb it.
+    if (before === undefined || duplicatesOf(before, this.unique).length > 0) return false;
     const isStable = (dot: Dot) => stable.covers(dot);
     const state = collect(before.state, isStable, this.unique !== undefined) ?? EMPTY_ITEM;
     if (state === before.state) return false;

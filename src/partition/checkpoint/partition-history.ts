@@ -2,6 +2,7 @@ import { assert } from '../../base/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import { LogDamagedError, type Lsn } from '../../log/index.ts';
 import type { Fence } from '../../merge/index.ts';
+import { visibleIncarnation } from '../../merge/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { peekDot } from '../codec/entry.ts';
@@ -126,7 +127,7 @@ async function readItem(checkpoint: Checkpoint, key: ItemKey): Promise<HeldItem 
   const record = await checkpoint.get(recordKey);
   if (record === undefined) return undefined;
   const state = decodeState(record);
-  const number = typeof state === 'number' ? state : state.siblings[0]?.incarnation;
+  const number = typeof state === 'number' ? state : visibleIncarnation(state);
   const document = number === undefined ? undefined : await checkpoint.get(documentKey(source, number));
   return loadItem({ get: (wanted) => (recordKey.equals(wanted) ? record : document) }, source, key);
 }

@@ -5,6 +5,7 @@ import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
+import { DuplicateUpserts } from '../unique/duplicate-upserts.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
 import type { Horizon } from './horizon.ts';
 import type { Leftovers } from './leftovers.ts';
@@ -43,6 +44,7 @@ export interface GarbageCollectorOptions {
 /** Takes away what nobody can need any more. */
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
+  readonly #duplicates = new DuplicateUpserts();
 
   constructor(options: GarbageCollectorOptions) {
     this.#options = options;
@@ -68,7 +70,7 @@ export class GarbageCollector {
       if (partition.unique?.keepsSuppressed === false) {
         const isLost = (key: ItemKey) => isLostHere(partition, key, stable, isOurs);
         await this.#endItems(partition, partition.unsettled.suppressed(), isLost);
-      }
+      } else if (partition.unique !== undefined) await this.#duplicates.absorbAll(partition, stable, isOurs);
       if (partition.isEnded || !partition.horizon.isWithin(stable)) continue;
       if (partition.unsettled.beginRound(stable)) await this.#forget(partition, horizon);
     }

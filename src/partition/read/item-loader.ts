@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { type Incarnation, isMerged, type StoredPut } from '../../merge/index.ts';
+import { type Incarnation, isMerged, type StoredPut, visibleIncarnation } from '../../merge/index.ts';
 import { isWellFormed } from '../../resource/index.ts';
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
@@ -29,11 +29,11 @@ export function itemOf(record: Buffer, store: Reader, partition: PartitionNumber
   const state = decodeState(record);
   if (typeof state === 'number') return settledItem(key, loadDocument(store, partition, state), 0);
   if (isSuppressedState(record)) return { key, state, visible: undefined, lsn: 0 };
-  const [best, ...losers] = state.siblings;
-  if (best === undefined) return { key, state, visible: undefined, lsn: 0 };
-  const visible = loadDocument(store, partition, best.incarnation);
+  const number = visibleIncarnation(state);
+  if (number === undefined) return { key, state, visible: undefined, lsn: 0 };
+  const visible = loadDocument(store, partition, number);
   if (isMerged(state)) return { key, state, visible, lsn: 0 };
-  return { key, state: { ...state, siblings: [visible, ...losers] }, visible, lsn: 0 };
+  return { key, state: { ...state, siblings: [visible, ...state.siblings.slice(1)] }, visible, lsn: 0 };
 }
 
 function loadDocument(store: Reader, partition: PartitionNumber, number: Incarnation): StoredPut {

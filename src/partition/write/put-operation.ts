@@ -2,6 +2,8 @@ import { assert } from '../../base/index.ts';
 import type { ItemOperation, Loser, Patch, Put, PutMarks } from '../../merge/index.ts';
 import {
   applyOperation,
+  creationBase,
+  EMPTY_ITEM,
   isUnmarked,
   liveIncarnations,
   losersOf,
@@ -9,7 +11,7 @@ import {
   patchBase,
   visiblePut,
 } from '../../merge/index.ts';
-import type { PathEdit } from '../../resource/index.ts';
+import { hasSeed, type PathEdit } from '../../resource/index.ts';
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -57,8 +59,8 @@ function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined
 
 /** The merge module's account of a patch; undefined for a whole write. */
 function patchOf(before: HeldItem | undefined, edits: readonly PathEdit[] | undefined): Patch | undefined {
-  if (edits === undefined || before === undefined) return undefined;
-  const base = patchBase(before.state);
+  if (edits === undefined) return undefined;
+  const base = (hasSeed(edits) ? creationBase : patchBase)(before?.state ?? EMPTY_ITEM);
   return base && { base, edits };
 }
 

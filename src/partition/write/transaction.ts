@@ -11,7 +11,7 @@ import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, UniqueViolation } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
-import { appendEdit, type EffectivePartitionKey, type PathEdit } from '../../resource/index.ts';
+import { appendEdit, type EffectivePartitionKey, hasSeed, type PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
@@ -146,7 +146,7 @@ export class Transaction {
     this.#takeValues(key, put, touched);
     this.#writtenBytes = bytes;
     // Patches of one item add up; with a whole write among them they are part of a whole write.
-    const isPatch = intent.edits !== undefined && touched.created === undefined && !isCreation;
+    const isPatch = intent.edits !== undefined && hasSeed(intent.edits) === isCreation && !touched.endsOld;
     const isFirst = touched.intent === undefined;
     const joins = isPatch && (isFirst || touched.edits !== undefined);
     touched.created = created;

@@ -12,6 +12,7 @@ import { collect } from '../../../src/merge/collection.ts';
 import { applyOperation, conflictsOf, losersOf } from '../../../src/merge/conflict.ts';
 import { decodeItemState, encodeItemState } from '../../../src/merge/item-codec.ts';
 import {
+  creationBase,
   EMPTY_ITEM,
   etagOf,
   type ItemState,
@@ -79,6 +80,8 @@ interface Profile {
   /** How many places patches touch. */
   readonly places: number;
   readonly hasUniqueKeys: boolean;
+  /** Items are created by upserts, and edits make their parents. The reference knows neither. */
+  readonly hasUpserts?: boolean;
 }
 
 interface Step {
@@ -248,6 +251,8 @@ class World {
       draft.delete();
       if (kind === 'replace') this.#put(draft, step, undefined);
     } else if (kind === 'patch' && shown !== undefined) this.#patch(draft, step, shown);
+    else if (this.#profile.hasUpserts && (kind !== 'put' || step.which > 0))
+      this.#patch(draft, step, kind === 'renew' ? undefined : shown);
     else this.#put(draft, step, kind === 'renew' ? undefined : shown?.incarnation);
     this.#publish(draft);
   }
@@ -278,14 +283,18 @@ class World {
     this.#addPut(draft, step, item, { incarnation: incarnation ?? this.#incarnations, patch: undefined });
   }
 
-  #patch(draft: Draft, step: Step, shown: StoredPut): void {
-    const item = withoutSystem(shown);
-    const edits = applyEdits(
-      item,
-      step.edits.map((one) => editOf(one, this.#profile.places)),
-    );
-    const base = patchBase(draft.region.state);
-    const { incarnation } = shown;
+  /** Without `shown`, an inserting upsert. */
+  #patch(draft: Draft, step: Step, shown: StoredPut | undefined): void {
+    const { places, hasUpserts } = this.#profile;
+    const seed = [{}, { n: TERMS[step.which % 8] }, { o: VALUES[step.which % 8] }][step.rank];
+    const item = shown ? withoutSystem(shown) : structuredClone(seed);
+    const drawn = step.edits
+      .map((one) => editOf(one, places))
+      .map((one) => (hasUpserts && one.kind !== 'remove' ? { ...one, makesParents: true } : one));
+    const edits = applyEdits(item, drawn);
+    if (shown === undefined) edits.unshift({ kind: 'seed', path: [], value: seed });
+    const base = (shown ? patchBase : creationBase)(draft.region.state);
+    const incarnation = shown?.incarnation ?? ++this.#incarnations;
     this.#addPut(draft, step, item, { incarnation, patch: base && { base, edits } });
   }
 
@@ -339,8 +348,9 @@ class World {
 
   #check(region: Region): void {
     const { state, uncollected, known } = region;
-    const expected = referenceVisible(known);
+    const { hasUpserts } = this.#profile;
     const [shown, whole] = [visiblePut(state), visiblePut(uncollected)];
+    const expected = hasUpserts ? whole && { put: whole } : referenceVisible(known);
     for (const visible of [whole, shown]) {
       const which = visible === shown ? 'collected = reference' : 'visible = reference';
       expectSame(visible?.dot, expected?.put.dot, which);
@@ -356,7 +366,9 @@ class World {
     for (const name of ['incarnation', 'ttl', 'priority', 'isUnindexed'] as const)
       expectSame(shown?.[name], whole?.[name], `collection changes no ${name}`);
     for (const isSuppressed of this.#profile.hasUniqueKeys ? [false, true] : [false]) {
-      const conflicts = this.#keeps ? referenceConflicts(known, isSuppressed) : [];
+      let conflicts = [];
+      if (hasUpserts) conflicts = conflictsOf(uncollected, isSuppressed);
+      else if (this.#keeps) conflicts = referenceConflicts(known, isSuppressed);
       expectSame(conflictsOf(uncollected, isSuppressed), conflicts, 'conflicts = reference');
       expectSame(conflictsOf(state, isSuppressed), conflicts, 'collection changes no conflict');
     }
@@ -525,9 +537,11 @@ function play(of: Profile, history: readonly Step[], rest: readonly number[], ru
   }
 }
 
-test('any history of everything', () => {
+test.each([false, true])('any history of everything (upserts: %s)', (hasUpserts) => {
   fc.assert(
-    fc.property(profile, steps, draws, (of, history, rest) => play(of, history, rest, SOUND)),
+    fc.property(profile, steps, draws, (of, history, rest) =>
+      play({ ...of, hasUpserts }, history, rest, SOUND),
+    ),
     { numRuns: runs(150) },
   );
 });

@@ -17,6 +17,7 @@ import { isDecimal } from '../expression/index.ts';
 
 /** A path that an update changed; `by` is the operand if it was an `$inc`. */
 export interface Touch {
+  readonly operator: string;
   readonly parts: readonly string[];
   readonly by?: MaybeValue;
 }

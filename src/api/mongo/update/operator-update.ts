@@ -7,7 +7,6 @@ import { MODIFIERS } from './modifiers.ts';
 import { type ArrayFilters, expandPath, inPathOrder, isPositional, updatePath } from './update-paths.ts';
 
 interface Step extends Touch {
-  readonly operator: string;
   modify(old: MaybeValue, original: Doc): MaybeValue;
 }
 

@@ -1,3 +1,4 @@
+import type { JsonObject } from '../../../base/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
 import {
   checkStorable,
@@ -9,6 +10,7 @@ import {
   isIdentical,
   type MaybeValue,
   Regex,
+  toItem,
   type Value,
 } from '../bson/index.ts';
 import { type Context, splitPath } from '../expression/index.ts';
@@ -26,6 +28,17 @@ export interface Updater {
   apply(original: Doc): { doc: Doc; isModified: boolean; edits: PathEdit[] | undefined };
   /** The document to insert when nothing matches the filter. */
   upsert(filter: Doc, newId: () => Value): Doc;
+  /** How operators made the document that `upsert` gave; undefined for the other kinds. */
+  creationOf?(filter: Doc, inserted: Doc): Creation;
+}
+
+export interface Creation {
+  /** The item with only the `_id`, the filter's equalities and the fields of `$setOnInsert`. */
+  readonly seed: JsonObject;
+  /** The effect of the other operators on the seed. */
+  readonly edits: PathEdit[];
+  /** The fields that the filter fixes, if the `_id` was generated. */
+  readonly searchedFields: string[] | undefined;
 }
 
 interface UpdateOptions {
@@ -118,6 +131,21 @@ export function compileUpdate(
     upsert(filter, newId) {
       const seed = seedOf(filter, false);
       return withId(checked(seed, run(seed, true).result), newId);
+    },
+    creationOf(filter, inserted) {
+      const equalities = seedOf(filter, false);
+      const { result, touches } = run(equalities, true);
+      const draft = new Draft(withId(equalities, () => inserted.get('_id')));
+      for (const { operator, parts } of touches)
+        if (operator === '$setOnInsert') draft.set(parts, new Draft(inserted).get(parts));
+      const updates = touches.filter(({ operator }) => operator !== '$setOnInsert');
+      return {
+        seed: toItem(checkStorable(draft.root)),
+        edits: editsOf(draft.root, inserted, updates),
+        searchedFields: result.has('_id')
+          ? undefined
+          : equalitiesOf(filter).map(({ parts }) => parts.join('.')),
+      };
     },
   };
 }

@@ -1,4 +1,5 @@
 /** Writes of single documents, with validation, inside or outside a transaction. */
+
 import type { Change, ItemTransaction, PutChange } from '../../../engine/index.ts';
 import { ownTtl, type PathEdit, samePartitionKey } from '../../../resource/index.ts';
 import {
@@ -16,6 +17,7 @@ import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
+import { withParents } from './merge-edits.ts';
 
 export interface NewVersion {
   readonly document: Doc;
@@ -97,7 +99,12 @@ export function putOf(
     );
   const expires = collection.record.definition.defaultTtl !== undefined;
   const ttl = expires ? ownTtl({ ttl: jsonOf(document.get('ttl') ?? null) }) : undefined;
-  return { kind: 'put', body: Buffer.from(toItemText(document)), edits, ttl };
+  return {
+    kind: 'put',
+    body: Buffer.from(toItemText(document)),
+    edits: edits && withParents(operation, edits),
+    ttl,
+  };
 }
 
 /** Atomic read-modify-write. `decide` may run more than once. */
@@ -138,10 +145,15 @@ export async function modifyDocument(
 }
 
 /** Inserts a document that has passed `withId`. */
-export function insertDocument(operation: Operation, collection: Collection, document: Doc): Promise<void> {
+export function insertDocument(
+  operation: Operation,
+  collection: Collection,
+  document: Doc,
+  edits?: NewVersion['edits'],
+): Promise<void> {
   return modifyDocument(operation, collection, collection.keyOf(document), (current) => {
     if (current !== undefined) throw duplicateKey(collection, document);
-    return { document };
+    return { document, edits };
   });
 }
 

@@ -1,10 +1,12 @@
 /** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
+
 import { CODES, checkStorable, type Doc, MongoError } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
 import { insertDocument, modifyDocument, withId } from './documents.ts';
+import { upsertEdits } from './merge-edits.ts';
 import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
 
 export interface Selection {
@@ -83,7 +85,7 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   const after = withId(operation, updater.upsert(options.filter, newObjectId));
   const collection = await catalog.ensure(operation.namespace);
   try {
-    await insertDocument(operation, collection, after);
+    await insertDocument(operation, collection, after, upsertEdits(query, collection, updater, after));
     return { ...outcome, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;

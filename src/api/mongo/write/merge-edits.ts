@@ -1,0 +1,34 @@
+/** The edits that a write carries, by which regions merge concurrent updates and upserts. */
+import { hasFeature } from '../../../account/index.ts';
+import type { PathEdit } from '../../../resource/index.ts';
+import type { Doc } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { Operation } from '../operation.ts';
+import type { Query } from '../query/query.ts';
+import type { Updater } from '../update/index.ts';
+
+/** Operators create the embedded documents on their paths, and so must a merge. */
+export function withParents({ services }: Operation, edits: readonly PathEdit[]): readonly PathEdit[] {
+  if (!hasFeature(services.engine.account, 'mergingUpserts')) return edits;
+  return edits.map((edit) =>
+    edit.path.length > 1 && edit.kind !== 'remove' ? { ...edit, makesParents: true } : edit,
+  );
+}
+
+/** The edits of an inserting upsert; undefined if no other region can insert the same document. */
+export function upsertEdits(
+  { operation, options }: Query,
+  { indexes }: Collection,
+  updater: Updater,
+  inserted: Doc,
+): PathEdit[] | undefined {
+  const { account } = operation.services.engine;
+  if (account.regions.length === 1 || !hasFeature(account, 'mergingUpserts') || !updater.creationOf)
+    return undefined;
+  const { seed, edits, searchedFields } = updater.creationOf(options.filter, inserted);
+  const index = indexes.find(
+    ({ isUnique, fields }) => isUnique && fields.every((field) => searchedFields?.includes(field)),
+  );
+  if (searchedFields !== undefined && index === undefined) return undefined;
+  return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name }, ...edits];
+}

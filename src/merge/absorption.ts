@@ -1,0 +1,45 @@
+/** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
+import { assert, type JsonObject } from '../base/index.ts';
+import { sameDot } from '../causality/index.ts';
+import { canSetAt, numberAt, type PathEdit, SYSTEM_PROPERTIES, setAt, valueAt } from '../resource/index.ts';
+import { type PendingSeed, seedOf } from './creation.ts';
+import { exactSum } from './exact-sum.ts';
+import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
+
+/** The seed of an item that an upsert found absent by a unique key; undefined once it is collected. */
+export function uniqueSeedOf({ siblings: [best], pending = [] }: ItemState): PendingSeed | undefined {
+  const seed = best?.patch === undefined || best.keeps ? undefined : seedOf(pending, best.patch.base);
+  return seed?.uniqueKey === undefined ? undefined : seed;
+}
+
+export interface Absorbed {
+  /** Without system properties. */
+  readonly item: JsonObject;
+  readonly rid: string;
+  readonly self: string;
+  readonly edits: readonly PathEdit[];
+}
+
+/** The winner with the loser's increments, and with the fields that only the loser's updates have set. */
+export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
+  const [seed, visible] = [uniqueSeedOf(loser), visiblePut(loser)];
+  assert(seed !== undefined && visible !== undefined, 'only an upserted item is absorbed');
+  const [item, source] = [parseItem(winner.body), parseItem(visible.body)];
+  const [rid, self] = [String(item._rid), String(item._self)];
+  for (const name of SYSTEM_PROPERTIES) delete item[name];
+  const edits: PathEdit[] = [];
+  for (const edit of loser.pending ?? []) {
+    const { path } = edit;
+    if (edit.kind === 'seed' || !sameDot(edit.base, seed.base) || !canSetAt(item, path, true)) continue;
+    const [own, value] = [valueAt(item, path), valueAt(source, path)];
+    if (edit.kind === 'count' && (own === undefined || typeof own === 'number')) {
+      const [by = 0] = exactSum([...edit.terms, -numberAt(seed.value, path)]);
+      edits.push({ kind: 'increment', path, by, from: own ?? 0, makesParents: true });
+      setAt(item, path, (own ?? 0) + by);
+    } else if (own === undefined && value !== undefined) {
+      edits.push({ kind: 'set', path, value, makesParents: true });
+      setAt(item, path, structuredClone(value));
+    }
+  }
+  return { item, rid, self, edits };
+}

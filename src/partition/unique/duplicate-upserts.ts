@@ -1,0 +1,91 @@
+/**
+ * Regions that upsert one unique value concurrently each insert an item under a generated id, and the unique
+ * key suppresses all but one. The visible item absorbs each suppressed one, once no region can write to that.
+ */
+import { stringifyJson } from '../../base/index.ts';
+import { type Dot, type Origin, unixMs, type VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { absorb, etagOf, type StoredPut, uniqueSeedOf } from '../../merge/index.ts';
+import { formatEtag, withSystemProperties } from '../../resource/index.ts';
+import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
+import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import type { FlushablePartition } from '../partition-interfaces.ts';
+import type { Stamp } from '../write/intent.ts';
+import type { UniqueIndex } from '../write/unique-index.ts';
+
+/** The other items with the unique value for which `item` was upserted. */
+export function duplicatesOf(item: HeldItem, unique: UniqueIndex | undefined): ItemKey[] {
+  const seed = unique && uniqueSeedOf(item.state);
+  if (unique === undefined || seed === undefined) return [];
+  return unique
+    .valuesOf(item.key, Buffer.from(stringifyJson(seed.value)))
+    .filter((value) => unique.keyNameOf(value) === seed.uniqueKey)
+    .map((value) => unique.claimants(value))
+    .flatMap((keys) => (keys.includes(item.key) ? keys.filter((key) => key !== item.key) : []));
+}
+
+/** A version of a suppressed item, and a write that suppresses it in every region that has both. */
+interface Suppression {
+  readonly etag: string;
+  readonly by: Dot;
+}
+
+export class DuplicateUpserts {
+  /** From the last round. The newest write of a busy winner is never stable, but an earlier one will be. */
+  readonly #suppressions = new WeakMap<FlushablePartition, Map<ItemKey, Suppression>>();
+
+  /** One round of garbage collection. `isOurs` picks the one region that acts for an item. */
+  async absorbAll(
+    partition: FlushablePartition,
+    stable: VersionVector,
+    isOurs: (origin: Origin) => boolean,
+  ): Promise<void> {
+    const before = this.#suppressions.get(partition);
+    const waiting = new Map<ItemKey, Suppression>();
+    this.#suppressions.set(partition, waiting);
+    for (const key of partition.unsettled.suppressed()) {
+      if (partition.isEnded) return;
+      const loser = partition.lookup(key);
+      const version = candidateOf(loser);
+      if (!loser || !version || !isSuppressed(loser) || !isOurs(version.dot.origin)) continue;
+      const winner = duplicatesOf(loser, partition.unique)
+        .map((other) => partition.lookup(other))
+        .find((other) => partition.shown(other) !== undefined);
+      if (winner?.visible === undefined || partition.expiry.shown(version) === undefined) continue;
+      const [known, etag] = [before?.get(key), etagOf(version)];
+      const by = known?.etag === etag ? known.by : winner.visible.dot;
+      const dots = [by, ...loser.state.siblings.map(({ dot }) => dot)];
+      if (dots.every((dot) => stable.covers(dot))) await commit(partition, winner.key, winner.visible, loser);
+      else waiting.set(key, { etag, by });
+    }
+  }
+}
+
+/** Patches the winner and ends the loser in one log entry. After a refusal, the next round tries again. */
+async function commit(
+  partition: FlushablePartition,
+  key: ItemKey,
+  winner: StoredPut,
+  loser: HeldItem,
+): Promise<void> {
+  const { item, rid, self, edits } = absorb(winner, loser.state);
+  const text = Buffer.from(stringifyJson(item));
+  const render = (stamp: Stamp): Buffer =>
+    withSystemProperties(text, {
+      rid,
+      self,
+      etag: formatEtag(stamp),
+      ts: Math.floor(unixMs(stamp.time) / 1000),
+    });
+  try {
+    const transaction = partition.begin(epkOf(key));
+    transaction.write(key, { kind: 'put', render, priority: winner.priority, ttl: winner.ttl, edits });
+    transaction.settle(
+      loser.key,
+      loser.state.siblings.map(({ dot }) => dot),
+    );
+    await transaction.commit();
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+  }
+}

@@ -1,0 +1,131 @@
+import { afterAll, afterEach, expect, test } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+
+const { regions, endpoint, crash } = await openApiDeployment('mongo');
+const clients = {};
+const connect = async (name) => {
+  clients[name] = await regions.until(connectMongo(endpoint(name)));
+};
+for (const name of regions.names) await connect(name);
+afterEach(() => expect(regions.failures.splice(0)).toEqual([]));
+afterAll(() => regions.close());
+
+let serial = 0;
+const run = (name, command) => regions.until(clients[name].run(command));
+const cutAll = () => regions.names.map((name) => regions.isolate(name));
+
+async function collection(index?: object) {
+  const c = `c${serial++}`;
+  await run('A', index ? { createIndexes: c, indexes: [{ name: 'i', ...index }] } : { create: c });
+  await regions.run(1_000);
+  const upsert = async (name, q, u, times = 1) => {
+    for (let at = 0; at < times; at++) await run(name, { update: c, updates: [{ q, u, upsert: true }] });
+    await regions.run(5);
+  };
+  const healed = async (waitMs = 15_000) => {
+    regions.heal();
+    await regions.run(waitMs);
+    const views = await regions.until(Promise.all(regions.names.map((name) => clients[name].find(c))));
+    expect(new Set(views.map((view) => JSON.stringify(view))).size).toBe(1);
+    return views[0];
+  };
+  return { c, upsert, healed };
+}
+
+const DAY = { _id: 'day' };
+const INC = { $inc: { n: 1 } };
+
+test('increments of concurrent inserting upserts all count, also after a restart', async () => {
+  const { c, upsert, healed } = await collection();
+  cutAll();
+  await upsert('A', DAY, INC, 100);
+  await upsert('B', DAY, INC);
+  await run('C', { findAndModify: c, query: DAY, update: { $inc: { n: 1000 } }, upsert: true });
+  regions.heal();
+  regions.isolate('C');
+  await regions.run(6_000);
+  crash('B');
+  await regions.start('B');
+  await connect('B');
+  expect(await healed()).toEqual([{ ...DAY, n: 1101 }]);
+});
+
+test('only the first upsert inserts: $setOnInsert and the filter count once', async () => {
+  const { upsert, healed } = await collection();
+  cutAll();
+  const q = { ...DAY, kind: 'page' };
+  await upsert('B', q, {
+    $inc: { likes: 1 },
+    $setOnInsert: { views: 10, by: 'B' },
+    $set: { b: 1, last: 'B' },
+  });
+  await upsert('A', q, { $setOnInsert: { likes: 0, views: 20, by: 'A' }, $set: { last: 'A' } });
+  for (const name of ['A', 'B']) await upsert(name, q, { $inc: { likes: 1, views: 1 } }, 2);
+  expect(await healed()).toEqual([{ ...q, likes: 5, views: 14, by: 'B', b: 1, last: 'A' }]);
+});
+
+test.each([false, true])('updates that create embedded documents merge (existing: %s)', async (exists) => {
+  const { c, upsert, healed } = await collection();
+  if (exists) await run('A', { insert: c, documents: [DAY] }).then(() => healed());
+  cutAll();
+  await upsert('A', DAY, { $inc: { 'hours.3.n': 1 }, $set: { 'seen.a': true } }, 2);
+  await upsert('B', DAY, { $inc: { 'hours.3.n': 1, 'hours.4.n': 1 } });
+  await upsert('C', DAY, INC);
+  expect(await healed()).toEqual([{ ...DAY, n: 1, seen: { a: true }, hours: { 3: { n: 3 }, 4: { n: 1 } } }]);
+});
+
+test('a counter starts from zero after a delete', async () => {
+  const { c, upsert, healed } = await collection();
+  await upsert('A', DAY, INC, 50);
+  await healed(200);
+  cutAll();
+  for (const name of ['A', 'B']) {
+    await run(name, { delete: c, deletes: [{ q: DAY, limit: 1 }] });
+    await upsert(name, DAY, INC, 2);
+  }
+  expect(await healed()).toEqual([{ ...DAY, n: 4 }]);
+});
+
+test('a counter starts from zero after its expiry', async () => {
+  const { upsert, healed } = await collection({ key: { _ts: 1 }, expireAfterSeconds: 20 });
+  await upsert('A', DAY, INC, 50);
+  await healed();
+  cutAll();
+  await regions.run(10_000);
+  for (const name of ['A', 'B']) await upsert(name, DAY, INC, 2);
+  expect(await healed()).toEqual([{ ...DAY, n: 4 }]);
+});
+
+test('upserts in transactions merge', async () => {
+  const { c, healed } = await collection();
+  cutAll();
+  for (const name of ['A', 'B']) {
+    const session = { lsid: { id: name }, txnNumber: 1, autocommit: false };
+    const updates = Array(2).fill({ q: DAY, u: INC, upsert: true });
+    await run(name, { update: c, updates, ...session, startTransaction: true });
+    await run(name, { commitTransaction: 1, ...session });
+  }
+  expect(await healed()).toEqual([{ ...DAY, n: 4 }]);
+});
+
+test('counters that a unique index identifies become one document, while writes go on', async () => {
+  const { c, upsert, healed } = await collection({ key: { day: 1 }, unique: true });
+  cutAll();
+  for (const name of regions.names)
+    await upsert(name, { day: 7 }, { ...INC, $set: { [name]: 1 }, $setOnInsert: { stock: 10 } }, 10);
+  await upsert('A', { day: 7 }, { $inc: { stock: -1 } });
+  await upsert('B', { day: 7 }, { $inc: { stock: -2 } });
+  regions.heal();
+  for (let at = 0; at < 300; at++) await upsert('ABC'[at % 3], { day: 7 }, INC).then(() => regions.run(100));
+  expect(await healed(200)).toMatchObject([{ day: 7, n: 330, stock: 7, A: 1, B: 1, C: 1 }]);
+  await run('A', { dropIndexes: c, index: 'i' });
+  expect(await healed()).toHaveLength(1);
+});
+
+test('documents whose clients chose different ids are not combined', async () => {
+  const { upsert, healed } = await collection({ key: { day: 1 }, unique: true });
+  cutAll();
+  for (const name of ['A', 'B']) await upsert(name, { _id: name, day: 7 }, INC);
+  expect(await healed(30_000)).toEqual([{ _id: 'B', day: 7, n: 1 }]);
+});
