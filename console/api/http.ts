@@ -36,6 +36,8 @@ export async function send<T>(
   extraHeaders: Record<string, string> = {},
 ): Promise<Reply<T>> {
   const headers = new Headers({ 'content-type': 'application/json', ...extraHeaders });
+  // Keeps the server from opening the browser's password dialog over the sign-in form.
+  headers.set('x-requested-with', 'console');
   if (signIn.value.key) headers.set('authorization', `Bearer ${signIn.value.key}`);
   for (let attempt = 1; ; attempt++) {
     const response = await fetch(path, {

@@ -7,11 +7,12 @@ import {
   type GeoFence,
   openEmbeddedDirectory,
 } from '../account/index.ts';
+import type { BackupRequest } from '../api/management/index.ts';
 import { createFileBlobStore, openFileLog } from '../log/index.ts';
 import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.ts';
 import { createNodeDisk, createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
 import { BackupError, CATALOG } from './backup-catalog.ts';
-import { type BackupSummary, BackupWriter, type BackupWriterOptions } from './backup-writer.ts';
+import { type BackupSummary, BackupWriter } from './backup-writer.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
 
 const PASS_EVERY_MS = 1000;
@@ -26,7 +27,9 @@ export interface BackupProgress {
   readonly totalBytes?: number;
 }
 
-export interface FolderBackup extends Pick<BackupWriterOptions, 'ask'> {
+export interface FolderBackup {
+  /** Sends one request to the server, signed with the date `nowMs`. */
+  readonly ask: (request: BackupRequest, nowMs: number) => Promise<Buffer>;
   readonly to: string;
   /** Asked before each pass: false makes that pass the last. */
   readonly goesOn: () => boolean;
@@ -62,9 +65,14 @@ export async function backUpToFolder({
   let writer: BackupWriter | undefined;
   try {
     const blobs = createFileBlobStore(disk, to);
+    const run = runtime.uuid();
     writer = await BackupWriter.open(
-      { blobs, ask, onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }) },
-      runtime.uuid(),
+      {
+        blobs,
+        ask: (request) => ask({ ...request, run }, runtime.nowMs()),
+        onProgress: (doneBytes) => report({ phase: 'copying', doneBytes }),
+      },
+      run,
     );
     for (let failures = 0; ; await sleep(runtime, PASS_EVERY_MS)) {
       const isLast = !goesOn();

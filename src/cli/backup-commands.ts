@@ -30,6 +30,8 @@ ${describeOptions(RESTORE_OPTIONS)}`;
 const REQUEST_TIMEOUT_MS = 60_000;
 /** A continuous backup that finds nothing new reports this often. */
 const IDLE_REPORT_MS = 60_000;
+/** How a server of an earlier release, which awaits its upgrade, answers a signature with a date. */
+const UNDATED_SERVER_REFUSAL = "A backup needs the account's key; pass it with --key.";
 const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
 const iso = (ms: number) => new Date(ms).toISOString();
@@ -118,7 +120,7 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   return reporter.run(argv, found, () =>
     backUpToFolder({
       to,
-      ask: (request) => askServer(managementUrl(values), key, JSON.stringify(request)),
+      ask: (request, nowMs) => askServer(managementUrl(values), key, JSON.stringify(request), nowMs),
       goesOn: () => goesOn,
       onProgress: reporter.progress,
       onPass,
@@ -127,12 +129,13 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   );
 }
 
-async function askServer(base: string, key: string, body: string): Promise<Buffer> {
-  const headers = { authorization: signBackupRequest(key, body) };
+async function askServer(base: string, key: string, body: string, nowMs?: number): Promise<Buffer> {
+  const headers = { authorization: signBackupRequest(key, body, nowMs) };
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const { status, bytes } = await fetchManagement(base, '/backup', { method: 'POST', body, headers, signal });
   if (status === 200) return bytes;
   const message = `the server answered ${status}: ${/"message":"(.*)"/.exec(bytes.toString())?.[1] ?? ''}`;
+  if (nowMs !== undefined && message.endsWith(UNDATED_SERVER_REFUSAL)) return askServer(base, key, body);
   throw [401, 403, 404].includes(status) ? new BackupError(message) : new ManagementError(message, status);
 }
 

@@ -6,7 +6,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
   const key = options.key === WELL_KNOWN_KEY ? options.key : '<key>';
   const { mongo, cassandra, gremlin, table } = server.apis;
   const rows = {
-    Console: server.management,
+    Console: options.publicUrl ?? server.management,
     SQL: `AccountEndpoint=${server.endpoint};AccountKey=${key};`,
     MongoDB: mongo,
     Cassandra:

@@ -3,7 +3,6 @@ import {
   type Command,
   type Directory,
   enableFeatures,
-  keysOf,
   loggedAccount,
   openEmbeddedDirectory,
   serveDirectory,
@@ -13,6 +12,7 @@ import { serveBackup } from '../backup/index.ts';
 import { AssertionError, assert, type Logger } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { type MonitorOptions, openMonitor } from '../monitor/index.ts';
+import { AccountAccess } from '../region/index.ts';
 import { type HttpHandler, type Network, type Runtime, sleep } from '../runtime/index.ts';
 import { ClusterDeployment } from './cluster-deployment.ts';
 import { ClusterError, problemReporter } from './cluster-error.ts';
@@ -143,10 +143,8 @@ export class Coordinator {
     const grantedAtMs = (region: string) => grants.get(region) ?? startedAtMs;
     const deployment = new ClusterDeployment({ ...this.#options, directory, grantedAtMs });
     const backup: BackupEndpoint = {
-      keys: () => {
-        const { primary, secondary } = keysOf(directory.state, this.#options.rootKey);
-        return [primary, secondary];
-      },
+      runtime,
+      access: new AccountAccess({ runtime, directory, keys: { primary: this.#options.rootKey } }),
       serve: (request) => serveBackup({ runtime, deployment, accountLog: log }, request),
     };
     const monitor = await openMonitor({ ...this.#options.monitoring, runtime, logger, deployment });

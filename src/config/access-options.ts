@@ -22,6 +22,11 @@ export const ACCESS_OPTIONS = {
     default: false,
     help: 'Management asks loopback callers to sign in too; needs --key.',
   },
+  publicUrl: {
+    ...LIST,
+    placeholder: 'URL',
+    help: 'The address by which browsers and az reach management behind a proxy.',
+  },
   allowPublicKey: {
     type: 'switch',
     default: false,
@@ -35,6 +40,15 @@ export function readList(text = ''): string[] {
     .split(',')
     .map((entry) => entry.trim())
     .filter((entry) => entry !== '');
+}
+
+/** The origin that `--public-url` names. */
+export function readPublicUrl(text: string | undefined, problems: string[]): string | undefined {
+  if (text === undefined) return undefined;
+  const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
+  if (url !== undefined && url.href === `${url.origin}/`) return url.origin;
+  problems.push('--public-url must be only a scheme, a host and perhaps a port, like https://db.example');
+  return undefined;
 }
 
 export function readTokenSettings(

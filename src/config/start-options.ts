@@ -8,7 +8,7 @@ import {
   type Topology,
 } from '../account/index.ts';
 import type { LogLevel, Settings } from '../base/index.ts';
-import { readList, readTokenSettings } from './access-options.ts';
+import { readList, readPublicUrl, readTokenSettings } from './access-options.ts';
 import { type ApiPort, readApiPorts } from './api-options.ts';
 import { type Environment, type Reading, readFlags } from './flags.ts';
 import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
@@ -32,6 +32,8 @@ export interface StartOptions {
   readonly seed: string | undefined;
   readonly singleEndpoint: boolean;
   readonly requireSignIn: boolean;
+  /** The origin of the proxy in front of the management listener. */
+  readonly publicUrl?: string | undefined;
   readonly allowPublicKey: boolean;
   readonly unsafeBounds: boolean;
   /** Upper bound of every operation on items, in milliseconds. */
@@ -114,6 +116,7 @@ export function readOptions(
   if (write === 'multi') checkConsistency(reading, problems);
   checkPorts(values.port, regions.length, problems);
   checkEngines(values.log, values.directory, problems);
+  const publicUrl = readPublicUrl(values.publicUrl, problems);
   checkKey(values.key, problems);
   if (/[\s/]/.test(values.host)) problems.push(`--host must be an address or a name, not '${values.host}'`);
   if (problems.length > 0) return { kind: 'problems', problems };
@@ -129,6 +132,7 @@ export function readOptions(
       values.allowedRegions === undefined ? undefined : Object.freeze(readList(values.allowedRegions)),
     singleEndpoint: values.singleEndpoint,
     requireSignIn: values.requireSignIn,
+    publicUrl,
     allowPublicKey: values.allowPublicKey,
     unsafeBounds: values.unsafeBounds,
     operationTimeoutMs: values.operationTimeout,

@@ -11,7 +11,12 @@ const LOOPBACK_HOST = /^(localhost|::1|127(\.\d+){3})$/i;
  */
 export async function guardPublicKey(
   directory: Pick<Directory, 'state' | 'execute'>,
-  { key, host, allowPublicKey }: Pick<StartOptions, 'key' | 'host' | 'allowPublicKey'>,
+  {
+    key,
+    host,
+    publicUrl,
+    allowPublicKey,
+  }: Pick<StartOptions, 'key' | 'host' | 'publicUrl' | 'allowPublicKey'>,
   logger: Logger,
 ): Promise<void> {
   const { hasHadOwnKey } = securityOf(directory.state);
@@ -19,13 +24,14 @@ export async function guardPublicKey(
     if (!hasHadOwnKey) await directory.execute({ kind: 'changeSecurity', security: { hasHadOwnKey: true } });
     return;
   }
-  const isExposed = !LOOPBACK_HOST.test(host);
+  const isExposed = publicUrl !== undefined || !LOOPBACK_HOST.test(host);
+  const address = publicUrl ?? host;
   if (isExposed && hasHadOwnKey && !allowPublicKey) {
     throw new DataDirectoryError(
-      `this data directory has had its own key, and the public key would open it to all at ${host}; ` +
+      `this data directory has had its own key, and the public key would open it to all at ${address}; ` +
         'pass --key, or --allow-public-key',
     );
   }
   if (isExposed || hasHadOwnKey)
-    logger.warn(`the server uses the public key, so every caller at ${host} has full access; see --key`);
+    logger.warn(`the server uses the public key, so every caller at ${address} has full access; see --key`);
 }

@@ -9,7 +9,7 @@ import {
   findRegion,
   openEmbeddedDirectory,
 } from '../account/index.ts';
-import type { BackupEndpoint, ConsoleBackend } from '../api/management/index.ts';
+import type { ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import type { HostedAccount } from '../api/provider/index.ts';
@@ -37,17 +37,17 @@ import {
   listenHttp,
   type Runtime,
 } from '../runtime/index.ts';
+import { AccountLifetime } from './account-lifetime.ts';
 import { ApiEndpoints } from './listeners/api-endpoints.ts';
 import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
-import { readConsoleFile } from './listeners/console-files.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import { guardPublicKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
-import { hostAccount, withFirewall } from './service/hosted-account.ts';
+import { consoleBackend, hostAccount, withFirewall } from './service/hosted-account.ts';
 import { openService } from './service/service.ts';
-import { createTenantHost } from './service/tenants.ts';
+import { createTenantHost, tenantLogger } from './service/tenants.ts';
 import {
   applyAllowedRegions,
   checkNewRegions,
@@ -85,11 +85,12 @@ async function launch<T>(
   const disk = createNodeDisk();
   const path = options.data ?? `${tmpdir()}/orrery-${runtime.uuid()}`;
   const data = await DataDirectory.open(disk, path);
-  const closers: (() => Promise<void>)[] = options.data === undefined ? [() => data.destroy()] : [];
+  const lifetime = new AccountLifetime(context.terminal.logger, context.tenant !== undefined);
+  if (options.data === undefined) lifetime.onClose(() => data.destroy());
   try {
-    return await run(new Server(options, { runtime, disk, data, ...context }, closers));
+    return await run(new Server(options, { runtime, disk, data, ...context }, lifetime));
   } catch (error) {
-    for (const close of closers.reverse()) await close().catch(() => undefined);
+    await lifetime.abandon();
     throw error;
   }
 }
@@ -123,8 +124,7 @@ interface OpenRegions {
 class Server {
   readonly #options: StartOptions;
   readonly #around: ServerContext;
-  /** What to close, in reverse order of opening. */
-  readonly #closers: (() => Promise<void>)[];
+  readonly #lifetime: AccountLifetime;
   /** Where clients reach the regions that there are now. */
   #ports: () => readonly { readonly name: string; readonly port: number }[] = () => [];
   readonly #listeners: HttpListener[] = [];
@@ -135,17 +135,17 @@ class Server {
   #managementPort: number | undefined;
   #isReady = false;
 
-  constructor(options: StartOptions, around: ServerContext, closers: (() => Promise<void>)[]) {
+  constructor(options: StartOptions, around: ServerContext, lifetime: AccountLifetime) {
     this.#options = options;
     this.#around = around;
-    this.#closers = closers;
+    this.#lifetime = lifetime;
     this.#space = new AccountSpace(around.runtime, around.disk);
   }
 
   /** Starts the account's regions and data-plane listeners. */
   async #openAccount(): Promise<OpenAccount> {
     const { runtime, disk, data, tenant } = this.#around;
-    const { key, isolation, allowFaults } = this.#options;
+    const { key, isolation, allowFaults, requireSignIn } = this.#options;
     const accountLog = await data.openAccount(runtime, this.#space.disk);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
@@ -179,19 +179,16 @@ class Server {
     }
     this.#space.waitsForRoom = true;
     const monitor = await this.#openMonitor(deployment);
-    const backup: BackupEndpoint = {
-      keys: () => [access.keys().primary, access.keys().secondary],
-      serve: (request) => serveBackup({ runtime, deployment, accountLog }, request),
-    };
-    const webConsole = { readFile: readConsoleFile, sql };
+    this.#lifetime.watch(deployment);
+    const serve = serveBackup.bind(undefined, { runtime, deployment, accountLog });
     const manage = createManagementApi({
       runtime,
       deployment,
       allowFaults,
       globalPort,
       endpoints,
-      backup,
-      webConsole,
+      backup: { runtime, access, requireSignIn, serve },
+      webConsole: consoleBackend(sql, access),
       monitor,
     });
     const hosted = hostAccount({
@@ -204,6 +201,7 @@ class Server {
       globalPort,
       apiPorts: apis.globalPorts,
       regionPorts: this.#ports,
+      hasFailed: this.#lifetime.hasFailed,
       close: () => this.#close(),
     });
     this.#isReady = tenant !== undefined;
@@ -214,7 +212,7 @@ class Server {
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
     const { logger, entry } = this.#around.terminal;
-    const { port, settings, requireSignIn } = this.#options;
+    const { port, settings, requireSignIn, allowPublicKey, publicUrl } = this.#options;
     const { hosted, access, deployment, certificates, endpoints } = await this.#openAccount();
     const tenants = createTenantHost({
       disk,
@@ -222,7 +220,10 @@ class Server {
       options: this.#options,
       access,
       async open(options, name) {
-        const context = { terminal: { logger, entry }, tenant: { name, certificates } };
+        const context = {
+          terminal: { logger: tenantLogger(logger, name), entry },
+          tenant: { name, certificates },
+        };
         return (await launch(options, context, (server) => server.#openAccount())).hosted;
       },
     });
@@ -235,10 +236,12 @@ class Server {
       access,
       settings,
       requireSignIn,
+      allowPublicKey,
+      publicUrl,
       defaultAccount: hosted,
       tenants,
     });
-    this.#closers.push(() => service.close());
+    this.#lifetime.onClose(() => service.close());
     const managementPort = port === 0 ? 0 : port + MANAGEMENT_OFFSET;
     const management = await this.#listen(managementPort, certificates.certificate, service.handle);
     this.#managementPort = management.port;
@@ -283,9 +286,9 @@ class Server {
       settings: this.#options.settings,
       endpoints: (origin) => endpointsFor(listeners.ports(), origin, host),
       logger: terminal.logger,
-      onFatal: (reason) => this.#fail(reason),
+      onFatal: this.#lifetime.fail,
     });
-    this.#closers.push(
+    this.#lifetime.onClose(
       () => deployment.close(),
       () => apis.close(),
       () => this.#closeListeners(),
@@ -296,7 +299,7 @@ class Server {
     const global = await this.#listen(this.#options.port, tls, this.#front(deployment.handleGlobal), refuse);
     await apis.openGlobal(() => deployment.foremost());
     // Before the listeners wait for requests in flight: those at a paused region would keep them waiting.
-    this.#closers.push(() => deployment.faults.clear());
+    this.#lifetime.onClose(() => deployment.faults.clear());
     return {
       deployment,
       globalPort: global.port,
@@ -345,7 +348,7 @@ class Server {
       unservedAt: (own) => deployment.unservedAt(own),
     });
     let global: HttpListener | undefined;
-    this.#closers.push(
+    this.#lifetime.onClose(
       async () => {
         // The regions finish their requests in flight while the global endpoint still carries the answers.
         await Promise.all([global?.close(), deployment.close()]);
@@ -366,7 +369,7 @@ class Server {
       handleGlobal: endpoint.handle,
       sql(region, request) {
         const own = deployment.places().find(({ name }) => name === region)?.port;
-        return withFirewall(() => endpoint.forward(request, own), access, runtime)(request);
+        return endpoint.forward(request, own);
       },
     };
   }
@@ -377,7 +380,8 @@ class Server {
       singleEndpoint: this.#options.singleEndpoint,
       port: () => this.#globalPort,
       managementPort: () => this.#managementPort,
-      isReady: () => this.#isReady,
+      publicUrl: this.#options.publicUrl,
+      isReady: () => this.#isReady && !this.#lifetime.hasFailed(),
     });
   }
 
@@ -393,7 +397,7 @@ class Server {
       settings,
       logger: terminal.logger,
     });
-    this.#closers.push(() => monitor.close());
+    this.#lifetime.onClose(() => monitor.close());
     return monitor;
   }
 
@@ -411,7 +415,7 @@ class Server {
 
   async #openDirectory(log: Log): Promise<Directory> {
     const { runtime, data, tenant } = this.#around;
-    this.#closers.push(() => log.close());
+    this.#lifetime.onClose(() => log.close());
     // Before a new account is stored with regions that its next start would refuse too.
     if (log.tail(DIRECTORY_PARTITION) === 0) checkNewRegions(this.#options);
     const directory = await openEmbeddedDirectory({
@@ -421,13 +425,13 @@ class Server {
       initial: { ...newAccount(this.#options, runtime.uuid()), ...(tenant && { id: tenant.name }) },
     });
     let isClosing = false;
-    this.#closers.push(() => {
+    this.#lifetime.onClose(() => {
       isClosing = true;
       return directory.close();
     });
     // Without it no region could fail over, join or leave the quorum set, while the server looked well.
     void directory.closed.then((reason) => {
-      if (!isClosing) this.#fail(reason);
+      if (!isClosing) this.#lifetime.fail(reason);
     });
     checkSameAccount(directory.state, this.#options);
     await data.raiseFormat();
@@ -469,19 +473,12 @@ class Server {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
   }
 
-  #fail(reason: unknown): void {
-    const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
-    this.#around.terminal.logger.error(`stopping: ${text}`);
-    process.exit(1);
-  }
-
   #url(port: number): string {
     return `http://${urlHost(this.#options.host)}:${port}/`;
   }
 
   async #close(): Promise<void> {
     this.#space.waitsForRoom = false;
-    // Listeners were opened last, so requests in flight end while everything they need is still there.
-    for (const close of this.#closers.splice(0).reverse()) await close();
+    await this.#lifetime.close();
   }
 }

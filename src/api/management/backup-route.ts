@@ -1,18 +1,38 @@
 import { createHmac } from 'node:crypto';
+import type { AccountKeySet } from '../../account/index.ts';
 import { isJsonObject, type Json, sameSecret } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import type { HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
+import { type AccessControl, demandAdmitted, isDirectFromLoopback } from '../protocol/index.ts';
 import type { BackupRequest } from './storage-protocol.ts';
 
 export interface BackupEndpoint {
-  /** The read-write keys of the account, in base64. A backup holds all data and secrets, so it needs one. */
-  readonly keys: () => readonly string[];
+  readonly runtime: Pick<Runtime, 'nowMs'>;
+  readonly access: Pick<AccessControl, 'security' | 'admits'> & { keys(): AccountKeySet };
+  /** Refuses a signature without a date on loopback too. */
+  readonly requireSignIn?: boolean;
   readonly serve: (request: BackupRequest) => Promise<Buffer>;
 }
 
-/** The `authorization` header of a backup request with this body. */
-export function signBackupRequest(key: string, body: string | Buffer): string {
-  return createHmac('sha256', Buffer.from(key, 'base64')).update('backup\n').update(body).digest('hex');
+/** The response header that names the kind of key which signed the request. */
+export const BACKUP_SIGNER_HEADER = 'x-orrery-signed-by';
+/** A backup holds all data and secrets, so it needs a read-write key. */
+const SIGNERS = ['primary', 'secondary'] as const;
+const VALID_MS = 15 * 60_000;
+
+/** The `authorization` header of a backup request with this body. Earlier releases sign without a date. */
+export function signBackupRequest(key: string, body: string | Buffer, dateMs?: number): string {
+  const date = dateMs === undefined ? '' : `${Math.floor(dateMs)}:`;
+  return (
+    date +
+    createHmac('sha256', Buffer.from(key, 'base64')).update(`${date}backup\n`).update(body).digest('hex')
+  );
+}
+
+/** The date in a backup request's signature, in Unix milliseconds. */
+export function dateOfBackupSignature(signature: string): number | undefined {
+  const date = /^(\d{1,15}):/.exec(signature)?.[1];
+  return date === undefined ? undefined : Number(date);
 }
 
 /** Answers `POST /backup`. */
@@ -22,13 +42,41 @@ export async function backupRoute(
   body: Json | undefined,
 ): Promise<HttpResponse> {
   if (endpoint === undefined) throw new DatabaseError('NotFound', 'This server offers no backups.');
-  const given = String(request.headers.authorization);
-  const isSignedBy = (key: string) => sameSecret(given, signBackupRequest(key, request.body));
-  if (!endpoint.keys().some(isSignedBy))
-    throw new DatabaseError('Unauthorized', "A backup needs the account's key; pass it with --key.");
+  const signer = authorize(endpoint, request);
   if (!isWellFormed(body)) throw new DatabaseError('BadRequest', 'The body is not a backup request.');
   const bytes = await endpoint.serve(body as unknown as BackupRequest);
-  return { status: 200, headers: ['content-type', 'application/octet-stream'], body: bytes };
+  const headers = ['content-type', 'application/octet-stream', BACKUP_SIGNER_HEADER, signer];
+  return { status: 200, headers, body: bytes };
+}
+
+/** Gives the kind of key that signed. No access setting keeps the owner from a backup on this machine. */
+function authorize({ runtime, access, requireSignIn }: BackupEndpoint, request: HttpRequest): string {
+  // A request without an address comes from a cluster's administrator, over mutual TLS.
+  const isLocal = request.peer === undefined || isDirectFromLoopback(request);
+  if (!isLocal) demandAdmitted(access, request);
+  if (!isLocal && access.security.disableLocalAuth)
+    throw new DatabaseError('Forbidden', "Local authorization is disabled: back up on the server's machine.");
+  const given = String(request.headers.authorization);
+  const dateMs = dateOfBackupSignature(given);
+  const signer = SIGNERS.find((kind) =>
+    sameSecret(given, signBackupRequest(access.keys()[kind], request.body, dateMs)),
+  );
+  if (signer === undefined)
+    throw new DatabaseError(
+      'Unauthorized',
+      "A backup needs the account's key; pass a read-write one with --key.",
+    );
+  if (dateMs === undefined && (!isLocal || requireSignIn))
+    throw new DatabaseError(
+      'Unauthorized',
+      "The signature has no date; use the server's version of orrery backup.",
+    );
+  if (dateMs !== undefined && Math.abs(runtime.nowMs() - dateMs) > VALID_MS)
+    throw new DatabaseError(
+      'Unauthorized',
+      "The signature's date is over 15 minutes from the server's clock.",
+    );
+  return signer;
 }
 
 function isWellFormed(body: Json | undefined): boolean {

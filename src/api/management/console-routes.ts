@@ -13,6 +13,9 @@ export interface ConsoleBackend {
   sql(region: string, request: HttpRequest): Promise<HttpResponse> | HttpResponse;
 }
 
+/** The console's files hold nothing of an account, so every caller may have them. */
+export const CONSOLE_FILE_PATH = /^\/(?:index\.html|assets\/([\w-]+\.(?:js|css|svg)))?$/;
+
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",

@@ -1,7 +1,13 @@
 /** The management API: status, metrics, regions, ranges and fault injection. */
 
-export { type BackupEndpoint, signBackupRequest } from './backup-route.ts';
+export {
+  BACKUP_SIGNER_HEADER,
+  type BackupEndpoint,
+  dateOfBackupSignature,
+  signBackupRequest,
+} from './backup-route.ts';
 export type { ConsoleBackend } from './console-routes.ts';
+export { CONSOLE_FILE_PATH } from './console-routes.ts';
 export type {
   ClockFault,
   Deployment,

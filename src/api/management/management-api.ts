@@ -20,7 +20,13 @@ import {
 } from '../../runtime/index.ts';
 import { accountBody, accountCommands, nameOfOrigin } from './account-body.ts';
 import { type BackupEndpoint, backupRoute } from './backup-route.ts';
-import { type ConsoleBackend, consoleFile, regionalRequest, topologyBody } from './console-routes.ts';
+import {
+  CONSOLE_FILE_PATH,
+  type ConsoleBackend,
+  consoleFile,
+  regionalRequest,
+  topologyBody,
+} from './console-routes.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 import { parseFault } from './fault-body.ts';
 import { metricsText } from './metrics-text.ts';
@@ -63,12 +69,7 @@ const QUIESCE_POLL_MS = 25;
 const FIXED_HOST = /^(localhost|[\d.]+|\[[\da-f:]+\])(:\d+)?$/;
 
 export const ROUTES: readonly Route[] = [
-  {
-    method: 'GET',
-    pattern: /^\/(?:index\.html|assets\/([\w-]+\.(?:js|css|svg)))?$/,
-    isFault: false,
-    run: showConsole,
-  },
+  { method: 'GET', pattern: CONSOLE_FILE_PATH, isFault: false, run: showConsole },
   ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].map((method) => ({
     method,
     pattern: /^\/sql\/([^/]+)\//,
@@ -127,8 +128,8 @@ export function createManagementApi(options: ManagementOptions): HttpHandler {
 }
 
 async function route(options: ManagementOptions, request: HttpRequest): Promise<HttpResponse> {
-  refuseForeignPage(request);
   const path = request.target.split('?')[0] ?? '';
+  if (!CONSOLE_FILE_PATH.test(path)) refuseForeignPage(request);
   const matching = ROUTES.filter((candidate) => candidate.pattern.test(path));
   const found = matching.find((candidate) => candidate.method === request.method);
   if (found === undefined) {
@@ -151,7 +152,11 @@ async function route(options: ManagementOptions, request: HttpRequest): Promise<
 export function refuseForeignPage({ headers: { origin, host }, secure }: HttpRequest): void {
   if (origin === undefined) return;
   if (origin === `${secure ? 'https' : 'http'}://${host}` && FIXED_HOST.test(String(host))) return;
-  throw new DatabaseError('Forbidden', `Pages of '${origin}' may not use the management listener.`);
+  throw new DatabaseError(
+    'Forbidden',
+    `Pages of '${origin}' may not use the management listener. Open it directly, by localhost or an ` +
+      "IP address, or give 'orrery start' the console's address as --public-url.",
+  );
 }
 
 function decoded(text: string): string {

@@ -35,6 +35,8 @@ export type BackupQuery =
 export type BackupRequest = BackupQuery & {
   /** Names the backup: letters and digits. */
   readonly id: string;
+  /** Tells the runs of one backup apart in the audit log. */
+  readonly run?: string;
   /** Of the region whose log is copied, since each region has its own order; 0 before the first listing. */
   readonly origin: Origin;
 };

@@ -10,6 +10,8 @@ export interface Caller {
   readonly rights: readonly Right[];
   /** The caller presented no credential, so signing in may give more rights. */
   readonly isAnonymous?: boolean;
+  /** The rights cover the default account only. */
+  readonly isConfined?: boolean;
 }
 
 /** An account's checks of data-plane clients, besides its keys. */

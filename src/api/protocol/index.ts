@@ -4,7 +4,10 @@ export { type AccessControl, type Caller, firewallMessage, type Right } from './
 export {
   accountResourceId,
   DEFAULT_GROUP,
+  demandAdmitted,
   groupId,
+  isDirectFromLoopback,
+  isForwarded,
   jsonResponse,
   SUBSCRIPTION_ID,
   urlOf,

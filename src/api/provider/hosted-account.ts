@@ -20,6 +20,8 @@ export interface HostedAccount {
   readonly monitor: Monitor;
   /** The global endpoint of the SQL API. It adds the provider's credential to each request. */
   readonly sql: HttpHandler;
+  /** Whether a failure has stopped the account's regions. It must still be closed. */
+  hasFailed(): boolean;
   keys(): AccountKeySet;
   regenerateKey(kind: KeyKind): Promise<void>;
   /** `host` is the server's name as the caller reaches it. */
@@ -58,6 +60,8 @@ export interface TenantHost {
 export interface ProviderOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
+  /** The origin of `--public-url`. */
+  readonly publicUrl?: string | undefined;
   /** The account that the server was started with. */
   readonly defaultAccount: HostedAccount;
   /** Absent if the server hosts only its default account. */

@@ -1,7 +1,7 @@
 /** The resource provider: its state, its accounts, and the way from a request to a route. */
 import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
-import { type Caller, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
+import { type Caller, isForwarded, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
 import { Accounts } from './accounts/accounts.ts';
 import { Operations } from './accounts/operations.ts';
 import type { ProviderOptions } from './hosted-account.ts';
@@ -11,6 +11,8 @@ import { ROUTES } from './routes.ts';
 import { ProviderStore } from './store.ts';
 
 const API_VERSION_MIN = '2015-01-01';
+/** Routes that name no account, but show the resources of any. */
+const SHARED_ROUTE = /\/(metricAlerts|actionGroups|\{operation\})(\/|$)/;
 
 export class Provider {
   readonly options: ProviderOptions;
@@ -64,17 +66,30 @@ export class Provider {
       const group = this.store.state.groups.find(({ name }) => sameName(name, param('group')));
       found(group, `Resource group '${param('group')}'`, 'ResourceGroupNotFound');
     }
+    if (caller.isConfined) this.#confine(caller, route, param('account'));
+    const { publicUrl } = this.options;
     const call: Call = {
+      caller,
       provider: this,
       request,
       query,
       id: route.path.replaceAll(/\{(\w+)\}/g, (_, name: string) => param(name)),
-      url: urlOf(request),
+      url: publicUrl !== undefined && isForwarded(request) ? new URL(publicUrl) : urlOf(request),
       param,
       body: () => bodyOf(request),
       account: () => this.accounts.get(param('group'), param('account')),
     };
     return route.run(call);
+  }
+
+  #confine({ name }: Caller, route: Route, account: string): void {
+    const { id } = this.options.defaultAccount.directory.state;
+    if (account === '' ? !SHARED_ROUTE.test(route.path) : sameName(account, id)) return;
+    throw new ProviderError(
+      403,
+      'AuthorizationFailed',
+      `The caller '${name}' reaches only the account '${id}'.`,
+    );
   }
 }
 

@@ -1,4 +1,4 @@
-import { signBackupRequest } from '../../api/management/index.ts';
+import { dateOfBackupSignature, signBackupRequest } from '../../api/management/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import { createNodeDisk, createNodeRuntime, createTlsNetwork } from '../../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from '../client-router.ts';
@@ -25,8 +25,9 @@ export async function askCoordinator(
     new ServiceNetwork({ ...cluster, runtime, network: createTlsNetwork(cluster.tls) }),
   );
   // The credentials have the account key, so a backup needs no --key.
-  const hasDefaultKey = headers.authorization === signBackupRequest(WELL_KNOWN_KEY, body);
-  const signed = hasDefaultKey ? { authorization: signBackupRequest(cluster.key, body) } : headers;
+  const dateMs = dateOfBackupSignature(headers.authorization ?? '');
+  const hasDefaultKey = headers.authorization === signBackupRequest(WELL_KNOWN_KEY, body, dateMs);
+  const signed = hasDefaultKey ? { authorization: signBackupRequest(cluster.key, body, dateMs) } : headers;
   const request = { method, target, headers: signed, body: Buffer.from(body), secure: true };
   const response = await peers
     .call(coordinator, 'manage', request, RELAY_TIMEOUT_MS)

@@ -11,6 +11,8 @@ export interface HttpRequest {
   readonly peer?: string;
   /** The request has several Host headers, of which `headers` holds the first. */
   readonly repeatsHost?: boolean;
+  /** The request line says HTTP/1.0. */
+  readonly isHttp10?: boolean;
 }
 
 export interface HttpResponse {

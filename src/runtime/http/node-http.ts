@@ -213,6 +213,7 @@ class NodeHttpListener {
       method: message.method ?? 'GET',
       target: message.url ?? '/',
       headers: message.headers,
+      ...(message.httpVersion === '1.0' && { isHttp10: true }),
       repeatsHost: (message.headersDistinct.host?.length ?? 0) > 1,
       body,
       peer: message.socket.remoteAddress ?? '',

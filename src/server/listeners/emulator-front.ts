@@ -9,6 +9,7 @@ export interface EmulatorFrontOptions {
   /** The port on which the global endpoint listens. */
   readonly port: () => number | undefined;
   readonly managementPort?: () => number | undefined;
+  readonly publicUrl?: string | undefined;
   readonly isReady: () => boolean;
 }
 
@@ -51,6 +52,7 @@ function consoleAddress(
   const port = isVisit || EXPLORER.test(target) ? options.managementPort?.() : undefined;
   const origin = `${secure ? 'https' : 'http'}://${headers.host ?? ''}`;
   if (port === undefined || !URL.canParse(origin)) return undefined;
+  if (options.publicUrl !== undefined) return `${options.publicUrl}/`;
   const { protocol, hostname } = new URL(origin);
   return `${protocol}//${hostname}:${port}/`;
 }

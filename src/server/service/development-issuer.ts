@@ -9,15 +9,16 @@ const DISCOVERY = /^\/([\w.-]+)(?:\/adfs|\/v2\.0)?\/\.well-known\/openid-configu
 const TOKEN = /^\/[\w.-]+\/oauth2(\/v2\.0)?\/token$/;
 const MANAGEMENT_HOSTS = ['management.azure.com', 'management.core.windows.net'];
 
-/** Undefined for a request that is not the issuer's. */
+/** Undefined for a request that is not the issuer's. Links begin with `root`. */
 export async function serveIssuer(
   access: AccountAccess,
   request: HttpRequest,
   path: string,
+  root: URL,
 ): Promise<HttpResponse | undefined> {
-  if (request.method === 'POST' && TOKEN.test(path)) return grantToken(access, request);
+  if (request.method === 'POST' && TOKEN.test(path)) return grantToken(access, request, root);
   if (request.method !== 'GET') return undefined;
-  const { href } = urlOf(request);
+  const { href } = root;
   if (path === '/metadata/endpoints') {
     // With a login endpoint other than `adfs`, clients ask the public cloud about it.
     const authentication = { loginEndpoint: `${href}adfs`, audiences: [href] };
@@ -37,7 +38,7 @@ export async function serveIssuer(
 }
 
 /** The client's secret is an account key, and its id becomes the token's principal. */
-async function grantToken(access: AccountAccess, request: HttpRequest): Promise<HttpResponse> {
+async function grantToken(access: AccountAccess, request: HttpRequest, root: URL): Promise<HttpResponse> {
   if (access.isKeyPublic) refuseReboundPage(request);
   const form = new URLSearchParams(request.body.toString());
   const refuse = (status: number, error: string, description: string) =>
@@ -49,7 +50,7 @@ async function grantToken(access: AccountAccess, request: HttpRequest): Promise<
   if (kind === undefined || !/^\S{1,256}$/.test(principal))
     return refuse(401, 'invalid_client', 'Give a client id, and a key of the default account as its secret.');
   const host = /https?:\/\/([^/\s]+)/.exec(form.get('scope') ?? form.get('resource') ?? '')?.[1] ?? '';
-  const plane = [urlOf(request).host, ...MANAGEMENT_HOSTS].includes(host) ? 'management' : 'data';
+  const plane = [root.host, urlOf(request).host, ...MANAGEMENT_HOSTS].includes(host) ? 'management' : 'data';
   if (plane === 'data' && !rightsOfKey(kind).includes('administer'))
     return refuse(400, 'invalid_scope', 'A data-plane token needs a read-write key.');
   const tokens = await access.tokens();

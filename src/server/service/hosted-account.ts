@@ -1,6 +1,6 @@
 /** Presents a running deployment to the resource provider, and guards its global endpoint. */
-import type { Deployment } from '../../api/management/index.ts';
-import { firewallMessage } from '../../api/protocol/index.ts';
+import type { ConsoleBackend, Deployment } from '../../api/management/index.ts';
+import { demandAdmitted, firewallMessage } from '../../api/protocol/index.ts';
 import type { HostedAccount } from '../../api/provider/index.ts';
 import { createRefusal } from '../../api/sql/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
@@ -8,8 +8,9 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import { type HttpHandler, type Runtime, sleep } from '../../runtime/index.ts';
 import { apiConnections } from '../listeners/connection-strings.ts';
+import { readConsoleFile } from '../listeners/console-files.ts';
 
-export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' | 'close'> {
+export interface AccountParts extends Pick<HostedAccount, 'manage' | 'monitor' | 'hasFailed' | 'close'> {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly access: AccountAccess;
@@ -36,6 +37,7 @@ export function hostAccount(parts: AccountParts): HostedAccount {
     changes,
     manage,
     monitor: parts.monitor,
+    hasFailed: parts.hasFailed,
     close,
     keys: access.keys,
     regenerateKey: (kind) => propagated(parts, access.regenerate(kind)),
@@ -79,5 +81,16 @@ export function withFirewall(handle: HttpHandler, access: AccountAccess, runtime
   return (request) => {
     if (access.admits(request.peer)) return handle(request);
     return createRefusal(runtime, new DatabaseError('Forbidden', firewallMessage(request.peer)))(request);
+  };
+}
+
+/** The console's files, and its way to the regions under the account's IP rules. */
+export function consoleBackend(sql: ConsoleBackend['sql'], access: AccountAccess): ConsoleBackend {
+  return {
+    readFile: readConsoleFile,
+    sql(region, request) {
+      demandAdmitted(access, request);
+      return sql(region, request);
+    },
   };
 }

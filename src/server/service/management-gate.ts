@@ -1,22 +1,28 @@
 /** The front of the management listener: sign-in, the audit log, and the choice of API. */
 import { unescape as unescapePath } from 'node:querystring';
-import { refuseForeignPage } from '../../api/management/index.ts';
-import { type Caller, jsonResponse, urlOf } from '../../api/protocol/index.ts';
+import { CONSOLE_FILE_PATH, refuseForeignPage } from '../../api/management/index.ts';
+import { type Caller, isForwarded, jsonResponse, urlOf } from '../../api/protocol/index.ts';
 import { refuseReboundPage } from '../../api/sql/index.ts';
 import type { Json, Settings } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
-import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/index.ts';
+import type { HttpHandler, HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
 import { serveIssuer } from './development-issuer.ts';
+import { RequestAudit } from './request-audit.ts';
+import { innerPathOf, isBackup, isData, isRead, pathOf } from './request-kinds.ts';
 import type { ServiceFiles } from './service-files.ts';
 import { identify } from './sign-in.ts';
 
 export interface GateOptions {
+  readonly runtime: Runtime;
   /** Of the default account, whose keys sign in. */
   readonly access: AccountAccess;
   readonly settings?: Settings | undefined;
   /** Loopback callers need a credential too. */
   readonly requireSignIn: boolean;
+  readonly allowPublicKey: boolean;
+  /** The origin of the proxy in front of the listener. */
+  readonly publicUrl?: string | undefined;
   readonly files: ServiceFiles;
   /** The management API. */
   readonly manage: HttpHandler;
@@ -25,37 +31,75 @@ export interface GateOptions {
 }
 
 const PROVIDER_PATH = /^\/+(subscriptions|providers|tenants)(\/|$)/i;
-/** A backup request carries a signature of its own. */
-const UNGUARDED = ['GET /healthz', 'GET /readyz', 'POST /backup'];
-/** Signed data-plane traffic, for the default account or a tenant: it is no management change. */
-const DATA_PATH = /^(\/subscriptions(\/[^/]+){5}\/databaseAccounts\/[^/]+\/management)?\/(sql\/|backup$)/;
+const PROBE_PATH = /^\/(healthz|readyz)$/;
 /** Responses that can hold a key, a webhook's secret or the body of an earlier request. */
 const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit)(\/|$)/;
-const AUDITED_BODY_BYTES_MAX = 4096;
+const WEBHOOK_PATH = /\/(alerts|actionGroups)(\/|$)/i;
 
 /** Wraps the management API. The handler never rejects. */
 export function withSignIn(options: GateOptions): HttpHandler {
-  return async (request) => {
-    const { method, target, peer = '' } = request;
-    const path = target.split('?')[0] ?? '';
-    if (UNGUARDED.includes(`${method} ${path}`)) return options.manage(request);
-    const isProvider = PROVIDER_PATH.test(path);
+  const audit = new RequestAudit(options.runtime);
+  const publicUrl = options.publicUrl === undefined ? undefined : new URL(options.publicUrl);
+  return async (received) => {
+    const request = publicUrl === undefined ? received : throughPublicUrl(received, publicUrl);
+    const path = pathOf(request);
+    const root = publicUrl ?? urlOf(request);
     let caller: Caller | undefined;
-    let response: HttpResponse;
+    let response: HttpResponse | undefined;
     try {
-      const issued = !options.settings?.oidc && (await serveIssuer(options.access, request, path));
-      if (issued) return issued;
-      caller = await admit(options, request, path);
-      response = await dispatch(options, request, path, caller);
+      response = await serveWithoutSignIn(options, request, root);
+      if (response === undefined) {
+        caller = await admit(options, request, path);
+        response = await dispatch(options, request, path, caller);
+        if (!caller.rights.includes('write')) response = withoutWebhooks(request, response);
+      }
     } catch (error) {
-      response = refusal(error, request, isProvider);
+      response = refusal(error, request, root);
     }
-    if (caller !== undefined && isAudited(request, path)) {
-      const entry = { caller: caller.name, address: peer, method, path, status: response.status };
-      await options.files.audit({ ...entry, body: auditedBody(request) });
-    }
+    const entry = audit.entryOf(request, response, caller);
+    if (entry !== undefined) await options.files.audit(entry);
     return response;
   };
+}
+
+/**
+ * Marks a request that names the public URL as forwarded. The operator vouches for that name, so the checks
+ * for foreign and rebound pages do not get to see it.
+ */
+function throughPublicUrl(request: HttpRequest, url: URL): HttpRequest {
+  const { host, origin } = request.headers;
+  const isOwnPage = origin === url.origin;
+  // A proxy may pass the name on without its port.
+  const isOwnHost = host === url.host || host === url.hostname;
+  if (!isOwnPage && !isOwnHost) return request;
+  const headers = {
+    ...request.headers,
+    'x-forwarded-host': url.host,
+    host: 'localhost',
+    // No other page may pass for that of localhost.
+    origin: isOwnPage || origin === undefined ? undefined : `${origin}/`,
+  };
+  return { ...request, headers };
+}
+
+/** Undefined for a request that needs sign-in. */
+async function serveWithoutSignIn(
+  { access, allowPublicKey, manage, settings }: GateOptions,
+  request: HttpRequest,
+  root: URL,
+): Promise<HttpResponse | undefined> {
+  const [path, target] = [pathOf(request), innerPathOf(request)];
+  if (request.method === 'GET' && (PROBE_PATH.test(path) || CONSOLE_FILE_PATH.test(target)))
+    return manage({ ...request, target });
+  if (access.isKeyPublic && access.security.hasHadOwnKey && !allowPublicKey && isForwarded(request)) {
+    throw new DatabaseError(
+      'Forbidden',
+      'This server has had its own key. To use it through a proxy, start it with --key or --allow-public-key.',
+    );
+  }
+  // A backup request carries a signature of its own.
+  if (isBackup(request) && path === target) return manage(request);
+  return settings?.oidc ? undefined : serveIssuer(access, request, path, root);
 }
 
 async function admit(
@@ -65,8 +109,7 @@ async function admit(
 ): Promise<Caller> {
   const isProvider = PROVIDER_PATH.test(path);
   // A tenant's backup request has its signature in place of a credential.
-  const isBackup = request.method === 'POST' && DATA_PATH.exec(path)?.at(-1) === 'backup';
-  const caller = await identify(access, request, !requireSignIn || isBackup);
+  const caller = await identify(access, request, !requireSignIn || isBackup(request));
   if (caller.isAnonymous && caller.rights.length === 0) {
     throw new DatabaseError(
       'Unauthorized',
@@ -87,7 +130,9 @@ async function dispatch(
   // `admit` has judged the page's origin: one that is signed in may come by any host name.
   const request = { ...original, headers: { ...original.headers, origin: undefined } };
   if (provide !== undefined && PROVIDER_PATH.test(path)) return provide(request, caller);
-  if (!caller.rights.includes(isRead(request) || DATA_PATH.test(path) ? 'read' : 'write'))
+  const right = isRead(request) || isData(request) ? 'read' : 'write';
+  // The audit log covers all accounts.
+  if (!caller.rights.includes(right) || (caller.isConfined && path === '/audit'))
     throw new DatabaseError('Forbidden', `The caller '${caller.name}' may not ${request.method} ${path}.`);
   if (path !== '/audit' || !isRead(request)) return manage(request);
   const before = new URLSearchParams(request.target.slice(path.length)).get('before');
@@ -96,36 +141,29 @@ async function dispatch(
   return jsonResponse(await files.auditPage(Number(before ?? Number.POSITIVE_INFINITY)));
 }
 
-function isRead({ method }: HttpRequest): boolean {
-  return method === 'GET' || method === 'HEAD';
+/** Whoever knows a webhook's address can call it, and its secret may be in any part of that address. */
+function withoutWebhooks(request: HttpRequest, response: HttpResponse): HttpResponse {
+  const isJson = response.headers.includes('application/json');
+  if (!isJson || isData(request) || !WEBHOOK_PATH.test(unescapePath(pathOf(request)))) return response;
+  const hide = (name: string, value: Json): Json => {
+    if (name === 'webhooks' && Array.isArray(value)) return value.map(() => '(hidden)');
+    return name === 'url' || name === 'serviceUri' ? '(hidden)' : value;
+  };
+  return { ...response, body: JSON.stringify(JSON.parse(String(response.body), hide)) };
 }
 
-/** Changes and disclosures of keys. */
-function isAudited(request: HttpRequest, path: string): boolean {
-  if (isRead(request)) return /\/readonlykeys\/*$/i.test(unescapePath(path));
-  return !DATA_PATH.test(path);
-}
-
-/** The JSON body with its URLs cut down to their hosts, since a webhook's address may hold a secret. */
-function auditedBody({ body }: HttpRequest): Json {
-  if (body.length > AUDITED_BODY_BYTES_MAX) return `(${body.length} bytes)`;
-  const isUrl = (value: Json): value is string => typeof value === 'string' && /^https?:\/\//i.test(value);
-  try {
-    return JSON.parse(body.toString(), (_, value: Json) => (isUrl(value) ? new URL(value).origin : value));
-  } catch {
-    return null;
-  }
-}
-
-function refusal(error: unknown, request: HttpRequest, isProvider: boolean): HttpResponse {
+function refusal(error: unknown, request: HttpRequest, root: URL): HttpResponse {
+  const isProvider = PROVIDER_PATH.test(pathOf(request));
   const { status, name } =
     error instanceof DatabaseError ? error.kind : { status: 500, name: 'InternalServerError' };
   const code = isProvider && status === 401 ? 'AuthenticationFailed' : name;
   const body = { code, message: error instanceof Error ? error.message : String(error) };
   // A Basic challenge would open the browser's password dialog over the console's own form.
   const challenge =
-    isProvider || /^bearer /i.test(String(request.headers.authorization))
-      ? `Bearer authorization_uri="${urlOf(request).href}adfs"`
+    isProvider ||
+    request.headers['x-requested-with'] === 'console' ||
+    /^bearer /i.test(String(request.headers.authorization))
+      ? `Bearer authorization_uri="${root.href}adfs"`
       : 'Basic realm="Orrery"';
   return jsonResponse(
     isProvider ? { error: body } : body,

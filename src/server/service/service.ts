@@ -6,7 +6,7 @@ import { ServiceFiles, type ServiceFilesOptions } from './service-files.ts';
 
 export interface ServiceOptions
   extends ServiceFilesOptions,
-    Pick<GateOptions, 'access' | 'settings' | 'requireSignIn'> {
+    Pick<GateOptions, 'access' | 'settings' | 'requireSignIn' | 'allowPublicKey' | 'publicUrl'> {
   readonly defaultAccount: HostedAccount;
   readonly tenants?: TenantHost | undefined;
 }

@@ -1,15 +1,14 @@
 /** Identifies the callers of the management listener. */
 
 import { KEY_KINDS, type KeyKind } from '../../account/index.ts';
-import type { Caller, Right } from '../../api/protocol/index.ts';
+import { type Caller, isDirectFromLoopback, type Right } from '../../api/protocol/index.ts';
 import { sameSecret } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
-import { type HttpRequest, isLoopback } from '../../runtime/index.ts';
+import type { HttpRequest } from '../../runtime/index.ts';
 
 const OWNER: readonly Right[] = ['read', 'readOnlyKeys', 'write', 'administer'];
 const OPERATOR: readonly Right[] = ['read', 'write'];
-const PROXY_HEADER = /^(forwarded|via|x-real-ip|x-forwarded-.*)$/;
 
 /** By the values of a token's `roles` claim. */
 const ROLES = new Map<string, readonly Right[]>([
@@ -25,11 +24,6 @@ export function kindOfKey(access: AccountAccess, secret: string): KeyKind | unde
 
 export function rightsOfKey(kind: KeyKind): readonly Right[] {
   return kind === 'primary' || kind === 'secondary' ? OWNER : ['read', 'readOnlyKeys'];
-}
-
-/** A reverse proxy on this machine connects from loopback, on behalf of any client. */
-function isDirectFromLoopback({ peer = '', headers }: HttpRequest): boolean {
-  return isLoopback(peer) && !Object.keys(headers).some((name) => PROXY_HEADER.test(name));
 }
 
 /**
@@ -48,8 +42,8 @@ export async function identify(
   const { principal, roles, key } = await (await access.tokens()).verify(secret, 'management');
   if (key === undefined) return { name: principal, rights: roles.flatMap((role) => ROLES.get(role) ?? []) };
   // Regenerating a key revokes the tokens that it obtained.
-  const { name, rights } = keyHolder(access.kindOfFingerprint(key));
-  return { name: `${principal} (${name})`, rights };
+  const holder = keyHolder(access.kindOfFingerprint(key));
+  return { ...holder, name: `${principal} (${holder.name})` };
 }
 
 function anonymous(rights: readonly Right[]): Caller {
@@ -57,8 +51,13 @@ function anonymous(rights: readonly Right[]): Caller {
 }
 
 function keyHolder(kind: KeyKind | undefined): Caller {
-  if (kind !== undefined) return { name: `${kind} key`, rights: rightsOfKey(kind) };
-  throw new DatabaseError('Unauthorized', 'The credential is not from a current key of the default account.');
+  if (kind === undefined)
+    throw new DatabaseError(
+      'Unauthorized',
+      'The credential is not from a current key of the default account.',
+    );
+  const rights = rightsOfKey(kind);
+  return { name: `${kind} key`, rights, isConfined: !rights.includes('administer') };
 }
 
 /** A bearer token, or the password of Basic authentication. */

@@ -1,5 +1,6 @@
 /** A tenant is a deployment of its own inside the server's process, with its own folder, ports and keys. */
 import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
+import { type Logger, loggerOf } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
 import type { AccountAccess } from '../../region/index.ts';
 import type { Disk } from '../../runtime/index.ts';
@@ -25,6 +26,13 @@ export function createTenantHost(host: TenantHostOptions): TenantHost {
     open: (plan) => host.open({ ...optionsOf(plan, host), data: folderOf(plan) }, plan.name),
     destroy: (plan) => host.disk.removeTree(folderOf(plan)),
   };
+}
+
+/** Names the account in every line, since tenants share the server's log and the names of regions. */
+export function tenantLogger(logger: Logger, account: string): Logger {
+  return loggerOf((message, level, fields) =>
+    logger[level](`account ${account}: ${message}`, { ...fields, account }),
+  );
 }
 
 function optionsOf(plan: TenantPlan, { options, access }: TenantHostOptions): StartOptions {

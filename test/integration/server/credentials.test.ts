@@ -117,7 +117,8 @@ const MANAGEMENT = [
         .replaceAll(/[\\^$]/g, '')}`,
   ),
 ].map((line) => {
-  if (/^GET \/(healthz|readyz)$/.test(line)) return [line, ''];
+  if (/^GET \/(healthz|readyz)?$/.test(line)) return [line, ''];
+  if (line === 'GET /audit' || line.includes('databaseAccountNames')) return [line, 'readAll'];
   if (line === 'POST /backup') return [line, 'signature'];
   if (/readonlykeys/.test(line)) return [line, 'readKeys'];
   if (/^(GET|HEAD)|( |management)\/sql\//.test(line)) return [line, 'read'];
@@ -151,7 +152,7 @@ const DATA = [
   ].map((line) => ['define', line]),
 ];
 
-const OWNER = 'read change readKeys administer';
+const OWNER = 'read readAll change readKeys administer';
 const ALL = 'account catalog read create write inspect define';
 const POWERFUL = { roles: ['Owner'], oid: 'writers' };
 const isAdmitted = ({ status }) => status !== 401 && status !== 403;
@@ -173,8 +174,8 @@ test.each([
   ['a read-only key', () => keys.primaryReadonlyMasterKey, 'read readKeys', 'account catalog read inspect'],
   ['a resource token', () => keys.resource, '', 'account read'],
   ['an Owner', () => jwt({ roles: ['Owner'] }), OWNER, ''],
-  ['an Operator', () => jwt({ roles: ['Operator'] }), 'read change', ''],
-  ['a Reader', () => jwt({ roles: ['Reader'] }), 'read', ''],
+  ['an Operator', () => jwt({ roles: ['Operator'] }), 'read readAll change', ''],
+  ['a Reader', () => jwt({ roles: ['Reader'] }), 'read readAll', ''],
   ['a Data Reader', () => jwt({ oid: 'reader' }), '', 'account catalog read'],
   ['a group of Data Contributors', () => jwt({ groups: ['writers'] }), '', 'account read create write'],
   ['a role in another container', () => jwt({ oid: 'neighbour' }), '', 'account'],
@@ -200,13 +201,15 @@ test.each([
 });
 
 test('loopback operates without a credential, but gets no keys', async () => {
-  expect(await wrongManagementResults('read change', { token: '', peer: '::ffff:127.0.0.1' })).toEqual([]);
+  expect(
+    await wrongManagementResults('read readAll change', { token: '', peer: '::ffff:127.0.0.1' }),
+  ).toEqual([]);
 });
 
 test.each([
   ['a wrong key', () => 'x', ''],
   ['a read-only key', () => keys.primaryReadonlyMasterKey, 'read readKeys'],
-  ['a Reader', () => jwt({ roles: ['Reader'] }), 'read'],
+  ['a Reader', () => jwt({ roles: ['Reader'] }), 'read readAll'],
 ])('%s gains nothing on loopback', async (_, secretOf, rights) => {
   expect(await wrongManagementResults(rights, { token: await secretOf(), peer: '127.0.0.1' })).toEqual([]);
 });
@@ -229,7 +232,7 @@ test('--require-sign-in asks loopback callers too', async ({ onTestFinished }) =
   expect((await manage('DELETE /faults', local)).status).toBe(200);
   const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
   const backUp = async (key) => {
-    const headers = { authorization: signBackupRequest(key, body) };
+    const headers = { authorization: signBackupRequest(key, body, Date.now()) };
     return (await manage(`POST ${A}/management/backup`, { ...local, body, headers })).status;
   };
   expect([await backUp(KEY), await backUp(WELL_KNOWN_KEY)]).toEqual([200, 401]);

@@ -54,8 +54,8 @@ function recordOf({ provider, param }: Call): AccountRecord | undefined {
 }
 
 function listAccounts(call: Call): HttpResponse {
-  const records = call.provider.store.state.accounts.filter(({ group }) =>
-    sameName(group, call.param('group') || group),
+  const records = call.provider.store.state.accounts.filter(
+    ({ group, plan }) => sameName(group, call.param('group') || group) && !(plan && call.caller.isConfined),
   );
   return list(records.map((record) => accountResource(call, record)));
 }
@@ -97,6 +97,11 @@ async function create(call: Call): Promise<HttpResponse> {
 
 async function update(call: Call): Promise<HttpResponse> {
   const { accounts, operations } = call.provider;
+  const known = recordOf(call);
+  if (known !== undefined && known.phase === undefined && !accounts.hostedOf(known)) {
+    const release = operations.lock([known.name]);
+    await accounts.restart(known).finally(release);
+  }
   const { record, hosted } = call.account();
   const { state } = hosted.directory;
   const body = call.body();

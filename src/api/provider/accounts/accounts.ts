@@ -22,7 +22,7 @@ const TENANTS_MAX = 50;
 export class Accounts {
   readonly #options: ProviderOptions;
   readonly #store: ProviderStore;
-  /** The running tenants, by name. */
+  /** The tenants that run, or that have failed since their start, by name. */
   readonly #tenants = new Map<string, HostedAccount>();
   #isClosed = false;
 
@@ -53,7 +53,17 @@ export class Accounts {
   }
 
   hostedOf({ name, plan }: AccountRecord): HostedAccount | undefined {
-    return plan === undefined ? this.#options.defaultAccount : this.#tenants.get(name);
+    const hosted = plan === undefined ? this.#options.defaultAccount : this.#tenants.get(name);
+    return hosted?.hasFailed() ? undefined : hosted;
+  }
+
+  /** Starts a failed tenant again. @throws ProviderError 409 if it stays down. */
+  async restart(record: AccountRecord): Promise<void> {
+    await this.#tenants.get(record.name)?.close();
+    const hosted = await this.#start(record).catch((error: unknown) => {
+      throw new ProviderError(409, 'Conflict', `The account '${record.name}' stays down: ${String(error)}`);
+    });
+    await this.#publish(record, hosted);
   }
 
   running(): Account[] {
@@ -103,6 +113,10 @@ export class Accounts {
       await this.delete(record);
       throw error;
     }
+    await this.#publish(record, hosted);
+  }
+
+  async #publish(record: AccountRecord, hosted: HostedAccount): Promise<void> {
     if (this.#isClosed) return hosted.close();
     this.#tenants.set(record.name, hosted);
     await this.applyFences();

@@ -69,7 +69,8 @@ export class Operations {
       this.#running.delete(id);
     };
     this.#running.set(id, run());
-    const base = call.url.origin + BASE.replace('{subscription}', SUBSCRIPTION_ID);
+    const base =
+      (this.#options.publicUrl ?? call.url.origin) + BASE.replace('{subscription}', SUBSCRIPTION_ID);
     const urlOf = (kind: string) => `${base}/${kind}/${id}?api-version=${call.query.get('api-version')}`;
     return [
       'azure-asyncoperation',

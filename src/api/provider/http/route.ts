@@ -1,7 +1,7 @@
 /** The route table's types, and matching of request paths against it. */
 import type { Json, JsonObject } from '../../../base/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
-import { jsonResponse, type Right } from '../../protocol/index.ts';
+import { type Caller, jsonResponse, type Right } from '../../protocol/index.ts';
 import type { Account } from '../accounts/accounts.ts';
 import type { Provider } from '../provider.ts';
 
@@ -23,6 +23,7 @@ export interface Route {
 /** An authorized request. Its subscription exists. */
 export interface Call {
   readonly provider: Provider;
+  readonly caller: Caller;
   readonly request: HttpRequest;
   readonly query: URLSearchParams;
   /** The decoded path, with the route's spelling of its fixed segments. */

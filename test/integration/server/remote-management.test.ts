@@ -1,0 +1,122 @@
+/** Backups from other machines, and the management listener behind a reverse proxy. */
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { expect, test } from 'vitest';
+import { accountResourceId } from '../../../src/api/protocol/index.ts';
+import { signBackupRequest } from '../../../src/backup/index.ts';
+import { backup } from '../../../src/cli/backup-commands.ts';
+import { readOptions } from '../../../src/config/index.ts';
+import { KEY, REMOTE, run, scratchFolders, serve } from './managed-server.ts';
+
+const folder = scratchFolders();
+const A = accountResourceId('orrery');
+const DIRECT = { peer: '127.0.0.1' };
+const PROXIED = { ...DIRECT, headers: { 'x-forwarded-for': REMOTE } };
+const body = JSON.stringify({ kind: 'list', id: 'a', origin: 0, tails: {}, revision: -1 });
+const start = (...flags) => serve('--ephemeral', '--regions', 'West US', '--apis', 'sql', ...flags);
+
+test('a backup obeys the access settings and its date, except that the owner may call directly', async () => {
+  const { ask, putAccount } = await start('--key', KEY);
+  const statuses = (authorization = signBackupRequest(KEY, body, Date.now())) =>
+    Promise.all(
+      [{}, PROXIED, DIRECT].map(async (from) => {
+        const headers = { ...from.headers, authorization };
+        return (await ask('POST /backup', { ...from, body, headers })).status;
+      }),
+    );
+  const signedAt = (minutes) => signBackupRequest(KEY, body, Date.now() + minutes * 60_000);
+  expect(await statuses(signedAt(-14))).toEqual([200, 200, 200]);
+  for (const stale of [signedAt(-16), signedAt(16), signedAt(-16).replace(/^\d+/, Date.now())])
+    expect(await statuses(stale)).toEqual([401, 401, 401]);
+  expect(await statuses(signBackupRequest(KEY, body)), 'without a date').toEqual([401, 401, 200]);
+  for (const [settings, expected] of [
+    [{ disableLocalAuth: true }, [403, 403, 200]],
+    [{ ipRules: [{ ipAddressOrRange: '192.0.2.2' }] }, [403, 403, 200]],
+    [{ ipRules: [{ ipAddressOrRange: REMOTE }] }, [200, 403, 200]],
+    [{ publicNetworkAccess: 'Disabled' }, [403, 403, 200]],
+  ]) {
+    await putAccount('orrery', { disableLocalAuth: false, ipRules: [], ...settings });
+    expect(await statuses(), JSON.stringify(settings)).toEqual(expected);
+  }
+  expect((await ask('GET /sql/West%20US/dbs', PROXIED)).status, "the console's data").toBe(403);
+});
+
+test('the audit log has each run of a backup once, and each failed sign-in', async () => {
+  const { ask, management } = await start('--key', KEY, '--require-sign-in');
+  const to = folder();
+  for (const base of [management, management, `${management}${A.slice(1)}/management`])
+    expect(await run(backup, '--to', to, '--key', KEY, '--management', base)).toMatchObject({ code: 0 });
+  await ask('POST /backup', { ...DIRECT, body, headers: { authorization: signBackupRequest(KEY, body) } });
+  await ask('GET /account', { token: '' });
+  await ask('DELETE /faults', { token: 'mistyped' });
+  const form = 'grant_type=client_credentials&client_id=a&client_secret=mistyped';
+  await ask('POST /adfs/oauth2/token', { token: '', body: form });
+  const audit = await ask('GET /audit');
+  expect(audit.json().value.reverse()).toMatchObject([
+    ...['/backup', '/backup', `${A}/management/backup`].map((path) => ({
+      path,
+      caller: 'primary key',
+      status: 200,
+    })),
+    { path: '/backup', status: 401 },
+    ...['/account', '/faults', '/adfs/oauth2/token'].map((path) => ({ path, address: REMOTE, status: 401 })),
+  ]);
+  expect(audit.body).not.toContain('mistyped');
+});
+
+test('behind a proxy the console loads, and a refusal names the flag', async () => {
+  const { ask, management } = await start('--key', KEY);
+  const page = { ...DIRECT, headers: { ...PROXIED.headers, origin: 'https://db.test' } };
+  for (const prefix of ['', `${A}/management`])
+    expect((await ask(`GET ${prefix}/assets/none.js`, { ...page, token: '' })).body).toContain('has no file');
+  expect(await ask('DELETE /faults', page)).toMatchObject({
+    status: 403,
+    body: expect.stringContaining('--public-url'),
+  });
+  const unsigned = await ask('GET /topology', { token: '', headers: { 'x-requested-with': 'console' } });
+  expect(unsigned.headers.at(-1), 'no password dialog').toMatch(/^Bearer/);
+
+  // All that nginx sends for a bare proxy_pass.
+  const socket = connect(Number(new URL(management).port), '127.0.0.1');
+  socket.write('DELETE /faults HTTP/1.0\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n');
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 401/);
+});
+
+test('--public-url admits its pages, and is the address in every link', async () => {
+  const origin = 'https://db.example:8443';
+  const { ask, endpoint } = await start('--key', KEY, '--public-url', `${origin}/`);
+  const heal = async (headers, token = KEY) =>
+    (await ask('DELETE /faults', { ...DIRECT, headers, token })).status;
+  for (const headers of [{ origin }, { origin, host: 'db.example' }, { host: 'db.example:8443' }])
+    expect([await heal(headers), await heal(headers, '')]).toEqual([200, 401]);
+  expect([await heal({ origin: 'https://other.example' }), await heal({}, '')]).toEqual([403, 200]);
+
+  expect((await ask('GET /metadata/endpoints')).json().authentication.loginEndpoint).toBe(`${origin}/adfs`);
+  const form = { grant_type: 'client_credentials', client_id: 'a', client_secret: KEY, resource: origin };
+  const granted = await ask('POST /adfs/oauth2/token', { body: String(new URLSearchParams(form)) });
+  const { headers } = await ask(`PATCH ${A}`, { ...PROXIED, token: granted.json().access_token, body: {} });
+  expect(headers[headers.indexOf('azure-asyncoperation') + 1]).toContain(`${origin}/subscriptions/`);
+  const redirect = await fetch(`${endpoint}_explorer/`, { redirect: 'manual' });
+  expect(redirect.headers.get('location')).toBe(`${origin}/`);
+});
+
+test.each(['db.test', 'ftp://db.test', 'https://db.test/below', 'https://a:b@db.test'])(
+  '--public-url %s is refused',
+  (url) =>
+    expect(readOptions(['--public-url', url], {}).problems).toEqual([expect.stringContaining('must be')]),
+);
+
+test('a forgotten --key does not open the server through its proxy', async () => {
+  const flags = ['--data', folder(), '--regions', 'A', '--apis', 'sql'];
+  await (await serve(...flags, '--key', KEY)).close();
+  await expect(serve(...flags, '--public-url', 'https://db.test')).rejects.toThrow('--allow-public-key');
+  for (const [more, status] of [
+    [[], 403],
+    [['--allow-public-key'], 200],
+  ]) {
+    const { ask, close } = await serve(...flags, ...more);
+    expect((await ask(`POST ${A}/listKeys`, PROXIED)).status).toBe(status);
+    expect((await ask(`POST ${A}/listKeys`, DIRECT)).status).toBe(200);
+    await close();
+  }
+});
