@@ -97,6 +97,7 @@ function coreReads(
     changes: (request) => changes.read(request),
     snapshot: (request) => snapshots.serve(request, items),
     readMany: (request) => throughSplits(() => reads.readMany(request)),
+    readRetry: (request) => throughSplits(() => reads.readRetry(request)),
     scan: (request) => throughSplits(() => reads.scan(request)),
   };
 }

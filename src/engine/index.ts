@@ -1,6 +1,7 @@
 /** The internal interface of a region, shared by all APIs: resource operations as plain data. */
 
 export { uniqueViolationOf } from '../errors/index.ts';
+export type { RetryKey } from '../partition/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';
 export { openPartitions } from './catalog/open-partitions.ts';
 export { numbersOf, rangeGone, servingPartition } from './catalog/region-partitions.ts';
@@ -58,6 +59,7 @@ export type {
   PutChange,
   ReadManyRequest,
   ReadManyResult,
+  Retried,
   ScanRequest,
   ScanResult,
 } from './model-operations.ts';

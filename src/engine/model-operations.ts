@@ -1,4 +1,5 @@
 /** The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. */
+import type { EarlierOutcome, RetryKey } from '../partition/index.ts';
 import type { Bound, Filter, FilterPath, PartitionKey, PathEdit } from '../resource/index.ts';
 import type { ColumnTable } from '../scan/index.ts';
 import type {
@@ -19,7 +20,12 @@ export interface Item {
   readonly time: number;
 }
 
-export interface PutChange {
+interface Write {
+  /** Stored for `PartitionScope.retry`. The last result of a transaction counts. */
+  readonly result?: Buffer | undefined;
+}
+
+export interface PutChange extends Write {
   readonly kind: 'put';
   /** The whole new item as JSON text, with its id and partition key. System properties are ignored. */
   readonly body: Buffer;
@@ -32,12 +38,29 @@ export interface PutChange {
 }
 
 /** What to do with an item. Deleting a missing item does nothing. */
-export type Change = { readonly kind: 'keep' } | { readonly kind: 'delete' } | PutChange;
+export type Change = { readonly kind: 'keep' } | ({ readonly kind: 'delete' } & Write) | PutChange;
 
 /** A logical partition. In a container without a partition key, the key is `[undefined]`. */
 export interface PartitionScope extends RequestContext {
   readonly path: ContainerPath;
   readonly partitionKey: PartitionKey;
+  /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
+  readonly retry?: RetryKey | undefined;
+}
+
+export interface Retried extends ResultHead {
+  /** Set if the operation was a retry. Its callback then had no effect. */
+  readonly earlier?: EarlierOutcome | undefined;
+}
+
+export interface RetryRequest extends RequestContext {
+  readonly path: ContainerPath;
+  readonly retry: RetryKey;
+}
+
+export interface RetryResult extends FeedResult {
+  /** The result of the write, if one of the container's partitions has it. It may not be committed yet. */
+  readonly rows: readonly Buffer[];
 }
 
 export interface ModifyTarget extends PartitionScope {
@@ -131,9 +154,10 @@ export interface ModelOperations {
    * Atomic read-modify-write. The status is 201 (created), 200 (replaced), 204 (deleted) or 304 (nothing
    * written); `body` and `etag` describe the item afterwards, if it exists.
    */
-  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult>;
+  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult & Retried>;
   /** Commits all writes of `body` as one log entry. */
-  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<ResultHead>;
+  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<Retried>;
+  readRetry(request: RetryRequest): Promise<RetryResult>;
   readMany(request: ReadManyRequest): Promise<ReadManyResult>;
   scan(request: ScanRequest): Promise<ScanResult>;
 }

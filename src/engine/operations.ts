@@ -17,6 +17,7 @@ export const OPERATIONS = {
   changes: { isRead: true, isLongRunning: true },
   scan: { isRead: true, isLongRunning: true },
   readMany: { isRead: true, isLongRunning: true },
+  readRetry: { isRead: true, isLongRunning: false },
   snapshot: { isRead: true, isLongRunning: true },
   create: { isRead: false, isLongRunning: false },
   upsert: { isRead: false, isLongRunning: false },

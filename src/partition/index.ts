@@ -28,6 +28,7 @@ export {
   withoutOthers,
 } from './codec/entry.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
+export type { RetryKey } from './codec/retry-record.ts';
 export { STORE_FORMAT } from './codec/store-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
@@ -49,4 +50,5 @@ export {
 export type { SourceView } from './read/partition-source.ts';
 export type { OpenedListener, PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export type { Intent, PutIntent, Stamp, WriteOutcome } from './write/intent.ts';
+export type { EarlierOutcome } from './write/retry-table.ts';
 export { Transaction, type TransactionOutcome } from './write/transaction.ts';

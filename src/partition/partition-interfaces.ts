@@ -24,6 +24,7 @@ import type { ExpiryRule } from './ttl/expiry.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
+import type { RetryTable } from './write/retry-table.ts';
 import type { Rollback } from './write/rollback.ts';
 import type { Transaction, TransactionHost } from './write/transaction.ts';
 import type { UniqueIndex } from './write/unique-index.ts';
@@ -57,6 +58,7 @@ export interface PartitionReader
   readonly expiry: ExpiryRule;
   /** The expired items that are still in the store. */
   readonly due: DueItems;
+  readonly retries: RetryTable;
   readonly isEnded: boolean;
   /** @throws DatabaseError the reason why the partition has ended, if it has. */
   demandOpen(): void;

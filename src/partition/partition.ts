@@ -21,7 +21,7 @@ import { PartitionItems } from './cache/partition-items.ts';
 import { recorded } from './changes/history.ts';
 import type { Positions } from './changes/positions.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
-import { type Change, decodeEntry, encodeEntry } from './codec/entry.ts';
+import { type Change, decodeEntry, type Entry, encodeEntry } from './codec/entry.ts';
 import { epkOf, type ItemKey } from './codec/item-key.ts';
 import { decodePosition, type Position, START } from './codec/record.ts';
 import { manifestKey, positionKey } from './codec/store-key.ts';
@@ -43,6 +43,7 @@ import { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
+import { RetryTable } from './write/retry-table.ts';
 import { Rollback } from './write/rollback.ts';
 import {
   type CommitPoint,
@@ -75,6 +76,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly rollback: Rollback;
   readonly modelKeys: UniqueKeyChanges;
   readonly due: DueItems;
+  readonly retries: RetryTable;
   /** Whether entries say what they replaced. */
   keepsHistory = false;
   #ended: DatabaseError | undefined;
@@ -101,6 +103,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
     });
     this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
+    this.retries = new RetryTable(options.store, options.number, () => this.rollback.fences);
     this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;
@@ -252,18 +255,19 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#applied.takeNumber();
   }
 
-  commitDrafts(drafts: readonly ItemDraft[], { stamp }: CommitPoint): Promise<Lsn> {
+  commitDrafts(drafts: readonly ItemDraft[], { stamp }: CommitPoint, retry?: Entry['retry']): Promise<Lsn> {
     this.#admit();
     const head = this.#head(stamp);
     const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, this);
     const changes = [...expiryChanges(head, casualties, this), ...draftedChanges(head, drafts, this)];
     // First, so that memory stays as it is when no entry can be made.
-    const entry = encodeEntry(recorded(changes, this));
+    const entry = encodeEntry({ changes, replaced: recorded(changes, this).replaced, retry });
     if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), this.#applied.lsn);
     const expectedTail = this.#applied.lsn;
     this.#advance(head);
     for (const { itemKey, operation } of changes) this.#apply(itemKey, this.lookup(itemKey), operation);
     this.#items.judge();
+    if (retry !== undefined) this.retries.add(retry, changes[0] as Change);
     return this.#append(expectedTail, [entry], this.#applied.lsn);
   }
 
@@ -290,7 +294,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     const changes = expiryChanges(this.#head(stamp), ended, this);
     const entry = encodeEntry(recorded(changes, this));
     if (entry.length > ENTRY_BYTES_MAX) return undefined;
-    this.#applyEntry(changes);
+    this.#applyEntry({ changes });
     return this.#append(lsn, [entry], undefined);
   }
 
@@ -311,7 +315,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       if (fresh.length === 0) continue;
       this.horizon.admit(fresh, this.#applied.lsn, this.number);
       const expectedTail = this.#applied.lsn;
-      for (const { changes } of fresh) this.#applyEntry(changes);
+      for (const entry of fresh) this.#applyEntry(entry);
       const appended = fresh.map((entry) => entry.bytes);
       durable = this.#append(expectedTail, appended, undefined);
       // A failure of this one is a failure of those after it.
@@ -322,7 +326,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   }
 
   /** All changes of an entry, in the step in which the partition takes its position. */
-  #applyEntry(changes: readonly Change[]): void {
+  #applyEntry({ changes, retry }: Entry): void {
     const [first] = changes;
     assert(first !== undefined, 'an entry changes something');
     const { dot, time } = first.operation;
@@ -334,6 +338,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       else this.#apply(itemKey, this.lookup(itemKey), operation);
     }
     this.#items.judge();
+    if (retry !== undefined && this.holds(first.itemKey)) this.retries.add(retry, first);
   }
 
   /** Resolves to `outcome` once the entries are durable. One promise, since every write goes this way. */
@@ -442,7 +447,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       const entries = await this.history.log.read(this.#applied.lsn + 1, chunkBytes);
       while (this.rollback.isDue) await this.rollback.run();
       if (this.isEnded) break;
-      for (const bytes of entries) this.#applyEntry(decodeEntry(bytes).changes);
+      for (const bytes of entries) this.#applyEntry(decodeEntry(bytes));
       this.#durable.reach(this.#applied.lsn);
       await pause();
     }

@@ -14,7 +14,7 @@ const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
   OwnerNotFound: 'NamespaceNotFound',
   IntendedContainerMismatch: 'NamespaceNotFound',
   NameCacheStale: 'NamespaceNotFound',
-  // Not retryable: the write may have been applied.
+  // Not retryable without a retry record: the write may have been applied.
   RequestTimeout: 'MaxTimeMSExpired',
   Conflict: 'ConflictingOperationInProgress',
   PreconditionFailed: 'WriteConflict',
@@ -54,7 +54,9 @@ export function toMongoError(error: unknown, sink: FaultSink): MongoError {
 
 /** Whether the error fails a whole write command instead of one of its statements. */
 export function isCommandError({ codeName }: MongoError): boolean {
-  return RETRYABLE.has(codeName) || codeName === 'MaxTimeMSExpired' || codeName === 'WriteConflict';
+  return (
+    RETRYABLE.has(codeName) || ['MaxTimeMSExpired', 'WriteConflict', 'TransactionTooOld'].includes(codeName)
+  );
 }
 
 /** An element of `writeErrors`. */

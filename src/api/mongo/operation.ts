@@ -1,4 +1,4 @@
-import type { PartitionScope, RequestContext, ResultHead } from '../../engine/index.ts';
+import type { PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
 import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/index.ts';
@@ -77,6 +77,8 @@ export class Operation extends Fields {
   transaction: Transaction | undefined;
   /** For a retryable write: the results of its finished statements, by position. */
   completed: Map<number, unknown> | undefined;
+  /** Set for a retryable write or a commit, whose writes then carry retry records. */
+  retry: Omit<RetryKey, 'statement'> | undefined;
   /** The last write to each physical partition, including those of earlier attempts. */
   written = new Map<string, WritePosition>();
   #deadlineMs = 0;

@@ -33,6 +33,7 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
       request.waitMs === undefined ? guarded.changes(request) : poll(request, guarded.changes),
     // The level applies to opening a snapshot, which does not change afterwards.
     snapshot: (request) => ('read' in request ? inner : guarded).snapshot(request),
+    readRetry: inner.readRetry,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
     batch: (request) =>
       request.operations.some(({ kind }) => kind === 'read')

@@ -1,5 +1,5 @@
 /** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
-import type { Directory, PartitionRecord } from '../../account/index.ts';
+import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
@@ -20,6 +20,8 @@ import type {
   PathOrder,
   ReadManyRequest,
   ReadManyResult,
+  RetryRequest,
+  RetryResult,
   ScanRequest,
   ScanResult,
 } from '../model-operations.ts';
@@ -113,6 +115,22 @@ export class ModelReads {
     for (const [partition, lsn] of newestRead) await partition.settled(lsn);
     const head = this.#headOf(handle, parts, scanCharge(targets.length, bytes, 0));
     return { ...head, rows, keyIndexes, continuation: undefined, metrics: undefined };
+  }
+
+  async readRetry(request: RetryRequest): Promise<RetryResult> {
+    const { directory, items } = this.#options;
+    const handle = items.owner(request.path, request);
+    const own = handle.record.partitions.filter((one) => isInShard(directory.state, handle.record, one));
+    // A shard that has lost all its partitions redirects the caller.
+    const records = own.length > 0 ? own : handle.record.partitions;
+    const parts = await this.#reach(handle, records, { kind: 'readRetry', request });
+    if (!Array.isArray(parts)) return parts as RetryResult;
+    const rows = parts.flatMap(({ partition }) => {
+      partition.demandOpen();
+      const earlier = partition.retries.find(request.retry);
+      return typeof earlier === 'object' ? [asBuffer(earlier.result)] : [];
+    });
+    return { ...this.#headOf(handle, parts, 0), rows, continuation: undefined, metrics: undefined };
   }
 
   async scan(request: ScanRequest): Promise<ScanResult> {

@@ -2,12 +2,12 @@
 import type { Directory } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { etagOf, itemKey, type PutIntent, type StoredPut, type Transaction } from '../../partition/index.ts';
-import { CELLS_PRIORITY, checkTtl, ownTtl, type PartitionKey } from '../../resource/index.ts';
+import { CELLS_PRIORITY, checkTtl, ownTtl } from '../../resource/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
-import type { ItemResult, ResultHead } from '../engine.ts';
+import type { ItemResult } from '../engine.ts';
 import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
 import { answerOf, type ItemOperations } from '../items/item-operations.ts';
 import type {
@@ -17,9 +17,12 @@ import type {
   ModifyTarget,
   PartitionScope,
   PutChange,
+  Retried,
 } from '../model-operations.ts';
 import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
+
+const NO_RESULT = Buffer.alloc(0);
 
 export interface ModelWritesOptions {
   readonly directory: Directory;
@@ -29,10 +32,10 @@ export interface ModelWritesOptions {
 
 /** `ModelOperations.modify` as a transaction, which `run` commits. */
 export async function modifyBy(
-  run: (body: (transaction: ItemTransaction) => void) => Promise<ResultHead>,
+  run: (body: (transaction: ItemTransaction) => void) => Promise<Retried>,
   target: ModifyTarget,
   decide: (current: Item | undefined) => Change,
-): Promise<ItemResult> {
+): Promise<ItemResult & Retried> {
   let status: ItemResult['status'] = 304;
   let item: Item | undefined;
   const head = await run((transaction) => {
@@ -41,6 +44,7 @@ export async function modifyBy(
     status = statusOf(change, current !== undefined);
     item = transaction.write(target.id, change);
   });
+  if (head.earlier !== undefined) return { ...head, status: 304, etag: undefined, body: undefined };
   return answerOf(head, status, item?.etag, item?.body);
 }
 
@@ -49,7 +53,7 @@ export function transact(
   { directory, containers, items }: ModelWritesOptions,
   scope: PartitionScope,
   body: (transaction: ItemTransaction) => void,
-): Promise<ResultHead> {
+): Promise<Retried> {
   return throughSplits(async () => {
     const owner = items.owner(scope.path, scope);
     const epk = effectiveKeyOf(owner, scope.partitionKey);
@@ -62,7 +66,12 @@ export function transact(
     );
     const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
     containers.requireOpen(handle, record, partition);
-    const transaction = new ModelTransaction(handle, scope.partitionKey, partition.begin(epk));
+    const earlier = scope.retry && partition.retries.find(scope.retry);
+    if (earlier !== undefined) {
+      await partition.settled(partition.applied.lsn);
+      return { ...head(LOOKUP_CHARGE), earlier };
+    }
+    const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
     try {
       await transaction.run(body);
     } catch (error) {
@@ -83,14 +92,14 @@ function itemOf(put: StoredPut | undefined): Item | undefined {
 
 class ModelTransaction implements ItemTransaction {
   readonly #handle: ContainerHandle;
-  readonly #partitionKey: PartitionKey;
+  readonly #scope: PartitionScope;
   readonly #inner: Transaction;
   /** Request units by item id. The charge of a write includes reading the item. */
   readonly #charges = new Map<string, number>();
 
-  constructor(handle: ContainerHandle, partitionKey: PartitionKey, inner: Transaction) {
+  constructor(handle: ContainerHandle, scope: PartitionScope, inner: Transaction) {
     this.#handle = handle;
-    this.#partitionKey = partitionKey;
+    this.#scope = scope;
     this.#inner = inner;
   }
 
@@ -126,11 +135,22 @@ class ModelTransaction implements ItemTransaction {
       change.kind === 'put' ? this.#intentOf(id, change) : { kind: 'delete' },
     );
     this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
+    if (this.#scope.retry !== undefined && change.kind !== 'keep') {
+      const { session, sequence, statement } = this.#scope.retry;
+      const { writeCount = 0, result = NO_RESULT } = this.#inner.retry ?? {};
+      this.#inner.retry = {
+        session,
+        sequence,
+        statement,
+        writeCount: writeCount + 1,
+        result: change.result ?? result,
+      };
+    }
     return itemOf(put);
   }
 
   #intentOf(id: string, { body, edits, ttl, isUnindexed }: PutChange): PutIntent {
-    const item = readReplacement(this.#handle, body, { id, partitionKey: this.#partitionKey });
+    const item = readReplacement(this.#handle, body, { id, partitionKey: this.#scope.partitionKey });
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const intent = putIntent(this.#handle, item, {}, ownTtl);
     if (this.#handle.record.definition.model?.mergeRule === 'cells')

@@ -20,6 +20,8 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     // A shard that reads from another has already admitted and translated its client's request.
     snapshot: inner.snapshot,
     changes: (request) => (request.roomBytes === undefined ? timed : inner).changes(request),
+    // It is part of a write, which is admitted and counted.
+    readRetry: inner.readRetry,
     scan(request) {
       // A later page waits for its budget: otherwise a scan that costs more than the budget could never end.
       const refill = request.continuation === undefined ? undefined : runner.awaitBudget(request);

@@ -106,7 +106,8 @@ export class OptimisticTransaction implements ItemTransaction {
     demandFit(this.#steps.map(({ item }) => item?.body));
     const steps = this.#steps.map(({ step }) => step);
     const { head, written, corrections } = await send({ steps, isAborted: thrown !== undefined });
-    if (thrown !== undefined && corrections.size === 0) throw thrown.error;
+    // An aborted attempt has a head if the shard recognized a retry.
+    if (thrown !== undefined && head === undefined && corrections.size === 0) throw thrown.error;
     for (const [index, { step, key, item }] of this.#steps.entries()) {
       if (item !== undefined) Object.assign(item, written?.get(index));
       const correction = corrections.get(index);

@@ -10,7 +10,7 @@ import { modifyBy } from '../models/model-writes.ts';
 import { defineItems } from '../operations.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
 import { demandShallow } from './message-size.ts';
-import { listConflicts, readMany, usage, whereFound } from './scatter-gather.ts';
+import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { decodeError } from './wire-error.ts';
 
@@ -74,6 +74,7 @@ function routedItems(router: ShardRouter): Items {
       return router.call('scan', request);
     },
     readMany: (request) => throughSplits(() => readMany(router, request)),
+    readRetry: (request) => readRetry(router, request),
     transact: (scope, body) => router.transact(scope, body),
     modify: (target, decide) => modifyBy((body) => router.transact(target, body), target, decide),
     async batch(request) {

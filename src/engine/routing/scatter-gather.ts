@@ -5,7 +5,7 @@ import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import type { ContainerPath, ContainerUsage } from '../engine.ts';
-import type { ReadManyRequest, ReadManyResult } from '../model-operations.ts';
+import type { ReadManyRequest, ReadManyResult, RetryRequest, RetryResult } from '../model-operations.ts';
 import { roundCharge } from '../requests/charge.ts';
 import type { Addressed } from './shard-calls.ts';
 import { type ShardRouter, shardFor } from './shard-router.ts';
@@ -67,6 +67,12 @@ export async function whereFound<R>(
   }
   if (router.containerOf(path).placements !== placements) return whereFound(router, path, ask);
   throw notFound;
+}
+
+/** The answer of the shard that has the retry record, if one does. */
+export async function readRetry(router: ShardRouter, { path, retry }: RetryRequest): Promise<RetryResult> {
+  const answers = await askAll(router, path, (one) => router.call('readRetry', { ...one, retry }));
+  return answers.reduce((a, b) => (a.rows.length > 0 ? a : b));
 }
 
 /** Asks each shard for its own keys. */

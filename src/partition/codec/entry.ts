@@ -3,6 +3,7 @@ import { type Dot, type HybridTime, VersionVector } from '../../causality/index.
 import { LogDamagedError } from '../../log/index.ts';
 import { decodeLosers, encodeLosers, type ItemOperation } from '../../merge/index.ts';
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
+import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
 
 /**
  * One log entry: a replicated write in its one and only form, or all writes of one transaction. The bytes
@@ -21,6 +22,7 @@ import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
  * Format 1 had puts without patches or time to live, no transactions and no expiries; it reads like format 2.
  * Format 3 has, behind the time, for each change the origin and n of the version that it replaced, or 0:
  * entries of containers that keep a history of their items, and no others.
+ * Format 4 has, behind the time, flags (1 = replaced versions, 2 = retry record) and those parts.
  */
 export interface Entry {
   /** One at least. All have the same dot, context and time; an item may be deleted and then put. */
@@ -30,6 +32,7 @@ export interface Entry {
    * where nobody wants to know.
    */
   readonly replaced?: readonly (Dot | undefined)[] | undefined;
+  readonly retry?: RetryRecord | undefined;
 }
 
 export interface Change {
@@ -46,7 +49,10 @@ export interface EntryHead {
 
 const FORMAT = 2;
 const FORMAT_WITH_HISTORY = 3;
+const FORMAT_WITH_PARTS = 4;
 const FORMAT_OLDEST = 1;
+const PART_REPLACED = 1;
+const PART_RETRY = 2;
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
 const KIND_TRANSACTION = 3;
@@ -74,18 +80,24 @@ const KINDS = {
 /** Buffer's own pool holds six entries of a kilobyte, and each new one costs more than they do. */
 const entries = new ByteSlabs();
 
-export function encodeEntry({ changes, replaced }: Entry): Buffer {
+export function encodeEntry({ changes, replaced, retry }: Entry): Buffer {
   const [first] = changes;
   assert(first !== undefined, 'an entry changes something');
   const { operation, itemKey } = first;
   const isSingle = changes.length === 1;
-  const writer = new ByteWriter(isSingle ? entries.take(96 + itemKey.length + sizeOf(operation)) : 4096);
-  writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
+  const headBytes = 96 + (retry === undefined ? 0 : 16 + retry.session.length + retry.result.length);
+  const writer = new ByteWriter(
+    isSingle ? entries.take(headBytes + itemKey.length + sizeOf(operation)) : 4096,
+  );
+  if (retry !== undefined) writer.u8(FORMAT_WITH_PARTS);
+  else writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
   writer.u8(isSingle ? kindOf(operation) : KIND_TRANSACTION);
   writer.uint(operation.dot.origin).uint(operation.dot.n);
   operation.context.encode(writer);
   writer.f64(operation.time);
+  if (retry !== undefined) writer.u8(PART_RETRY | (replaced === undefined ? 0 : PART_REPLACED));
   if (replaced !== undefined) encodeReplaced(writer, replaced);
+  if (retry !== undefined) encodeRetryRecord(writer, retry);
   if (isSingle) {
     writer.string(itemKey);
     encodeFields(writer, operation);
@@ -168,7 +180,9 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
 /** @throws LogDamagedError when the bytes are not an entry, or of an unknown format. */
 export function peekEntry(bytes: Uint8Array): EntryHead {
   try {
-    return readHead(new ByteReader(bytes)).head;
+    const reader = new ByteReader(bytes);
+    readKind(reader);
+    return readStamp(reader);
   } catch (error) {
     throw damaged(error);
   }
@@ -235,18 +249,19 @@ function damaged(error: unknown): LogDamagedError {
 
 function readEntry(bytes: Uint8Array): Entry {
   const reader = new ByteReader(bytes);
-  const { kind, head, replaced } = readHead(reader);
-  if (kind !== KIND_TRANSACTION) return withReplaced([decodeChange(reader, reader, kind, head)], replaced);
+  const { kind, head, replaced, retry } = readHead(reader);
+  if (kind !== KIND_TRANSACTION) return entryOf([decodeChange(reader, reader, kind, head)], replaced, retry);
   const changes: Change[] = [];
   for (let left = reader.uint(); left > 0; left--) {
     const each = reader.u8();
     const itemKey = reader.string();
     changes.push({ itemKey, operation: decodeFields(new ByteReader(reader.bytes()), each, head) });
   }
-  return withReplaced(changes, replaced);
+  return entryOf(changes, replaced, retry);
 }
 
-function withReplaced(changes: readonly Change[], replaced: Entry['replaced']): Entry {
+function entryOf(changes: readonly Change[], replaced: Entry['replaced'], retry: Entry['retry']): Entry {
+  if (retry !== undefined) return { changes, replaced, retry };
   return replaced === undefined ? { changes } : { changes, replaced };
 }
 
@@ -301,17 +316,26 @@ function readHead(reader: ByteReader): {
   readonly kind: number;
   readonly head: EntryHead;
   readonly replaced: Entry['replaced'];
+  readonly retry: Entry['retry'];
 } {
   const { format, kind } = readKind(reader);
+  const head = readStamp(reader);
+  let parts = format === FORMAT_WITH_HISTORY ? PART_REPLACED : 0;
+  if (format === FORMAT_WITH_PARTS) parts = reader.u8();
+  if (parts > (PART_REPLACED | PART_RETRY)) throw new LogDamagedError(`log entry has unknown parts ${parts}`);
+  const replaced = parts & PART_REPLACED ? decodeReplaced(reader) : undefined;
+  return { kind, head, replaced, retry: parts & PART_RETRY ? decodeRetryRecord(reader) : undefined };
+}
+
+function readStamp(reader: ByteReader): EntryHead {
   const dot = { origin: reader.uint(), n: reader.uint() };
-  const head = { dot, context: VersionVector.decode(reader), time: reader.f64() };
-  return { kind, head, replaced: format === FORMAT_WITH_HISTORY ? decodeReplaced(reader) : undefined };
+  return { dot, context: VersionVector.decode(reader), time: reader.f64() };
 }
 
 function readKind(reader: ByteReader): { readonly format: number; readonly kind: number } {
   const format = reader.u8();
   const kind = reader.u8();
-  if (format < FORMAT_OLDEST || format > FORMAT_WITH_HISTORY || kind < KIND_PUT || kind > KIND_REFER) {
+  if (format < FORMAT_OLDEST || format > FORMAT_WITH_PARTS || kind < KIND_PUT || kind > KIND_REFER) {
     throw new LogDamagedError(`log entry has unknown format ${format} or kind ${kind}`);
   }
   return { format, kind };

@@ -13,6 +13,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *   k <item key>                the item's number, or its merge state without the visible body
  *   u <item key>                what is left over of the item, for collection: see leftovers.ts
  *   q <value>                   who claims a unique value: see unique-index.ts
+ *   s <session>                 the retry records of its last command: see retry-table.ts
  *   e <own> <ms> <number>       items by their deadlines: see expiry.ts
  *   e 2                         all of them are there
  *   r                           the runs that make up the index, oldest first: see index-runs.ts
@@ -22,7 +23,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  *
  * Numbers and LSNs are 8 bytes, runs and places 4, all big-endian, so that keys sort as they count.
  */
-export type KeyKind = 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 'f' | 'x' | 'z';
+export type KeyKind = 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 's' | 'f' | 'x' | 'z';
 
 /**
  * 3: packed postings; 4: patches, time to live; 5: unique keys, other pending edits; 6: what deletes end;

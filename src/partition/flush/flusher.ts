@@ -3,6 +3,7 @@
  * what counts is that batches are few, that a batch never claims a position that the log does not durably
  * have, and that the work is done in the time that requests leave.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { assert, WeightedCache } from '../../base/index.ts';
 import { type Indexer, type PackedTerms, PostingGatherer } from '../../index/index.ts';
@@ -17,6 +18,7 @@ import { convertSome, indexersByNumber, needsConversion } from '../indexing/inde
 import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
 import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
 import type { DirtyKind } from '../partition-options.ts';
+import type { RetryChanges } from '../write/retry-table.ts';
 import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
 import { RUN_POSTINGS, writeRun, writeViews } from './view-writes.ts';
 
@@ -70,6 +72,7 @@ interface FlushBatch {
   readonly changes: readonly DirtyItem[];
   /** Undefined when the container has no unique keys. */
   readonly claims: ClaimChanges | undefined;
+  readonly retries: RetryChanges | undefined;
   /** Undefined when the store has it. */
   readonly horizon: Horizon | undefined;
 }
@@ -311,10 +314,11 @@ export class Flusher {
     }
     // Until the partition is told, the items stay dirty and hide what the store has: there is no hurry.
     let told = 0;
-    for (const { partition, position, changes, claims, horizon } of done) {
+    for (const { partition, position, changes, claims, retries, horizon } of done) {
       partition.flushedUpTo(position);
       if (horizon !== undefined) partition.horizon.flushed(horizon);
       if (claims !== undefined) partition.unique?.flushed(claims);
+      if (retries !== undefined) partition.retries.flushed(retries);
       for (const item of changes) {
         partition.flushedItem(item);
         if (++told % PIECE_ITEMS === 0) await turn();
@@ -323,7 +327,7 @@ export class Flusher {
   }
 
   async #writeFeed(
-    { partition, position, changes, indexer, claims, horizon }: FlushBatch,
+    { partition, position, changes, indexer, claims, retries, horizon }: FlushBatch,
     batch: StoreBatch,
     turn: Turn,
   ): Promise<void> {
@@ -355,6 +359,7 @@ export class Flusher {
       batch.set(checkpointKey(number, lsn), encodeVector(vector));
     }
     if (claims !== undefined) writeClaims(number, claims, batch);
+    if (retries !== undefined) await partition.retries.write(retries, position.time, batch);
     if (horizon !== undefined) batch.set(horizonKey(number), encodeHorizon(horizon));
     const { heard } = partition.horizon;
     if (heard !== undefined) batch.set(heardKey(number), encodeHorizon(heard));
@@ -404,7 +409,8 @@ function takeFeed(partition: FlushablePartition): FlushBatch {
   const position = partition.applied.copy();
   assert(position.lsn >= partition.flushed.lsn, 'the store never goes back');
   const claims = partition.unique?.takeChanges();
+  const retries = partition.retries.takeChanges();
   const { indexer, horizon } = partition;
   partition.index.firstRules ??= indexer.rules;
-  return { partition, position, changes, claims, indexer, horizon: horizon.unfed };
+  return { partition, position, changes, claims, retries, indexer, horizon: horizon.unfed };
 }

@@ -2,7 +2,7 @@ import { assert } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import { decodeEntry, type Entry, peekDot } from '../codec/entry.ts';
 
-interface Delivery extends Pick<Entry, 'changes'> {
+interface Delivery extends Pick<Entry, 'changes' | 'retry'> {
   readonly bytes: Uint8Array;
 }
 
@@ -17,11 +17,11 @@ export function deliverable(applied: VersionVector, entries: readonly Uint8Array
     const dot = peekDot(bytes);
     if (seen.covers(dot)) continue;
     assert(dot.n === seen.get(dot.origin) + 1, 'entries of one origin arrive in order');
-    const { changes } = decodeEntry(bytes);
+    const { changes, retry } = decodeEntry(bytes);
     const context = changes[0]?.operation.context;
     assert(context !== undefined, 'an entry changes something');
     assert(seen.coversAll(context), 'causal delivery: what an entry saw is here before it');
-    fresh.push({ changes, bytes });
+    fresh.push({ changes, retry, bytes });
     seen.advance(dot.origin, dot.n);
   }
   return fresh;

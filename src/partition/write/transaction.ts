@@ -6,6 +6,7 @@
  * a transaction that read what has changed or expired since is refused when it commits, and can be run again.
  * One that is begun, filled and committed in one synchronous step is never refused.
  */
+
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, UniqueViolation } from '../../errors/index.ts';
@@ -14,6 +15,7 @@ import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '.
 import { appendEdit, type EffectivePartitionKey, hasSeed, type PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
+import type { RetryRecord } from '../codec/retry-record.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import type { Intent, PutIntent, Stamp } from './intent.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
@@ -61,7 +63,7 @@ export interface TransactionHost {
   /** Undefined when the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
   /** Makes the drafts one entry at `commitPoint`, which is still the present one. */
-  commitDrafts(drafts: readonly ItemDraft[], commitPoint: CommitPoint): Promise<Lsn>;
+  commitDrafts(drafts: readonly ItemDraft[], commitPoint: CommitPoint, retry?: RetryRecord): Promise<Lsn>;
 }
 
 /** What a transaction's own writes change in what queries find. */
@@ -96,6 +98,8 @@ export interface TransactionOutcome {
 
 export class Transaction {
   readonly epk: EffectivePartitionKey;
+  /** Logged with the writes, if there are any. */
+  retry: RetryRecord | undefined;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
   /** Unique values of what it has written. */
@@ -271,7 +275,7 @@ export class Transaction {
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#commitPoint.lsn, puts }));
-    return this.#host.commitDrafts(drafts, this.#commitPoint).then((lsn) => ({ lsn, puts }));
+    return this.#host.commitDrafts(drafts, this.#commitPoint, this.retry).then((lsn) => ({ lsn, puts }));
   }
 
   /**

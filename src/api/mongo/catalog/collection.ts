@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { ContainerRecord } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
-import type { ContainerPath, ModifyTarget } from '../../../engine/index.ts';
+import type { ContainerPath, ModifyTarget, RetryKey } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import {
   Binary,
@@ -36,7 +36,7 @@ export interface Schema {
 }
 
 export const DEFAULT_SCHEMA: Schema = { options: new Map(), indexes: [ID_INDEX], shardKey: undefined };
-const UNSHARDED: PartitionKey = [undefined];
+export const UNSHARDED: PartitionKey = [undefined];
 
 /** Stored as BSON, because validators and key patterns depend on types and field order. */
 export function encodeSchema({ options, indexes, shardKey, createdMs }: Schema): JsonObject {
@@ -102,7 +102,7 @@ export class Collection implements Schema {
     return { partitionKey, id: itemIdOf(document.get('_id') ?? null) };
   }
 
-  target({ partitionKey, id }: DocumentKey): ModifyTarget {
-    return { path: this.path, partitionKey, id, intendedContainerRid: this.record.rid };
+  target({ partitionKey, id }: DocumentKey, retry?: RetryKey): ModifyTarget {
+    return { path: this.path, partitionKey, id, intendedContainerRid: this.record.rid, retry };
   }
 }

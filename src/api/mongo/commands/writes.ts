@@ -1,4 +1,5 @@
 /** `insert`, `update`, `delete` and `findAndModify`. */
+
 import { type Doc, doc, isDoc, type MaybeValue, MongoError } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
@@ -7,6 +8,7 @@ import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
 import { insert } from '../write/insert.ts';
 import { upsert, writeMatches } from '../write/matches.ts';
+import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
 import { WriteBatch } from '../write/write-batch.ts';
 
 const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
@@ -41,13 +43,17 @@ function isPointWrite(statement: Doc): boolean {
   return isDoc(filter) && filter.has('_id') && !isDoc(filter.get('_id')) && !statement.get('upsert');
 }
 
+function describeUpsert(before: Doc | undefined, after: Doc | undefined): Doc | undefined {
+  return before === undefined ? doc({ upserted: after?.get('_id') }) : undefined;
+}
+
 async function update(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<{ matched: number; modified: number; upsertedId: MaybeValue }>(
     operation,
     'updates',
   );
   for (const body of batch.statements) checkStatement('update.updates', body, UPDATE_FIELDS, 'u');
-  await batch.run(async (body) => {
+  await batch.run(async (body, position) => {
     const statement = new Fields('update.updates', body);
     const query = queryOf(operation, 'q', statement);
     const updater = updaterOf(statement, 'u', query);
@@ -55,8 +61,15 @@ async function update(operation: Operation): Promise<Doc> {
     if (isMulti && updater.kind === 'replacement')
       throw new MongoError('FailedToParse', 'multi update is not supported for replacement-style update');
     const write = statement.flag('upsert') ? upsert : writeMatches;
-    const { matched, modified, after } = await write(query, updater, { isMulti });
-    return { matched, modified, upsertedId: matched === 0 ? after?.get('_id') : undefined };
+    const retry = isMulti ? undefined : RetryableStatement.of(operation, position, describeUpsert);
+    try {
+      const { matched, modified, after } = await write(query, updater, { isMulti, retry });
+      return { matched, modified, upsertedId: matched === 0 ? after?.get('_id') : undefined };
+    } catch (error) {
+      const upsertedId = earlierAttempt(error).result.get('upserted');
+      const matched = upsertedId === undefined ? 1 : 0;
+      return { matched, modified: matched, upsertedId };
+    }
   }, isPointWrite);
   let n = 0;
   let nModified = 0;
@@ -74,10 +87,14 @@ async function update(operation: Operation): Promise<Doc> {
 async function remove(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<number>(operation, 'deletes');
   for (const body of batch.statements) checkStatement('delete.deletes', body, DELETE_FIELDS, 'limit');
-  await batch.run(async (body) => {
+  await batch.run(async (body, position) => {
     const statement = new Fields('delete.deletes', body);
     const isMulti = statement.count('limit') === 0;
-    return (await writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti })).matched;
+    const retry = isMulti ? undefined : RetryableStatement.of(operation, position);
+    return writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti, retry }).then(
+      ({ matched }) => matched,
+      (error: unknown) => earlierAttempt(error).writeCount,
+    );
   }, isPointWrite);
   return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, count) => sum + count, 0) }));
 }
@@ -93,20 +110,26 @@ async function findAndModify(operation: Operation): Promise<Doc> {
   const query = queryOf(operation, 'query');
   const fields = operation.document('fields');
   const project = fields?.size ? compileProjection(fields, query.options.context, query.matcher) : undefined;
-  const selection = { isMulti: false, sort: operation.document('sort') };
-  const { matched, before, after } = isRemove
-    ? await writeMatches(query, 'delete', selection)
-    : await (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);
-  const upserted = matched === 0 ? after?.get('_id') : undefined;
-  const value = returnsNew ? after : before;
-  const reply = doc({
-    lastErrorObject: {
-      n: upserted === undefined ? matched : 1,
-      updatedExisting: isRemove ? undefined : matched > 0,
-      upserted,
-    },
-    value: value === undefined ? null : (project?.(value) ?? value),
-  });
+  const replyOf = (before: Doc | undefined, after: Doc | undefined): Doc => {
+    const value = returnsNew ? after : before;
+    return doc({
+      lastErrorObject: {
+        n: (before ?? after) === undefined ? 0 : 1,
+        updatedExisting: isRemove ? undefined : before !== undefined,
+        upserted: before === undefined ? after?.get('_id') : undefined,
+      },
+      value: value === undefined ? null : (project?.(value) ?? value),
+    });
+  };
+  const retry = RetryableStatement.of(operation, 0, replyOf);
+  const selection = { isMulti: false, sort: operation.document('sort'), retry };
+  const writing = isRemove
+    ? writeMatches(query, 'delete', selection)
+    : (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);
+  const reply = await writing.then(
+    ({ before, after }) => replyOf(before, after),
+    (error: unknown) => earlierAttempt(error).result,
+  );
   operation.completed?.set(0, reply);
   return reply;
 }

@@ -1,12 +1,17 @@
-/** Logical sessions: the state of retryable writes and transactions, kept in the region's memory. */
+/** Logical sessions: open transactions and running attempts. write/retry.ts keeps the durable part. */
+
+import { hasFeature } from '../../../account/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
+import { isEngineError } from '../error-reply.ts';
 import type { Command, Operation } from '../operation.ts';
-import { noSuchTransaction, Transaction } from './transaction.ts';
+import { noSuchTransaction, requireCommitted, Transaction } from './transaction.ts';
 
 export const SESSION_TIMEOUT_MINUTES = 30;
 const SESSIONS_MAX = 100_000;
+const ID_LENGTH_MAX = 256;
 
 interface Session {
+  readonly id: string;
   readonly txnNumber: number;
   readonly startedMs: number;
   readonly transaction: Transaction | undefined;
@@ -24,9 +29,19 @@ export class Sessions {
   run(operation: Operation, command: Command): Promise<Doc> {
     const session = this.#sessionOf(operation);
     operation.written = session.written;
-    if (operation.body.has('autocommit')) return runInTransaction(operation, command, session.transaction);
+    const isTransaction = operation.body.has('autocommit');
+    const isRecorded = !isTransaction || operation.name === 'commitTransaction';
+    if (isRecorded && hasFeature(operation.services.engine.account, 'retryRecords'))
+      operation.retry = { session: session.id, sequence: session.txnNumber };
+    if (isTransaction) return runInTransaction(operation, command, session.transaction);
     operation.completed = session.completed;
-    const attempt = async () => command.run(operation);
+    const attempt = async () => {
+      try {
+        return await command.run(operation);
+      } catch (error) {
+        throw asRetryable(operation, error);
+      }
+    };
     session.attempt = session.attempt?.then(attempt, attempt) ?? attempt();
     return session.attempt;
   }
@@ -59,14 +74,30 @@ export class Sessions {
     const { startedMs, written } = operation;
     const isStart = operation.flag('startTransaction');
     const transaction = isStart ? new Transaction(startedMs, this.#transactionMemory) : undefined;
-    const session = { txnNumber, startedMs, transaction, written, completed: new Map(), attempt: undefined };
+    const session = {
+      id,
+      txnNumber,
+      startedMs,
+      transaction,
+      written,
+      completed: new Map(),
+      attempt: undefined,
+    };
     this.#sessions.set(id, session);
     return session;
   }
 }
 
+/** A write of unknown outcome, as in a takeover, is safe to send again if it carries a retry record. */
+function asRetryable({ retry }: Operation, error: unknown): unknown {
+  if (retry === undefined || !isEngineError(error, 'RequestTimeout')) return error;
+  return new MongoError('HostUnreachable', (error as Error).message);
+}
+
 function idOf(lsid: Doc): string {
-  return keyOf(lsid.get('id') ?? null);
+  const id = keyOf(lsid.get('id') ?? null);
+  if (id.length > ID_LENGTH_MAX) throw new MongoError('BadValue', 'The session id is too long for a UUID');
+  return id;
 }
 
 /** Any error aborts the transaction. */
@@ -76,12 +107,7 @@ async function runInTransaction(
   transaction: Transaction | undefined,
 ): Promise<Doc> {
   const isCommit = operation.name === 'commitTransaction';
-  // NoSuchTransaction would make the driver repeat a transaction that another region may have committed.
-  if (transaction === undefined && isCommit)
-    throw new MongoError(
-      'IncompleteTransactionHistory',
-      'The outcome of this transaction is unknown in this region',
-    );
+  if (transaction === undefined && isCommit) return requireCommitted(operation).then(() => new Map());
   if (transaction === undefined) throw noSuchTransaction();
   operation.transaction = transaction;
   try {
@@ -96,6 +122,6 @@ async function runInTransaction(
     return reply;
   } catch (error) {
     transaction.abort();
-    throw error;
+    throw asRetryable(operation, error);
   }
 }

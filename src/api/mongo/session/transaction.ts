@@ -1,10 +1,13 @@
 /** Optimistic transactions: writes are buffered, and the commit checks the etags of what was read. */
+
 import type { Change, ItemTransaction } from '../../../engine/index.ts';
 import { etagWithin, samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, fromItemText, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
+import { earlierAttempt, RetryableStatement, recordAttempt } from '../write/retry.ts';
 
 const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
@@ -21,6 +24,22 @@ export interface TransactionEntry {
 
 export function noSuchTransaction(): MongoError {
   return new MongoError('NoSuchTransaction', 'The transaction has been aborted or was never started.');
+}
+
+/** For a repeated commit whose outcome is not in memory: searches all collections for its retry record. */
+export async function requireCommitted(operation: Operation): Promise<void> {
+  const retry = RetryableStatement.of(operation, 0);
+  try {
+    for (const collection of operation.services.catalog.list()) await retry?.requireFirstAttempt(collection);
+  } catch (error) {
+    earlierAttempt(error);
+    return;
+  }
+  // NoSuchTransaction would make the driver repeat a transaction that another region may have committed.
+  throw new MongoError(
+    'IncompleteTransactionHistory',
+    'The outcome of this transaction is unknown in this region',
+  );
 }
 
 export class Transaction {
@@ -90,7 +109,11 @@ export class Transaction {
 
   /** Idempotent: a repeated commit gets the outcome of the first. */
   commit(operation: Operation): Promise<void> {
-    this.#commit ??= this.#apply(operation);
+    this.#commit =
+      this.#commit?.catch((error: unknown) => {
+        if (!isEngineError(error, 'RequestTimeout', 'ServiceUnavailable')) throw error;
+        return requireCommitted(operation);
+      }) ?? this.#apply(operation);
     return this.#commit;
   }
 
@@ -114,6 +137,7 @@ export class Transaction {
     const first = writes[0]?.entry;
     if (first === undefined) return;
     const { collection, key } = first;
+    const retry = RetryableStatement.of(operation, 0);
     const body = (items: ItemTransaction) => {
       if (
         entries.some((entry) => isSamePartition(first, entry) && items.get(entry.key.id)?.etag !== entry.etag)
@@ -121,14 +145,17 @@ export class Transaction {
         throw writeConflict();
       for (const { entry, change, document } of writes) {
         try {
-          items.write(entry.key.id, change);
+          items.write(entry.key.id, retry?.withResult(change, key.partitionKey) ?? change);
         } catch (error) {
           throw asDuplicateKey(error, collection, document);
         }
       }
     };
-    const scope = collection.target(key);
-    operation.recordWrite(scope, await operation.services.engine.items.transact(scope, body));
+    const scope = collection.target(key, retry?.key);
+    await operation.services.engine.items
+      .transact(scope, body)
+      .then((head) => recordAttempt(operation, scope, head))
+      .catch(earlierAttempt);
   }
 
   #reserve(bytes: number): void {

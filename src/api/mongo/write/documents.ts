@@ -18,6 +18,7 @@ import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
 import { withParents } from './merge-edits.ts';
+import { type RetryableStatement, recordAttempt } from './retry.ts';
 
 export interface NewVersion {
   readonly document: Doc;
@@ -107,17 +108,19 @@ export function putOf(
   };
 }
 
-/** Atomic read-modify-write. `decide` may run more than once. */
+/** Atomic read-modify-write. `decide` may run more than once. @throws AlreadyExecuted */
 export async function modifyDocument(
   operation: Operation,
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
+  retry?: RetryableStatement,
 ): Promise<void> {
   const { transaction, services } = operation;
   let written: Doc | undefined;
   const changeOf = (current: Doc | undefined): Change => {
     const decision = decide(current);
+    written = undefined;
     if (typeof decision === 'string') return { kind: decision };
     written = decision.document;
     if (
@@ -134,11 +137,13 @@ export async function modifyDocument(
     return;
   }
   try {
-    const target = collection.target(key);
-    const head = await services.engine.items.modify(target, (item) =>
-      changeOf(item && fromItemText(item.body.toString())),
-    );
-    operation.recordWrite(target, head);
+    const target = collection.target(key, retry?.key);
+    const head = await services.engine.items.modify(target, (item) => {
+      const current = item && fromItemText(item.body.toString());
+      const change = changeOf(current);
+      return retry?.withResult(change, key.partitionKey, current, written) ?? change;
+    });
+    recordAttempt(operation, target, head);
   } catch (error) {
     throw asDuplicateKey(error, services.catalog.find(collection.path) ?? collection, written);
   }
@@ -149,12 +154,14 @@ export function insertDocument(
   operation: Operation,
   collection: Collection,
   document: Doc,
+  retry?: RetryableStatement,
   edits?: NewVersion['edits'],
 ): Promise<void> {
-  return modifyDocument(operation, collection, collection.keyOf(document), (current) => {
+  const decide = (current: Doc | undefined): Decision => {
     if (current !== undefined) throw duplicateKey(collection, document);
     return { document, edits };
-  });
+  };
+  return modifyDocument(operation, collection, collection.keyOf(document), decide, retry);
 }
 
 /** Inserts within an engine transaction. */

@@ -3,6 +3,7 @@ import { type Doc, doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
 import { type Insertion, insertDocument, insertInto, putOf, withId } from './documents.ts';
+import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
 import { WRITES_AT_ONCE, WriteBatch } from './write-batch.ts';
 
 const CHUNK_BYTES = 1 << 20;
@@ -11,13 +12,21 @@ const CHUNK_BYTES = 1 << 20;
 export async function insert(operation: Operation): Promise<Doc> {
   const batch = new WriteBatch<void>(operation, 'documents');
   const collection = await operation.services.catalog.ensure(operation.namespace);
-  if (batch.isOrdered && batch.statements.length > 1 && operation.transaction === undefined)
+  // The retry of such a document would get another `_id`, and so another partition.
+  const isUnplaced = (given: Doc): boolean => collection.shardKey === '_id' && !given.has('_id');
+  const insertOne = async (given: Doc, position: number): Promise<void> => {
+    const retry = RetryableStatement.of(operation, position);
+    try {
+      if (isUnplaced(given)) await retry?.requireFirstAttempt(collection);
+      await insertDocument(operation, collection, withId(operation, given), retry);
+    } catch (error) {
+      earlierAttempt(error);
+    }
+  };
+  const { isOrdered, statements } = batch;
+  if (isOrdered && statements.length > 1 && !operation.transaction && !statements.some(isUnplaced))
     await insertInChunks(operation, collection, batch);
-  else
-    await batch.run(
-      (given) => insertDocument(operation, collection, withId(operation, given)),
-      () => true,
-    );
+  else await batch.run(insertOne, () => true);
   return batch.reply(doc({ n: batch.results.size }));
 }
 
@@ -33,8 +42,12 @@ async function insertInChunks(
       const chunk = nextChunk(operation, collection, batch.statements.slice(start, start + WRITES_AT_ONCE));
       let inserted = 0;
       let failure: unknown;
-      const scope = collection.target((chunk[0] as Insertion).key);
+      const scope = collection.target(
+        (chunk[0] as Insertion).key,
+        RetryableStatement.of(operation, start)?.key,
+      );
       const head = await operation.services.engine.items.transact(scope, (items) => {
+        failure = undefined;
         try {
           for (inserted = 0; inserted < chunk.length; inserted++)
             insertInto(items, collection, chunk[inserted] as Insertion);
@@ -43,9 +56,14 @@ async function insertInChunks(
           failure = error;
         }
       });
-      operation.recordWrite(scope, head);
+      try {
+        recordAttempt(operation, scope, head);
+      } catch (error) {
+        inserted = earlierAttempt(error).writeCount;
+        failure = undefined;
+      }
       for (let at = 0; at < inserted; at++) batch.results.set(start + at);
-      if (inserted < chunk.length) throw failure;
+      if (failure !== undefined) throw failure;
       await operation.pause();
     }
   } catch (error) {

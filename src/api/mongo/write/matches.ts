@@ -5,13 +5,16 @@ import type { DocumentKey } from '../catalog/collection.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
 import type { Updater } from '../update/index.ts';
-import { insertDocument, modifyDocument, withId } from './documents.ts';
+import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import { upsertEdits } from './merge-edits.ts';
+import type { RetryableStatement } from './retry.ts';
 import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
 
 export interface Selection {
   readonly isMulti: boolean;
   readonly sort?: Doc | undefined;
+  /** Only for a statement on one document. Its retry throws `AlreadyExecuted`. */
+  readonly retry?: RetryableStatement | undefined;
 }
 
 export interface WriteOutcome {
@@ -26,7 +29,7 @@ export interface WriteOutcome {
 export async function writeMatches(
   query: Query,
   updater: Updater | 'delete',
-  { isMulti, sort }: Selection,
+  { isMulti, sort, retry }: Selection,
 ): Promise<WriteOutcome> {
   const { operation, collection, matcher, plan } = query;
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
@@ -34,13 +37,14 @@ export async function writeMatches(
   const write = async (key: DocumentKey) => {
     let before: Doc | undefined;
     let update: ReturnType<Updater['apply']> | undefined;
-    await modifyDocument(operation, collection, key, (current) => {
+    const decide = (current: Doc | undefined): Decision => {
       before = current !== undefined && matcher.test(current) ? current : undefined;
       if (before === undefined) return 'keep';
       if (updater === 'delete') return 'delete';
       update = updater.apply(before);
       return update.isModified ? { document: checkStorable(update.doc), edits: update.edits } : 'keep';
-    });
+    };
+    await modifyDocument(operation, collection, key, decide, retry);
     if (before === undefined) return false;
     outcome.matched++;
     if (update?.isModified) outcome.modified++;
@@ -50,8 +54,12 @@ export async function writeMatches(
   };
   const writeCandidate = async (document: Doc) => write(collection.keyOf(document));
   if (plan?.key !== undefined) await write(plan.key);
-  else if (!isMulti) await writeFirst(query, sort, writeCandidate);
-  else {
+  else if (!isMulti) {
+    // A retry may now match a document in another partition, or none at all.
+    if (collection.shardKey !== undefined) await retry?.requireFirstAttempt(collection);
+    await writeFirst(query, sort, writeCandidate);
+    if (outcome.matched === 0) await retry?.requireFirstAttempt(collection);
+  } else {
     for await (const batch of query.batches()) {
       for (let at = 0; at < batch.length; at += WRITES_AT_ONCE)
         await settleAll(batch.slice(at, at + WRITES_AT_ONCE).map(writeCandidate));
@@ -85,7 +93,8 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
   const after = withId(operation, updater.upsert(options.filter, newObjectId));
   const collection = await catalog.ensure(operation.namespace);
   try {
-    await insertDocument(operation, collection, after, upsertEdits(query, collection, updater, after));
+    const edits = upsertEdits(query, collection, updater, after);
+    await insertDocument(operation, collection, after, selection.retry, edits);
     return { ...outcome, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;

@@ -1,5 +1,5 @@
 import { bsonSize, type Doc, MongoError } from '../bson/index.ts';
-import { isCommandError, toMongoError, writeError } from '../error-reply.ts';
+import { isCommandError, isEngineError, toMongoError, writeError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { WRITE_BATCH_MAX } from '../wire/message.ts';
 
@@ -37,8 +37,10 @@ export class WriteBatch<Result> {
   fail(position: number, reason: unknown): void {
     const error = toMongoError(reason, this.#operation.services);
     const isStepDown = error.codeName === 'NotWritablePrimary' || error.codeName === 'ShutdownInProgress';
+    // The next primary of a planned failover has the retry records, so the driver can send the command again.
+    if (error.codeName === 'NotWritablePrimary' && this.#operation.retry !== undefined) throw error;
     if (isStepDown && this.#operation.transaction === undefined) this.#stepDown = error;
-    else if (isCommandError(error)) throw error;
+    else if (isCommandError(error)) throw isEngineError(reason, 'RequestTimeout') ? reason : error;
     const entry = writeError(
       position,
       this.#errorBytes < ERROR_BYTES_MAX ? error : new MongoError(error.code, ''),
@@ -49,12 +51,12 @@ export class WriteBatch<Result> {
 
   /** Runs the unfinished statements. Neighbours for which `isIndependent` holds run concurrently. */
   async run(
-    execute: (statement: Doc) => Promise<Result>,
+    execute: (statement: Doc, position: number) => Promise<Result>,
     isIndependent: (statement: Doc) => boolean,
   ): Promise<void> {
     const attempt = async (position: number, statement: Doc) => {
       try {
-        if (!this.results.has(position)) this.results.set(position, await execute(statement));
+        if (!this.results.has(position)) this.results.set(position, await execute(statement, position));
       } catch (error) {
         this.fail(position, error);
       }
@@ -74,7 +76,7 @@ export class WriteBatch<Result> {
   /** Adds `writeErrors` to the command's counts. */
   reply(counts: Doc): Doc {
     if (this.#errors.length === 0) return counts;
-    // Drivers retry a failed command in the next primary, which would repeat the finished statements.
+    // Drivers retry a failed command in the next primary, which might repeat the finished statements.
     if (this.#stepDown !== undefined && this.results.size === 0) throw this.#stepDown;
     return counts.set(
       'writeErrors',

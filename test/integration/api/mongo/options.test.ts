@@ -78,7 +78,7 @@ test('an isolated region does not expire a document that the primary renewed', a
   expect(await find(b, { $in: [5, 6] })).toMatchObject([{ _id: 5 }]);
 });
 
-test('a failover makes a batch retryable only if no statement was applied', async () => {
+test('a batch that cannot be retried reports where a failover stopped it', async () => {
   await run({ insert: 'c', documents: [{ _id: 7 }] });
   const items = regions.items('A');
   const modify = items.modify.bind(items);
@@ -87,7 +87,7 @@ test('a failover makes a batch retryable only if no statement was applied', asyn
     .mockImplementationOnce(modify);
   const updates = Array(2).fill({ q: { _id: 7 }, u: { $inc: { n: 1 } } });
   const attempt = (txnNumber) => run({ update: 'c', updates, lsid: { id: 3 }, txnNumber });
-  await expect(attempt(1)).rejects.toMatchObject({ index: 1, code: 10107 });
+  await expect(attempt(undefined)).rejects.toMatchObject({ index: 1, code: 10107 });
   await expect(attempt(2)).rejects.toMatchObject({ code: 10107, errorLabels: ['RetryableWriteError'] });
 });
 

@@ -1,0 +1,86 @@
+/** Retryable writes: a statement's result is logged with its write, and a retry gets that result. */
+
+import { asBuffer } from '../../../base/index.ts';
+import type { Change, PartitionScope, Retried, RetryKey } from '../../../engine/index.ts';
+import type { PartitionKey } from '../../../resource/index.ts';
+import { type Doc, decodeDocument, encodeDocument, MongoError } from '../bson/index.ts';
+import { type Collection, UNSHARDED } from '../catalog/collection.ts';
+import type { Operation } from '../operation.ts';
+
+/** In the result of a write to a sharded collection: its shard key value, as JSON text. */
+const SHARD_KEY = '$key';
+
+/** Thrown in place of a write that an earlier attempt has made. */
+export class AlreadyExecuted {
+  readonly writeCount: number;
+  readonly result: Doc;
+
+  constructor(writeCount: number, result: Doc) {
+    this.writeCount = writeCount;
+    this.result = result;
+  }
+}
+
+/** For `catch`: throws every other error again. */
+export function earlierAttempt(error: unknown): AlreadyExecuted {
+  if (error instanceof AlreadyExecuted) return error;
+  throw error;
+}
+
+/** What a retry needs to know of a write, from the document before and after it. */
+type Describe = (before: Doc | undefined, after: Doc | undefined) => Doc | undefined;
+
+/** One statement of a retryable write, or the commit of a transaction. It makes at most one log entry. */
+export class RetryableStatement {
+  readonly key: RetryKey;
+  readonly #operation: Operation;
+  readonly #describe: Describe | undefined;
+
+  private constructor(operation: Operation, key: RetryKey, describe: Describe | undefined) {
+    this.#operation = operation;
+    this.key = key;
+    this.#describe = describe;
+  }
+
+  /** Undefined unless the command is retryable. */
+  static of(operation: Operation, statement: number, describe?: Describe): RetryableStatement | undefined {
+    if (operation.retry === undefined) return undefined;
+    const { session, sequence } = operation.retry;
+    return new RetryableStatement(operation, { session, sequence, statement }, describe);
+  }
+
+  /** The change with the statement's result. */
+  withResult(change: Change, [shardValue]: PartitionKey, before?: Doc, after?: Doc): Change {
+    if (change.kind === 'keep') return change;
+    let result = this.#describe?.(before, after);
+    if (shardValue !== undefined) result = new Map(result).set(SHARD_KEY, JSON.stringify(shardValue));
+    return result === undefined ? change : { result: encodeDocument(result), ...change };
+  }
+
+  /** Searches all partitions, for a statement that may not write where it did. @throws AlreadyExecuted */
+  async requireFirstAttempt(collection: Collection): Promise<void> {
+    const { items } = this.#operation.services.engine;
+    const [row] = (await items.readRetry({ path: collection.path, retry: this.key })).rows;
+    if (row === undefined) return;
+    const text = resultOf(row).get(SHARD_KEY);
+    const partitionKey = typeof text === 'string' ? [JSON.parse(text)] : UNSHARDED;
+    // The reply has to wait for the first attempt's commit and write concern, as a write would.
+    const target = collection.target({ partitionKey, id: '~' }, this.key);
+    recordAttempt(this.#operation, target, await items.modify(target, () => ({ kind: 'keep' })));
+  }
+}
+
+/** Charges a write and notes its position. @throws AlreadyExecuted if the engine recognized a retry. */
+export function recordAttempt(operation: Operation, scope: PartitionScope, head: Retried): void {
+  operation.recordWrite(scope, head);
+  if (head.earlier === undefined) return;
+  if (head.earlier === 'superseded')
+    throw new MongoError('TransactionTooOld', 'The session has already used a higher txnNumber');
+  const result = resultOf(head.earlier.result);
+  result.delete(SHARD_KEY);
+  throw new AlreadyExecuted(head.earlier.writeCount, result);
+}
+
+function resultOf(bytes: Uint8Array): Doc {
+  return bytes.length === 0 ? new Map() : decodeDocument(asBuffer(bytes));
+}

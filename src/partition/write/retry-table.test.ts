@@ -1,0 +1,48 @@
+import { expect, test } from 'vitest';
+import { unixMs } from '../../causality/index.ts';
+import { createMemoryStore } from '../../store/index.ts';
+import { RetryTable } from './retry-table.ts';
+
+const MINUTE = (60_000 * 2 ** 20) / (unixMs(2 ** 20) - unixMs(0));
+const outcome = { writeCount: 1, result: Buffer.from('result') };
+const keyOf = (session, statement = 0) => ({ session, sequence: 1, statement });
+
+function open() {
+  const store = createMemoryStore();
+  const reopen = () => new RetryTable(store, 2, () => []);
+  const table = reopen();
+  const add = (key, time = 0) =>
+    table.add({ ...key, ...outcome }, { itemKey: 'AB/id', operation: { dot: { origin: 1, n: 1 }, time } });
+  const flush = async (time = 0) => {
+    const [changes, batch] = [table.takeChanges(), store.batch()];
+    await table.write(changes, time, batch);
+    await batch.commit();
+    table.flushed(changes);
+  };
+  return { table, add, flush, reopen };
+}
+
+test('a command keeps the statements from before, during and after a flush', async () => {
+  const { add, flush, reopen } = open();
+  add(keyOf('s', 0));
+  const flushing = flush();
+  add(keyOf('s', 1));
+  await flushing.then(() => flush());
+  add(keyOf('s', 2));
+  await flush();
+  expect([0, 1, 2, 3].map((at) => reopen().find(keyOf('s', at)))).toEqual([
+    outcome,
+    outcome,
+    outcome,
+    undefined,
+  ]);
+});
+
+test('a session is forgotten once it has been idle for 30 minutes', async () => {
+  const { table, add, flush } = open();
+  for (const minute of [0, 10, 39]) {
+    add(keyOf(`s${minute}`), minute * MINUTE);
+    await flush(minute * MINUTE);
+  }
+  expect(['s0', 's10', 's39'].map((id) => table.find(keyOf(id)))).toEqual([undefined, outcome, outcome]);
+});

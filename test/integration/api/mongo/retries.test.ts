@@ -1,0 +1,128 @@
+import { afterEach, describe, expect, test } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+
+let deployment;
+afterEach(async () => {
+  await deployment.regions.close();
+  expect(deployment.regions.failures).toEqual([]);
+});
+
+async function open(options = {}) {
+  deployment = await openApiDeployment('mongo', {
+    regions: ['A', 'B'],
+    multipleWriteRegions: false,
+    ...options,
+  });
+  return connect('A');
+}
+
+async function connect(name) {
+  const { regions, endpoint } = deployment;
+  const client = await regions.until(connectMongo(endpoint(name)));
+  const run = async (command) => {
+    const { $clusterTime, operationTime, ...reply } = await regions.until(client.run(command));
+    return reply;
+  };
+  return { client, run, all: () => regions.until(client.find('c', { sort: { _id: 1 } })) };
+}
+
+async function restart(afterMs, losesStore = false) {
+  const { regions, crash } = deployment;
+  await regions.run(afterMs);
+  crash('A');
+  if (losesStore) regions.loseStore('A');
+  await regions.start('A');
+  return connect('A');
+}
+
+const EVENTS = {
+  'a crash before the flush': () => restart(0),
+  'a crash after the flush': () => restart(5_000),
+  'a lost store': () => restart(5_000, true),
+  'a planned failover': async () => {
+    await deployment.regions.until(deployment.regions.changes.failOver('B'));
+    return connect('B');
+  },
+};
+
+const INC = { $inc: { n: 1 } };
+const TAKE = { $set: { state: 'taken' } };
+const documents = (...ids) => ids.map((_id) => ({ _id, k: _id >> 1, state: 'new' }));
+const update = (...updates) => ({ update: 'c', updates });
+const COMMANDS = [
+  { insert: 'c', documents: documents(1) },
+  { insert: 'c', documents: documents(2, 3, 4, 5, 6) },
+  { insert: 'c', documents: documents(7, 8, 9), ordered: false },
+  { insert: 'c', documents: [{ k: 99 }] },
+  update({ q: { _id: 1, k: 0 }, u: INC }),
+  update({ q: { _id: 1 }, u: INC }, { q: { _id: -1 }, u: INC }, { q: { _id: 1 }, u: { $push: { l: 1 } } }),
+  update({ q: { state: 'new' }, u: TAKE }),
+  update({ q: { _id: 9, state: 'new' }, u: { k: 4, replaced: true } }),
+  update({ q: { k: 50, state: 'none' }, u: TAKE, upsert: true }),
+  update({ q: { _id: 51, k: 51 }, u: INC, upsert: true }),
+  { findAndModify: 'c', query: { state: 'new' }, update: TAKE, fields: { state: 1 } },
+  { findAndModify: 'c', query: { _id: 1, k: 0 }, update: INC, new: true },
+  { findAndModify: 'c', query: { k: 52 }, update: INC, upsert: true, new: true },
+  { findAndModify: 'c', query: { replaced: true }, remove: true },
+  { delete: 'c', deletes: [{ q: { state: 'new' }, limit: 1 }] },
+  { delete: 'c', deletes: [{ q: { k: 99 }, limit: 1 }], writeConcern: { w: 2 } },
+].map((command, id) => ({ ...command, lsid: { id }, txnNumber: 5 }));
+
+describe.each(['unsharded', 'sharded'])('in a collection that is %s', (kind) => {
+  test.each(Object.keys(EVENTS))('every retry after %s gets its first reply', async (event) => {
+    const first = await open();
+    if (kind === 'sharded')
+      await first.run({
+        customAction: 'CreateCollection',
+        collection: 'c',
+        shardKey: 'k',
+        offerThroughput: 30_000,
+      });
+    const replies = [];
+    for (const command of COMMANDS) replies.push(await first.run(command));
+    const session = { lsid: { id: 'transaction' }, txnNumber: 1, autocommit: false };
+    await first.run({ ...update({ q: { _id: 51 }, u: INC }), ...session, startTransaction: true });
+    await first.run({ commitTransaction: 1, ...session });
+    const before = await first.all();
+
+    const second = await EVENTS[event]();
+    await expect(second.run({ ...COMMANDS[4], txnNumber: 4 })).rejects.toMatchObject({ code: 225 });
+    for (const [at, command] of COMMANDS.entries()) expect(await second.run(command)).toEqual(replies[at]);
+    expect(await second.run({ commitTransaction: 1, ...session })).toEqual({ ok: 1 });
+    expect(await second.all()).toEqual(before);
+    expect((await second.run({ ...COMMANDS[11], txnNumber: 6 })).value.n).toBe(4);
+  });
+});
+
+test('a bulk write that a planned failover interrupts is finished by its retry', async () => {
+  const { client, run } = await open();
+  await run(COMMANDS[0]);
+  const bulk = { ...update(...Array(400).fill({ q: { _id: 1 }, u: INC })), lsid: { id: 1 }, txnNumber: 1 };
+  const attempt = client.run(bulk).catch((error) => error);
+  await deployment.regions.run(20);
+  const second = await EVENTS['a planned failover']();
+  expect(await deployment.regions.until(attempt)).toMatchObject({ errorLabels: ['RetryableWriteError'] });
+  expect((await second.all())[0].n).toBeGreaterThan(0);
+  expect(await second.run(bulk)).toMatchObject({ n: 400, nModified: 400 });
+  expect(await second.all()).toMatchObject([{ n: 400 }]);
+});
+
+test('a write that a forced failover at Strong cancelled is executed by its retry', async () => {
+  const consistency = { level: 'Strong', stalenessOperations: 100_000, stalenessSeconds: 300 };
+  const { client, run } = await open({ consistency });
+  const { regions } = deployment;
+  await run(COMMANDS[0]);
+  regions.isolate('A');
+  client.run(COMMANDS[4]).catch(() => undefined);
+  await regions.run(100);
+  await regions.until(regions.changes.takeOffline('A'));
+  regions.heal();
+  await regions.until(regions.changes.bringOnline('A'));
+  await regions.run(5_000);
+  await regions.until(regions.changes.failOver('A'));
+  const second = await restart(0);
+  expect((await second.all())[0].n).toBeUndefined();
+  await second.run(COMMANDS[4]);
+  expect(await second.all()).toMatchObject([{ n: 1 }]);
+});
