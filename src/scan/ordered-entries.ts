@@ -125,7 +125,10 @@ export class IndexEntries implements OrderedEntries {
     const { source, pathId, range, isDescending, withMissing, start } = order;
     const scan = { pathId, reverse: isDescending, withMissing };
     const position = start.order && indexValueAt(start.order.value);
-    if (position === undefined) {
+    // A client's resume position may lie outside the range.
+    const isBefore =
+      position && (isDescending ? position.compare(range.to) >= 0 : position.compare(range.from) < 0);
+    if (position === undefined || isBefore) {
       this.#cursor = source.scanIndex({ ...scan, range });
     } else if (isCutString(position)) {
       // The whole group is needed once more, to sort it. The place may lie before the range: a client that

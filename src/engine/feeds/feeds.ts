@@ -352,6 +352,7 @@ export class Feeds {
       await pace.turn();
       const options: ExecuteOptions = {
         parameters: request.spec.parameters,
+        resumeFilter: request.spec.resumeFilter,
         environment,
         source,
         indexer: source.indexer,

@@ -23,6 +23,8 @@ export interface ExecuteOptions extends PageLimits {
    * know it again.
    */
   readonly continuation?: string;
+  /** With a continuation too, the later position counts. */
+  readonly resumeFilter?: QuerySpec['resumeFilter'];
   /** Asked between chunks of work: true ends the page early, with a continuation. Not for aggregates. */
   readonly isOverdue?: () => boolean;
   /** Asked while an index is read for something that the page could do without: true gives that up. */

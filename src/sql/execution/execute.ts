@@ -22,6 +22,7 @@ import { scanFirstValues } from './first-values.ts';
 import { executeFused } from './fused-execution.ts';
 import { executeOrdered } from './ordered-execution.ts';
 import { executeRanked } from './ranked-execution.ts';
+import { checkResumeFilter, resumePosition } from './resume-filter.ts';
 import { executeSorted } from './sorted-execution.ts';
 
 /** Numbers counted or left out at once. */
@@ -50,6 +51,7 @@ const SPENT_TO_KEEP = 1_024;
  * continuation of another version, a count that is none, and an order that no index can serve.
  */
 export async function executePage(given: CompiledQuery, options: ExecuteOptions): Promise<QueryPage> {
+  if (options.resumeFilter !== undefined) checkResumeFilter(given, options.resumeFilter);
   const frame = frameFor(given, options.parameters, options.environment, functionsOf(given, options));
   const window = windowOf(given, frame);
   const start: Continuation =
@@ -89,7 +91,7 @@ export async function executePartial(
 async function fillFrom(
   execution: Execution,
   start: Continuation,
-  { indexer }: ExecuteOptions,
+  { indexer, resumeFilter }: ExecuteOptions,
 ): Promise<QueryPage> {
   const { compiled, frame } = execution;
   if (!compiled.readsItems) {
@@ -106,9 +108,10 @@ async function fillFrom(
   if (compiled.ranking !== undefined) return executeRanked(execution, access, compiled.ranking, start);
   const order = planOrder(compiled, planned, indexer);
   if (access.kind === 'nothing') return execution.finish(undefined);
+  const resume = resumeFilter && (await resumePosition(execution, resumeFilter));
   return 'kind' in order
-    ? executeSorted(execution, { access, composite: order.composite }, start)
-    : executeOrdered(execution, order, start);
+    ? executeSorted(execution, { access, composite: order.composite }, start, resume)
+    : executeOrdered(execution, order, start, resume);
 }
 
 function functionsOf({ callsFunctions }: CompiledQuery, { callFunctions }: ExecuteOptions): FunctionCalls {

@@ -18,7 +18,9 @@ export async function knownItems(
 ): Promise<SortPosition[]> {
   if (order === undefined) return [];
   const { compiled, frame } = execution;
-  const given: readonly EarlierItem[] = [{ number: after, mark: order.rank }, ...(order.before ?? [])];
+  const named: readonly EarlierItem[] = [{ number: after, mark: order.rank }, ...(order.before ?? [])];
+  // The position of a resume filter may lie before the first item.
+  const given = named.filter(({ number }) => number >= 0);
   const items = await execution.load(given.map(({ number }) => number));
   const known: SortPosition[] = [];
   for (const [i, { number, mark }] of given.entries()) {
@@ -40,7 +42,9 @@ export function marksOf(known: readonly SortPosition[]): Required<Omit<OrderPosi
   assert(last !== undefined, 'a page that gave something gave an item last');
   return {
     rank: markOf(last.keys),
-    before: others.map(({ number, keys }) => ({ number, mark: markOf(keys) })),
+    before: others
+      .filter(({ number }) => number >= 0)
+      .map(({ number, keys }) => ({ number, mark: markOf(keys) })),
   };
 }
 

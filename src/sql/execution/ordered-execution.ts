@@ -1,3 +1,4 @@
+import { encodePlace } from '../../index/index.ts';
 import {
   chooseCandidates,
   consumedIn,
@@ -50,8 +51,10 @@ interface Filter {
 export async function executeOrdered(
   execution: Execution,
   plan: OrderPlan,
-  start: Continuation,
+  continuation: Continuation,
+  resume: SortPosition | undefined,
 ): Promise<QueryPage> {
+  const { start, known } = await laterStart(execution, plan, continuation, resume);
   const { epkRange, page, hasToReplay } = execution;
   const isRestricted = plan.rest.kind !== 'everything' || epkRange !== undefined;
   const few = plan.isComing
@@ -61,8 +64,6 @@ export async function executeOrdered(
       : undefined;
   // What earlier pages gave must be known again before anything else is new.
   const from: Continuation = hasToReplay ? { after: -1, skip: start.skip, take: start.take } : start;
-  const isCut = start.order !== undefined && isCutString(start.order.value);
-  const known = isCut ? await knownItems(execution, start) : [];
   const isConsumed = consumedIn(start, known.at(-1), plan.key.isDescending);
   const isBehind = hasToReplay ? undefined : isConsumed;
   const sorted = few && (await sortedEntries(execution, plan, few.numbers, isBehind));
@@ -98,6 +99,25 @@ export async function executeOrdered(
   } finally {
     await entries.close();
   }
+}
+
+/** The later one of a continuation and a client's resume position, with the items known to end there. */
+async function laterStart(
+  execution: Execution,
+  plan: OrderPlan,
+  start: Continuation,
+  resume: SortPosition | undefined,
+): Promise<{ start: Continuation; known: SortPosition[] }> {
+  const isCut = start.order !== undefined && isCutString(start.order.value);
+  const known = isCut ? await knownItems(execution, start) : [];
+  if (resume === undefined) return { start, known };
+  const [key] = resume.keys;
+  const entry = { number: resume.number, value: encodePlace(key), key };
+  if (consumedIn(start, known.at(-1), plan.key.isDescending)?.(entry)) return { start, known };
+  return {
+    start: { ...start, after: entry.number, order: { value: entry.value, rank: 0 } },
+    known: [resume],
+  };
 }
 
 interface Position {

@@ -41,16 +41,19 @@ export async function executeSorted(
   execution: Execution,
   { access, composite }: { readonly access: Access; readonly composite: CompositeScan | undefined },
   start: Continuation,
+  resume: SortPosition | undefined,
 ): Promise<QueryPage> {
   const { page, isDistinct, hasToReplay } = execution;
   /** The last items before the place, in order. */
   let known = await knownItems(execution, start);
   let last = placeOf(execution, start, known.at(-1));
+  let rest: SortedRest | undefined = execution.sorted;
+  if (resume !== undefined && (last === undefined || !isConsumed(execution, resume, last)))
+    [last, known, rest] = [placeOf(execution, start, resume), [resume], undefined];
   // What earlier pages gave must be known again before anything else is new.
   const replayTo = hasToReplay ? last : undefined;
   if (hasToReplay) [last, known] = [undefined, []];
   const keptMax = isDistinct ? KEPT_MAX : Math.max(KEPT_MIN, Math.min(KEPT_MAX, page.missing));
-  let rest: SortedRest | undefined = execution.sorted;
   let scan = composite !== undefined && (await isOrderWorthwhile(execution, access)) ? composite : undefined;
   for (;;) {
     if (rest === undefined && scan !== undefined) {

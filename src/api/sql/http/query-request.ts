@@ -75,7 +75,30 @@ function specOf(body: Json): QuerySpec {
   const given = body.parameters ?? [];
   if (!Array.isArray(given))
     throw new DatabaseError('BadRequest', "The query's 'parameters' must be an array.");
-  return { query: body.query, parameters: given.flatMap(parameterOf) };
+  const spec = { query: body.query, parameters: given.flatMap(parameterOf) };
+  const { resumeFilter = null } = body;
+  return resumeFilter === null ? spec : { ...spec, resumeFilter: resumeFilterOf(resumeFilter) };
+}
+
+function resumeFilterOf(filter: Json): NonNullable<QuerySpec['resumeFilter']> {
+  const { value, rid = null, exclude = false } = isJsonObject(filter) ? filter : {};
+  if (!Array.isArray(value) || typeof exclude !== 'boolean' || (rid !== null && typeof rid !== 'string')) {
+    const message = "'resumeFilter' takes an array 'value', a boolean 'exclude' and a string 'rid'.";
+    throw new DatabaseError('BadRequest', message);
+  }
+  return { values: value.map(resumeValueOf), exclude, ...(rid !== null && { rid }) };
+}
+
+/** `[]` is undefined. An array or object comes as its type and a hash; all of one type sort as equal. */
+function resumeValueOf(value: Json): { item?: Json } {
+  if (typeof value !== 'object' || value === null) return { item: value };
+  if (Array.isArray(value) && value.length === 0) return {};
+  const type = isJsonObject(value) ? value.type : undefined;
+  if (type === 'array' || type === 'object') return { item: type === 'array' ? [] : {} };
+  throw new DatabaseError(
+    'BadRequest',
+    "A value of 'resumeFilter' must be a scalar, [] or an object with a 'type'.",
+  );
 }
 
 /** None for a value that the client left out: undefined has no JSON, and is what expressions find then. */

@@ -97,3 +97,78 @@ test('sorting by an element of an excluded array is refused', async () => {
   await open([]);
   await expect(client.rows(`${IDS} ORDER BY c.hidden[0]`)).rejects.toThrow('is excluded');
 });
+
+describe('a resume filter', () => {
+  const LONG = 'x'.repeat(900);
+  const VALUES = [undefined, null, true, 1, 2, `${LONG}a`, `${LONG}b`, [1], { a: 1 }];
+  const wireForm = (value) =>
+    value === undefined
+      ? []
+      : Object(value) === value
+        ? { type: Array.isArray(value) ? 'array' : 'object', low: 1, high: 2 }
+        : value;
+
+  test.each([
+    ['ORDER BY c.n', {}],
+    ['ORDER BY c.n DESC', {}],
+    ['ORDER BY c.n DESC', KEY_P],
+    ['ORDER BY c.n, c.m', {}],
+    ['ORDER BY c.n DESC, c.m DESC', {}],
+  ])('starts at any row of %s %j', async (order, headers) => {
+    await open([...VALUES, ...VALUES].map((n) => ({ n, m: 0 })));
+    await flush();
+    const all = await client.rows(`SELECT * FROM c ${order}`);
+    for (const [at, { n, _rid: rid }] of all.entries()) {
+      const value = order.includes('c.m') ? [wireForm(n), 0] : [wireForm(n)];
+      const tieEdge = at % 2 === 0 ? [{ exclude: false }, at] : [{ exclude: true }, at + 1];
+      for (const [more, from] of [[{ rid, exclude: false }, at], [{ rid, exclude: true }, at + 1], tieEdge]) {
+        const rows = await client.rows(
+          { query: `${IDS} ${order}`, resumeFilter: { value, ...more } },
+          3,
+          headers,
+        );
+        expect(rows).toEqual(all.slice(from).map(({ id }) => id));
+      }
+    }
+  });
+
+  test('overrides an earlier continuation, and respects the condition', async () => {
+    await open([0, 1, 2, 3, 4].map((n) => ({ n })));
+    await flush();
+    const query = `${IDS} WHERE c.n BETWEEN 1 AND 3 ORDER BY c.n`;
+    const after = (n) => ({ query, resumeFilter: { value: [n], exclude: true } });
+    const token = (await client.query(query, { 'x-ms-max-item-count': '1' })).headers['x-ms-continuation'];
+    expect((await client.query(after(2), { 'x-ms-continuation': token })).json.Documents).toEqual(['3']);
+    expect(await client.rows(after(-5))).toEqual(['1', '2', '3']);
+    expect(await client.rows(after('a'))).toEqual([]);
+  });
+
+  test('seeks in the index', async () => {
+    await open(Array.from({ length: 1_200 }, (_, n) => ({ n, m: 0 })));
+    await flush();
+    for (const [order, value] of [
+      ['c.n', [1_100]],
+      ['c.n, c.m', [1_100, 0]],
+    ])
+      expect(await loadedBy({ query: `${IDS} ORDER BY ${order}`, resumeFilter: { value } })).toBeLessThan(10);
+  });
+
+  test.each([1, { value: [] }, { value: [1, 2] }, { value: [[1]] }, { value: [1], rid: 'x' }])(
+    'is refused as %j',
+    async (resumeFilter) => {
+      await open([]);
+      expect(await client.query({ query: `${IDS} ORDER BY c.n`, resumeFilter })).toMatchObject({
+        status: 400,
+        text: expect.stringContaining('resumeFilter'),
+      });
+    },
+  );
+});
+
+test('a merging client sees equal sort values where the server sees a tie', async () => {
+  await open([{ n: [2] }, { n: [1] }]);
+  const rows = await client.rows(
+    'SELECT c._rid, [{item: c.n}] AS orderByItems, c.n AS payload FROM c ORDER BY c.n',
+  );
+  expect(rows).toMatchObject([[2], [1]].map((payload) => ({ orderByItems: [{ item: [] }], payload })));
+});
