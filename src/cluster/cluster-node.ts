@@ -249,6 +249,7 @@ export class ClusterNode {
       writeLease: this.#link.lease,
       transport: this.#placement,
       policy: this.#balancer,
+      data,
       root: `${data}/${stream}`,
       home: shardHome(stream),
       members: this.members,

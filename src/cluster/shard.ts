@@ -45,6 +45,8 @@ export interface ShardOptions {
   readonly address: string;
   /** The shard's folder on this node. */
   readonly root: string;
+  /** The node's folder. */
+  readonly data: string;
   readonly home: LogHome;
   /** The node's copy of the account. */
   readonly account: Directory;
@@ -279,7 +281,7 @@ export class Shard {
 
   #createRegion(leadership: Leadership, account: Directory, onFatal: (reason: unknown) => void): ShardRegion {
     const { shared, number, address, root, members, writeLease, openStore } = this.#options;
-    const paths = { root, log: `${root}/log`, store: `${root}/store` };
+    const paths = { root, log: `${root}/log`, store: `${root}/store`, data: this.#options.data };
     const mayWrite = () => {
       const { multipleWriteRegions, regions, revision } = shard.directory.state;
       return multipleWriteRegions || regions[0]?.name !== shared.region || writeLease.isHeld(revision);

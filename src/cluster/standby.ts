@@ -16,6 +16,7 @@ import {
   indexedLsn,
   PartitionHost,
   type PartitionReader,
+  SpaceReclaimer,
 } from '../partition/index.ts';
 import type { Region } from '../region/index.ts';
 import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
@@ -45,6 +46,7 @@ export interface StandbyOptions {
 
 /** The partitions of one revision of the account. */
 interface Views {
+  readonly reclaimer: SpaceReclaimer;
   readonly host: PartitionHost;
   readonly store: Store;
   readonly account: AccountState;
@@ -142,7 +144,8 @@ export class Standby {
         if (this.#views?.host === host) this.#failure = reason;
       },
     });
-    this.#views = { host, store: this.#store, account, accountLsn: log.tail(DIRECTORY_PARTITION) };
+    const reclaimer = new SpaceReclaimer({ host, store: this.#store });
+    this.#views = { host, reclaimer, store: this.#store, account, accountLsn: log.tail(DIRECTORY_PARTITION) };
     await openPartitions(host, origin, new DirectoryReplica(log, account));
   }
 
@@ -151,6 +154,9 @@ export class Standby {
     const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
     for (const partition of partitions) await partition.recover(async () => host.backpressure());
     await this.#collect(views);
+    views.reclaimer.tick().catch((error: unknown) => {
+      if (this.#views === views) this.#failure = error;
+    });
     const unindexed = partitions.filter(({ number, applied }) => indexedLsn(store, number) < applied.lsn);
     if (unindexed.length === 0) return;
     // Without `drain` the flush would get only idle time, of which a node that relays clients has little.

@@ -26,6 +26,8 @@ export interface FileLogOptions {
   readonly segmentBytes?: number;
   /** Memory for the newest entries, which replication reads again soon. Default 16 MiB. */
   readonly tailCacheBytes?: number;
+  /** While this is true, new segments are small, so that they leave the remaining space to deletions. */
+  readonly isDiskFull?: () => boolean;
 }
 
 export interface FileLog extends Log {
@@ -99,7 +101,7 @@ class SegmentLog implements FileLog {
     const { disk, directory, runtime, segmentBytes = SEGMENT_BYTES } = options;
     const recovered = await recover({ disk, directory });
     const logId = recovered?.logId ?? Buffer.concat([markOf(runtime.uuid()), markOf(runtime.uuid())]);
-    const supply = new SegmentSupply({ disk, directory, runtime, logId });
+    const supply = new SegmentSupply({ disk, directory, runtime, logId, isDiskFull: options.isDiskFull });
     const active = recovered?.active ?? activate(await supply.take(1, nextSegmentBytes(0, segmentBytes)), 0);
     const { table = new PartitionTable(), sealed = [] } = recovered ?? {};
     const log = new SegmentLog({ options, unlock, table, supply, sealed, active });

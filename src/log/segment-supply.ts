@@ -48,6 +48,7 @@ export class SegmentSupply {
   readonly #directory: string;
   readonly #runtime: Pick<Runtime, 'uuid' | 'after'>;
   readonly #logId: Buffer;
+  readonly #isDiskFull: (() => boolean) | undefined;
   #next: Preparation | undefined;
   #isClosed = false;
 
@@ -56,7 +57,9 @@ export class SegmentSupply {
     directory: string;
     runtime: Pick<Runtime, 'uuid' | 'after'>;
     logId: Buffer;
+    isDiskFull?: (() => boolean) | undefined;
   }) {
+    this.#isDiskFull = parts.isDiskFull;
     this.#disk = parts.disk;
     this.#directory = parts.directory;
     this.#runtime = parts.runtime;
@@ -129,12 +132,13 @@ export class SegmentSupply {
   async #fill(file: DiskFile, preparation: Preparation): Promise<number> {
     let end = DATA_START;
     for (;;) {
-      const step = preparation.isUrgent ? URGENT_STEP_BYTES : STEP_BYTES;
+      const isShort = this.#isDiskFull?.() === true;
+      const step = preparation.isUrgent && !isShort ? URGENT_STEP_BYTES : STEP_BYTES;
       const next = Math.max(DATA_START, Math.min(end + step, preparation.bytes));
       await writeZeros(file, end, next);
       await file.sync();
       end = next;
-      if (end >= preparation.bytes || (preparation.isUrgent && end >= URGENT_STEP_BYTES)) break;
+      if (isShort || end >= preparation.bytes || (preparation.isUrgent && end >= URGENT_STEP_BYTES)) break;
       if (!preparation.isUrgent) await this.#rest(preparation);
     }
     return end;

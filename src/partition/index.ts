@@ -31,6 +31,7 @@ export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
 export type { RetryKey } from './codec/retry-record.ts';
 export { STORE_FORMAT } from './codec/store-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
+export { SpaceReclaimer } from './gc/space-reclaimer.ts';
 export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/host-options.ts';
 export { PartitionHost, RETIRED_VIEWS_MS } from './host/partition-host.ts';
 export { holds } from './host/split-lineage.ts';

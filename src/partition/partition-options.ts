@@ -6,6 +6,7 @@ import type { UniqueKeys } from '../resource/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
+import type { Change } from './codec/entry.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { FlushablePartition } from './partition-interfaces.ts';
@@ -38,8 +39,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
   /** Requests a flush although no item has changed. */
   readonly onBehind: (partition: FlushablePartition) => void;
-  /** Resolves when the store has caught up enough for more; undefined when it has. */
-  readonly backpressure: () => Promise<void> | undefined;
+  /** Resolves when the store has caught up enough for these entries; undefined when it has. */
+  readonly backpressure: (entries: readonly Uint8Array[]) => Promise<void> | undefined;
   /** Resolves when others had their turn on this thread. */
   readonly turn: () => Promise<void>;
   /**
@@ -47,6 +48,8 @@ export interface PartitionOptions extends ExpiryOptions {
    * would be too many for now. Undefined: nobody counts.
    */
   readonly admitWrite: ((partition: PartitionNumber, head: number) => void) | undefined;
+  /** Called with what a write of this region would change; throws to refuse it. */
+  readonly admitEntry?: ((partition: PartitionNumber, changes: readonly Change[]) => void) | undefined;
   /** Undefined: no write is ever fenced. */
   readonly fencing?: (() => AccountFences) | undefined;
   /** The log refused an append: this partition's memory is worth nothing any more. */

@@ -216,8 +216,14 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       return this.#refuse(error, before?.lsn ?? 0);
     }
     const operation = this.#stamp(before, intent);
+    const changes = [{ itemKey: key, operation }];
+    try {
+      this.#options.admitEntry?.(this.number, changes);
+    } catch (error) {
+      return Promise.reject(error);
+    }
     // First, so that memory stays as it is when no entry can be made.
-    const entry = encodeEntry(recorded([{ itemKey: key, operation }], this));
+    const entry = encodeEntry(recorded(changes, this));
     if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), before?.lsn ?? 0);
     const expectedTail = this.#applied.lsn;
     this.#advance(operation);
@@ -260,6 +266,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     const head = this.#head(stamp);
     const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, this);
     const changes = [...expiryChanges(head, casualties, this), ...draftedChanges(head, drafts, this)];
+    this.#options.admitEntry?.(this.number, changes);
     // First, so that memory stays as it is when no entry can be made.
     const entry = encodeEntry({ changes, replaced: recorded(changes, this).replaced, retry });
     if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), this.#applied.lsn);
@@ -300,7 +307,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
 
   /** Entries of other regions; see ReplicatedPartition. */
   async receive(entries: readonly Uint8Array[]): Promise<void> {
-    await this.#options.backpressure();
+    await this.#options.backpressure(entries);
     this.demandOpen();
     let durable: Promise<void> | undefined;
     let basedOn: Lsn = 0;

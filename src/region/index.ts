@@ -22,3 +22,4 @@ export {
   shardPaths,
   slug,
 } from './storage/data-directory.ts';
+export { DiskReserve } from './storage/disk-reserve.ts';

@@ -10,9 +10,16 @@ import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
-import type { Disk, Network, Runtime, SpareTime } from '../runtime/index.ts';
+import {
+  type Cancel,
+  type Disk,
+  isDiskFull,
+  type Network,
+  type Runtime,
+  type SpareTime,
+} from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
-import { type Store, StoreFailedError, scrubTables } from '../store/index.ts';
+import { openingBytes, type Store, StoreFailedError, scrubTables } from '../store/index.ts';
 import { AccountAccess } from './access/account-access.ts';
 import { LogScrub } from './jobs/log-scrub.ts';
 import { openRegion } from './region.ts';
@@ -46,6 +53,8 @@ export interface LocalRegionOptions
     readonly root: string;
     readonly log: string;
     readonly store: string;
+    /** The folder that holds the DiskReserve. */
+    readonly data?: string;
   };
   readonly listenAddresses: RegionAddresses;
   readonly addressesOf: (region: string) => RegionAddresses | undefined;
@@ -62,6 +71,8 @@ export interface LocalRegionOptions
   readonly onFatal: (reason: unknown) => void;
 }
 
+const REOPEN_RETRY_MS = 1000;
+
 interface Open extends RegionDisk {
   readonly region: Region;
   readonly store: Store;
@@ -69,6 +80,8 @@ interface Open extends RegionDisk {
   readonly apis: RegionApis;
   readonly scrub: LogScrub;
   readonly stopTableScrub: () => void;
+  /** The store has run out of space, and serves reads until there is room to reopen it. */
+  awaitsRoom?: true;
 }
 
 export class LocalRegion {
@@ -84,6 +97,7 @@ export class LocalRegion {
   /** The other regions know these, so the region listens there again when it reopens. */
   #addresses: RegionAddresses | undefined;
   #life = 0;
+  #cancelRetry: Cancel | undefined;
   #damage: string | undefined;
 
   constructor(options: LocalRegionOptions) {
@@ -129,10 +143,11 @@ export class LocalRegion {
     return this.#turns.take(async () => {
       if (this.#open !== undefined)
         throw new DatabaseError('Conflict', `The region '${this.name}' is running already.`);
+      this.#stopRetrying();
       this.#gate.isAdmitted = false;
       this.#damage = undefined;
       try {
-        await this.#begin('reopen');
+        await this.#recovery.whileShort(() => this.#begin('reopen'));
       } catch (error) {
         const damage = regionDamage(this.name, error);
         this.#damage = damage?.finding;
@@ -182,16 +197,18 @@ export class LocalRegion {
         warn: (line) => this.#options.logger.warn(line, { region: this.name }),
         onFailed: fail,
       });
-      if (failure !== undefined) {
+      if (failure !== undefined && !isDiskFull(failure)) {
         await region.abandon();
         throw failure;
       }
+      void store.files?.damaged.then(fail);
       const { api, apis } = this.#createApis(region, fail, isOver);
       const { runtime, disk, paths } = this.#options;
       const stopTableScrub = scrubTables({ disk, directory: paths.store }, runtime, fail);
       const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
       this.#addresses = region.addresses;
       open = { region, storage, log, store, api, apis, scrub, stopTableScrub };
+      if (failure !== undefined) void this.#awaitRoom(open);
       return open;
     } catch (error) {
       await store.close();
@@ -244,23 +261,52 @@ export class LocalRegion {
     }
     const remedy = this.#recovery.diagnose(reason);
     if (remedy === 'fatal') this.#options.onFatal(reason);
-    // Until there is room, the region serves reads from the store as it is.
-    else if (remedy === 'await room')
-      void Promise.resolve(open.storage.space.markFull()).then(() => this.#reopen(open, 'reopen'));
+    else if (remedy === 'await room') void this.#awaitRoom(open);
     else this.#reopen(open, remedy);
+  }
+
+  async #awaitRoom(open: Open): Promise<void> {
+    if (open.awaitsRoom) return;
+    open.awaitsRoom = true;
+    await open.storage.space.awaitRetry(await openingBytes(this.#options.paths.store));
+    this.#reopen(open, 'reopen');
   }
 
   #reopen(open: Open, remedy: StoreRemedy): void {
     if (this.#open === open) this.#gate.noteStoreFailure();
-    const recovery = this.#turns.take(async () => {
+    this.#recover(async () => {
       // A failure is often told more than once.
       if (this.#open !== open) return;
       await this.#abandon(open);
-      await this.#begin(remedy);
-      // The word may have come while there was no region to hear it.
-      if (this.#gate.isAdmitted) this.region?.admit();
+      await this.#beginAgain(remedy);
     });
-    recovery.catch((error: unknown) => {
+  }
+
+  async #beginAgain(remedy: StoreRemedy): Promise<void> {
+    try {
+      await this.#begin(remedy);
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      const { runtime, logger } = this.#options;
+      if (this.#cancelRetry === undefined)
+        logger.warn(`region ${this.name}: the disk has no room to reopen it`);
+      this.#cancelRetry = runtime.after(REOPEN_RETRY_MS, () =>
+        this.#recover(async () => this.#cancelRetry && this.#beginAgain(remedy)),
+      );
+      return;
+    }
+    this.#stopRetrying();
+    // The word may have come while there was no region to hear it.
+    if (this.#gate.isAdmitted) this.region?.admit();
+  }
+
+  #stopRetrying(): void {
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+  }
+
+  #recover(work: () => Promise<void>): void {
+    this.#turns.take(work).catch((error: unknown) => {
       const damage = this.#damageAmongOthers(error);
       if (damage === undefined) this.#options.onFatal(error);
       else this.#noteDamage(damage);
@@ -347,6 +393,7 @@ export class LocalRegion {
   close(): Promise<void> {
     this.resume();
     return this.#turns.take(async () => {
+      this.#stopRetrying();
       const open = this.#open;
       if (open === undefined) return;
       this.#life += 1;
@@ -367,6 +414,7 @@ export class LocalRegion {
           `The region '${this.name}' is running; kill it before you wipe it.`,
         );
       }
+      this.#stopRetrying();
       await wipeRegion(this.#options.disk, this.#options.paths.root, renew);
       this.#damage = undefined;
     });

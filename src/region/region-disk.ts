@@ -4,6 +4,7 @@ import { STORE_FORMAT } from '../partition/index.ts';
 import { retryWhenFull } from '../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
 import type { LocalRegionOptions } from './local-region.ts';
+import { DiskReserve } from './storage/disk-reserve.ts';
 import { DiskSpace } from './storage/disk-space.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
@@ -36,12 +37,15 @@ export function checkpointFolder(root: string): string {
 export async function openRegionDisk(options: LocalRegionOptions): Promise<RegionDisk> {
   const { runtime, disk, paths, settings } = options;
   const checkpointBytes = settings?.checkpointBytes ?? CHECKPOINT_BYTES;
-  const space = new DiskSpace({ ...options, directory: paths.root });
+  const reserve = paths.data === undefined ? undefined : new DiskReserve(disk, paths.data);
+  await reserve?.spend('start');
+  const space = new DiskSpace({ ...options, reserve, directory: paths.root });
   const log =
     options.media?.log ??
     (await openFileLog({
       runtime,
-      disk: retryWhenFull(disk, () => space.markFull()),
+      disk: retryWhenFull(disk, () => space.awaitRetry()),
+      isDiskFull: () => space.isFull,
       directory: paths.log,
       segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
     }));

@@ -1,11 +1,11 @@
 import type { Logger } from '../base/index.ts';
 import { ViewsForgetfulError } from '../partition/index.ts';
-import { isDiskFull, type Runtime } from '../runtime/index.ts';
+import { isDiskFull, type Runtime, sleep } from '../runtime/index.ts';
 import { destroyLevelStore, type Store, StoreDamagedError, StoreFailedError } from '../store/index.ts';
 import { SeedsReadyError } from './storage/seeder.ts';
 
 interface StoreRecoveryOptions {
-  readonly runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly runtime: Runtime;
   readonly logger: Logger;
   readonly region: string;
   readonly path: string;
@@ -19,6 +19,8 @@ interface StoreRecoveryOptions {
 export type StoreRemedy = 'reopen' | 'retry' | 'rebuild';
 
 const REPEATED_FAILURE_MS = 60_000;
+const SHORT_ATTEMPTS = 8;
+const SHORT_PAUSE_MS_MAX = 1000;
 
 /** Decides whether a region's failed store is reopened or rebuilt from the log, and opens it accordingly. */
 export class StoreRecovery {
@@ -53,6 +55,22 @@ export class StoreRecovery {
       logger.warn(`region ${region}: the store is damaged (${error.message}); building it anew from the log`);
       await destroyLevelStore(path);
       return use(await openStore());
+    }
+  }
+
+  /**
+   * Repeats an opening that runs out of space. Stores that open together compete for the reserve, and each
+   * that succeeds gives back what it took.
+   */
+  async whileShort(open: () => Promise<void>): Promise<void> {
+    const { runtime } = this.#options;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await open();
+      } catch (error) {
+        if (!isDiskFull(error) || attempt === SHORT_ATTEMPTS) throw error;
+        await sleep(runtime, SHORT_PAUSE_MS_MAX * runtime.random());
+      }
     }
   }
 

@@ -4,6 +4,7 @@ export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
 export { CLAIM_AWAITED, SpareTime } from './clock/spare-time.ts';
 export { BlockingFile, type FileStatus, watchFile } from './disk/blocking-file.ts';
 export type { Disk, DiskFile, Readers } from './disk/disk.ts';
+export { folderBytes } from './disk/folder-size.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { GradualDeletion } from './disk/gradual-deletion.ts';
 export { createHardLink, createNodeDisk } from './disk/node-disk.ts';

@@ -1,4 +1,5 @@
 /** The ordered key-value store for materialized views: its interface and storage engines. */
+export { openingBytes, storeBytes } from './disk-use.ts';
 export { destroyLevelStore, type LevelStoreOptions, openLevelStore } from './level-store.ts';
 export { createMemoryStore, type MemoryStoreOptions, MemoryStoreState } from './memory-store.ts';
 export { scanBatches } from './scan-batches.ts';

@@ -14,7 +14,7 @@ import { createNodeDisk, createNodeRuntime, GradualDeletion, isDiskFull, sleep }
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
 import { ENCODINGS, type Level, type LevelParts, LevelSnapshot, readOne } from './level-reads.ts';
 import { clearRange } from './range-clearing.ts';
-import { compactRange } from './range-compaction.ts';
+import { type CompactedStore, compactRange, flush } from './range-compaction.ts';
 import { ReadVerifier } from './read-verifier.ts';
 import {
   type Store,
@@ -179,7 +179,7 @@ interface OpenLevel extends Pick<LevelParts, 'level' | 'life'> {
 
 class LevelStore implements Store {
   readonly files: StoreFiles;
-  readonly #parts: LevelParts & OpenLevel;
+  readonly #parts: CompactedStore & OpenLevel;
   readonly #runtime = createNodeRuntime();
   readonly #replaced: ReplacedTables;
   readonly #level: Level;
@@ -191,11 +191,18 @@ class LevelStore implements Store {
   /** A write failed for lack of space. Until the store is reopened it takes no write, but can be read. */
   #full: StoreFailedError | undefined;
   #deletion: GradualDeletion | undefined;
+  #clearedBytes = 0;
   #closing: Promise<void> | undefined;
 
   constructor(open: OpenLevel, lastBatch: number) {
     const { level, life, tables, files } = open;
-    this.#parts = { ...open, verifier: new ReadVerifier(tables, this.#runtime), snapshots: new Set() };
+    this.#parts = {
+      ...open,
+      verifier: new ReadVerifier(tables, this.#runtime),
+      snapshots: new Set(),
+      plant: (keys, then) => this.#turns.take(() => this.#plant(keys).then(then)),
+      release: () => this.#replaced.release(),
+    };
     this.#level = level;
     this.#life = life;
     this.#batches = new LevelBatches(level);
@@ -204,6 +211,9 @@ class LevelStore implements Store {
     this.files = {
       damaged: life.damaged,
       sizeOf: (from, to) => this.#whileOpen(() => this.#sizeOf(from, to)),
+      clearedBytes: () => this.#clearedBytes,
+      // Only the next write reports that a flush has failed.
+      flush: () => this.#whileOpen(() => flush(this.#parts).then(() => flush(this.#parts))),
       compact: (from, to) => this.#whileOpen(() => this.#compact(from, to)),
     };
   }
@@ -257,7 +267,8 @@ class LevelStore implements Store {
   }
 
   async clear(from: Uint8Array, to: Uint8Array): Promise<void> {
-    await clearRange(this, from, to);
+    const bytes = await clearRange(this, from, to);
+    this.#clearedBytes += bytes;
   }
 
   close(): Promise<void> {
@@ -304,9 +315,7 @@ class LevelStore implements Store {
     // A compaction keeps every record that a snapshot can see.
     for (const snapshot of [...snapshots])
       while (snapshots.has(snapshot)) await sleep(this.#runtime, SNAPSHOT_POLL_MS);
-    const plant = (keys: readonly Uint8Array[], then: () => Promise<void>) =>
-      this.#turns.take(() => this.#plant(keys).then(then));
-    await compactRange({ ...this.#parts, plant, release: () => this.#replaced.release() }, from, to);
+    await compactRange(this.#parts, from, to);
   }
 
   async #plant(keys: readonly Uint8Array[]): Promise<void> {

@@ -11,10 +11,17 @@ const CALLS = new SerialQueue();
 
 export interface CompactedStore extends LevelParts {
   readonly tables: TableSet;
-  /** Writes a tombstone at or just after each key, changing no record, and runs `then` before other writes. */
+  /** Writes a tombstone at or just after each key, hiding no record. `then` runs before other writes. */
   plant(keys: readonly Uint8Array[], then: () => Promise<void>): Promise<void>;
   /** Frees the tables that compactions have replaced. */
   release(): Promise<void>;
+}
+
+/** Turns the write buffer into a table, with which LevelDB begins every manual compaction. */
+export function flush(store: CompactedStore, planted: readonly Uint8Array[] = []): Promise<void> {
+  return CALLS.take(() =>
+    store.plant(planted, () => store.level.compactRange(AFTER_ALL_KEYS, AFTER_ALL_KEYS)),
+  );
 }
 
 /**
@@ -23,10 +30,7 @@ export interface CompactedStore extends LevelParts {
  */
 export async function compactRange(store: CompactedStore, from: Uint8Array, to: Uint8Array): Promise<void> {
   const { level, life, tables, verifier } = store;
-  // LevelDB begins every manual compaction by turning its write buffer into a table.
-  const flush = (keys: readonly Uint8Array[]) =>
-    CALLS.take(() => store.plant(keys, () => level.compactRange(AFTER_ALL_KEYS, AFTER_ALL_KEYS)));
-  await flush([]);
+  await flush(store);
   tables.refresh();
   const starts = tables.runs
     .flat()
@@ -39,11 +43,11 @@ export async function compactRange(store: CompactedStore, from: Uint8Array, to: 
     const high = starts[place + TABLES_AT_ONCE] ?? to;
     life.check();
     await verifier.verifySpan({ low, high, reverse: false });
-    await flush(starts.slice(place, place + TABLES_AT_ONCE));
+    await flush(store, starts.slice(place, place + TABLES_AT_ONCE));
     await CALLS.take(() => level.compactRange(low, high));
     await store.release();
   }
   // Only a write reports a failed compaction. The flush also deletes tables that a cursor had kept.
-  await flush([]);
+  await flush(store);
   await store.release();
 }

@@ -74,6 +74,10 @@ export interface StoreFiles {
   readonly damaged: Promise<StoreDamagedError>;
   /** About how much disk the keys in [from, to) take, deleted ones included and recent writes excluded. */
   sizeOf(from: Uint8Array, to: Uint8Array): Promise<number>;
+  /** The size of the records that `clear` has deleted since the store was opened. */
+  clearedBytes(): number;
+  /** Makes `sizeOf` count the recent writes too. */
+  flush(): Promise<void>;
   /** Frees the space of deleted and overwritten records in [from, to). Waits for the open snapshots. */
   compact(from: Uint8Array, to: Uint8Array): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
  * A compaction copies damaged bytes into blocks with valid checksums, and deletes the table that showed the
- * damage. A hard link keeps each table until it has been verified once more, also across a crash.
+ * damage. A hard link, made by TableSet, keeps each table until it is verified again, also across a crash.
  */
 import { join } from 'node:path';
 import { SerialQueue } from '../base/index.ts';
@@ -12,7 +12,7 @@ import { LINK_SUFFIX, replacedTables, type TableFiles, verifyReplacedTable } fro
 
 const POLL_MS = 1000;
 
-/** Verifies and frees the replaced tables of an open store, until it finds damage. TableSet makes the links. */
+/** Verifies and frees the replaced tables of an open store, until it finds damage. */
 export class ReplacedTables {
   readonly #files: TableFiles;
   readonly #tables: TableSet;

@@ -200,6 +200,8 @@ async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
   };
   if (down.length > 0) reasons.push(`not running: ${down.map(withDamage).join(', ')}`);
   if (behind.length > 0) reasons.push(`catching up: ${behind.join(', ')}`);
+  const full = lacking((status) => status?.storage?.isDiskFull === true);
+  if (full.length > 0) reasons.push(`disk full: ${full.join(', ')}`);
   if (reasons.length === 0) return json(200, { status: 'ready' });
   return json(503, { status: 'not ready', reason: reasons.join('; ') });
 }

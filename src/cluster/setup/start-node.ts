@@ -5,7 +5,7 @@ import type { Logger } from '../../base/index.ts';
 import type { ClusterFlags, NODE_OPTIONS } from '../../config/index.ts';
 import { type ApiListeners, BODY_BYTES_MAX, createLogger, listenApis } from '../../deployment/index.ts';
 import { openFileLog } from '../../log/index.ts';
-import { openRegionStore } from '../../region/index.ts';
+import { DiskReserve, openRegionStore } from '../../region/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -62,7 +62,10 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     () => opened?.router.apis(),
     (kind) => opened?.unserved.count(kind),
   );
+  const reserve = new DiskReserve(disk, context.data);
+  await reserve.spend('start');
   const options = await nodeOptions(context, apis);
+  const stopReserve = reserve.keep(runtime);
   const node = await ClusterNode.open(options);
   opened = node;
   const probes = { trusted: own?.trusted ?? cluster.tls.ca, isReady: () => node.isReady };
@@ -89,7 +92,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   return {
     ready: awaitReady(),
     async close() {
-      await Promise.all([sql.close(), apis.close(), management.close()]);
+      await Promise.all([sql.close(), apis.close(), management.close(), stopReserve()]);
       await node.close();
       await options.log.close();
     },

@@ -5,6 +5,7 @@ import type { ModelUniqueKey, UniqueKeys } from '../../resource/index.ts';
 import type { Runtime, SpareTime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
+import type { Change } from '../codec/entry.ts';
 import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
 import type { AccountFences } from '../partition-options.ts';
 import type { ExpiryOptions } from '../ttl/expiry.ts';
@@ -22,8 +23,13 @@ export interface PartitionHostOptions
   readonly checkpoints?: CheckpointCatalog | undefined;
   /** Replaces Log.drop, so that a backup can finish copying a deleted container. */
   readonly dropLog?: (partition: PartitionNumber) => Promise<void>;
-  /** Resolves when the disk has room for entries of other regions; undefined when it has. */
-  readonly awaitSpace?: () => Promise<void> | undefined;
+  /** Resolves when the disk has room for these entries of other regions; undefined when it has. */
+  readonly awaitSpace?: (
+    partition: PartitionNumber,
+    entries: readonly Uint8Array[],
+  ) => Promise<void> | undefined;
+  /** Called with what a write of this region would change; throws to refuse it. */
+  readonly admitEntry?: (partition: PartitionNumber, changes: readonly Change[]) => void;
   readonly clock: HybridClock;
   /** Bytes of cached items and index blocks, over all partitions. */
   readonly cacheBytesMax: number;

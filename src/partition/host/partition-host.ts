@@ -150,9 +150,10 @@ export class PartitionHost implements PartitionTable {
       vectorViews: { runtime, memory: this.#vectorMemory },
       onBehind: (behind) => this.#flusher.markBehind(behind),
       onDirty: (...change) => this.#flusher.markDirty(...change),
-      backpressure: () => this.#options.awaitSpace?.() ?? this.#flusher.backpressure(),
+      backpressure: (entries) => this.#options.awaitSpace?.(number, entries) ?? this.#flusher.backpressure(),
       turn: this.#dependencies.turn,
       admitWrite: this.#options.admitWrite,
+      admitEntry: this.#options.admitEntry,
       fencing: this.#options.fencing,
       expiryMs: this.#options.expiryMs ?? (() => runtime.nowMs()),
       endsByEntry: this.#options.endsByEntry,
@@ -266,7 +267,9 @@ export class PartitionHost implements PartitionTable {
   #retire(partition: Partition): void {
     const cancel = this.#options.runtime.after(RETIRED_VIEWS_MS, () => {
       this.#retiring.delete(cancel);
-      this.#forgetViews(partition).catch(this.#failUnlessStopped);
+      this.#release(partition)
+        .then(() => clearViews(this.#options.store, partition.number))
+        .catch(this.#failUnlessStopped);
     });
     this.#retiring.add(cancel);
   }
@@ -276,12 +279,11 @@ export class PartitionHost implements PartitionTable {
     if (!this.#isStopped) this.#options.onFailed(error);
   };
 
-  async #forgetViews(partition: Partition): Promise<void> {
+  async #release(partition: Partition): Promise<void> {
     partition.cache.clear();
     // A batch under way may still hold keys of it; later ones will not.
     await this.#flusher.batchEnd();
     await this.#compactor.leave(partition);
-    await clearViews(this.#options.store, partition.number);
   }
 
   /**
@@ -293,11 +295,10 @@ export class PartitionHost implements PartitionTable {
     isKept: (number: PartitionNumber) => boolean,
   ): Promise<void> {
     const { log, store, checkpoints } = this.#options;
-    for (const number of await storedPartitions(store)) {
-      if (!serving.has(number)) await clearViews(store, number);
-    }
     for (const number of new Set([...log.partitions(), ...(checkpoints?.partitions() ?? [])]))
-      if (!isKept(number)) await this.forget(number);
+      if (!isKept(number)) await this.#dropLog(number);
+    for (const number of await storedPartitions(store))
+      if (!serving.has(number)) await clearViews(store, number);
   }
 
   /** Removes partitions with all they hold. Those that came from one another go together. */
@@ -311,8 +312,10 @@ export class PartitionHost implements PartitionTable {
     // First of all: a log of which a part is gone looks damaged to whoever still reads in it.
     for (const partition of open)
       this.#leave(partition, new DatabaseError('OwnerNotFound', 'Owner resource does not exist'));
-    for (const partition of open) await this.#forgetViews(partition);
-    for (const number of numbers) await this.forget(number);
+    for (const partition of open) await this.#release(partition);
+    // The logs go first: on a full disk, that makes the room in which the store can delete.
+    for (const number of numbers) await this.#dropLog(number);
+    for (const number of numbers) await clearViews(this.#options.store, number);
   }
 
   #leave(partition: Partition, reason: DatabaseError): void {
@@ -324,10 +327,8 @@ export class PartitionHost implements PartitionTable {
     if (wasOpen) for (const listener of this.#droppedListeners) listener(number);
   }
 
-  /** Removes what is left of a partition that is not open. */
-  async forget(number: PartitionNumber): Promise<void> {
+  async #dropLog(number: PartitionNumber): Promise<void> {
     assert(!this.#partitions.has(number), 'an open partition is dropped');
-    await clearViews(this.#options.store, number);
     await (this.#options.dropLog?.(number) ?? this.#options.log.drop(number));
   }
 

@@ -13,6 +13,8 @@ export class Checkpointer {
   readonly #queue = new SerialQueue();
   readonly #scheduler: CooperativeScheduler;
   readonly #counted = new WeakMap<FlushablePartition, number>();
+  /** For each partition that has lost many items: the LSN from which checkpoints are without them. */
+  readonly #shrunkAt = new WeakMap<FlushablePartition, number>();
   /** Bytes of log that no round has paid for yet. */
   #growth: number;
 
@@ -27,6 +29,23 @@ export class Checkpointer {
     this.#growth = Number.POSITIVE_INFINITY;
   }
 
+  /** Has the checkpoints and the log of a partition replaced, because `bytes` of its items were deleted. */
+  noteShrunk(partition: FlushablePartition, bytes: number): void {
+    const { checkpointBytes, catalog } = this.#context;
+    if (bytes >= checkpointBytes || catalog.of(partition.number).length > 0)
+      this.#shrunkAt.set(partition, partition.flushed.lsn);
+  }
+
+  /** Writes one of the two checkpoints that it takes to trim the log past `lsn`. */
+  async #supersede(partition: FlushablePartition, lsn: number): Promise<void> {
+    const lsns = this.#context.catalog.of(partition.number).map(({ position }) => position.lsn);
+    const fresh = lsns.filter((one) => one >= lsn).length;
+    // While an older checkpoint awaits its trim, the trimmer would keep only one of the new ones.
+    const isTrimPending = lsns.some((one) => one > partition.history.base.lsn && one < lsn);
+    if (fresh >= 2) this.#shrunkAt.delete(partition);
+    else if (fresh === 0 || !isTrimPending) await this.write(partition);
+  }
+
   /** Runs a round if one is due. `afterEach` can free space between two checkpoints. */
   async tick(afterEach: (partition: FlushablePartition) => Promise<void>): Promise<void> {
     const { host, checkpointBytes, isStopped, warn } = this.#context;
@@ -38,6 +57,8 @@ export class Checkpointer {
       if (isNew && history.base.lsn > 0 && history.checkpoints().length === 0) this.hurry();
       this.#growth += appendedBytes - (this.#counted.get(partition) ?? 0);
       this.#counted.set(partition, appendedBytes);
+      const shrunkAt = this.#shrunkAt.get(partition);
+      if (shrunkAt !== undefined) await this.#supersede(partition, shrunkAt);
     }
     if (this.#growth < checkpointBytes) return;
     const changed = partitions.filter((partition) => this.#hasChanged(partition));
@@ -72,7 +93,9 @@ export class Checkpointer {
     return this.#queue.take(async () => {
       if (partition.isEnded || isStopped()) return true;
       // Keys and indexes take about half as much again as the items.
-      if (space?.hasRoomFor(1.5 * partition.applied.itemBytes) === false) return false;
+      const bytes = 1.5 * partition.applied.itemBytes;
+      if ((this.#shrunkAt.has(partition) ? space?.fits(bytes) : space?.hasRoomFor(bytes)) === false)
+        return false;
       try {
         const stable = stableIn(partition);
         await host.flush(partition);

@@ -2,12 +2,14 @@ import { createHash } from 'node:crypto';
 import { assert } from '../../base/index.ts';
 import { type FileLog, LogLockedError, openFileLog } from '../../log/index.ts';
 import type { Disk, Runtime } from '../../runtime/index.ts';
+import { DiskReserve } from './disk-reserve.ts';
 
 /**
  * Where durable state lies:
  *
  *   format              version of this layout
  *   account/            log of the embedded directory; who has it open uses the whole data directory
+ *   *.reserve           space for a start and for deletions on a full disk
  *   service/            the resource provider's state and the audit log
  *   tenants/<id>/       a data directory for each further account
  *   tls/                the development certificate authority, its key and the server's certificate
@@ -31,6 +33,7 @@ export class DataDirectory {
     await disk.makeDirectory(path);
     if ((await disk.list(path)).includes(RESTORING))
       throw new DataDirectoryError(`the restore into ${path} has not finished; run it again`);
+    await new DiskReserve(disk, path).spend('start');
     await ignoreInGit(disk, path);
     return new DataDirectory(path, disk, await checkFormat(disk, path));
   }
@@ -95,9 +98,10 @@ export class DataDirectory {
     readonly root: string;
     readonly log: string;
     readonly store: string;
+    readonly data?: string;
   } {
     const root = `${this.path}/regions/${slug(name)}`;
-    return { root, log: `${root}/log`, store: `${root}/store` };
+    return { root, log: `${root}/log`, store: `${root}/store`, data: this.path };
   }
 
   /** Deletes the directory, once all in it is closed: for state that was ephemeral from the start. */

@@ -1,15 +1,17 @@
 import type { Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Disk, Runtime } from '../../runtime/index.ts';
+import { type DiskReserve, HEADROOM_BYTES } from './disk-reserve.ts';
 
-/** Left for what was accepted before the disk filled up: log segments, flushes and compactions. */
-const RESERVE_BYTES = 64 << 20;
+/** What work that frees space leaves on a full disk, for the log entries of deletions. */
+const MARGIN_BYTES = 1 << 20;
 const POLL_MS = 250;
 
 export interface DiskSpaceOptions {
   readonly runtime: Pick<Runtime, 'after'>;
   readonly disk: Pick<Disk, 'freeBytes'>;
   readonly directory: string;
+  readonly reserve?: DiskReserve | undefined;
   readonly region: string;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
@@ -18,6 +20,11 @@ export interface DiskSpaceOptions {
 export class DiskSpace {
   readonly #options: DiskSpaceOptions;
   #freeBytes = Number.POSITIVE_INFINITY;
+  /** The free space, corrected for the reserve. */
+  #roomBytes = Number.POSITIVE_INFINITY;
+  /** The spending of the reserve since the last measurement. */
+  #spending: Promise<void> | undefined;
+  #onMeasured: (() => void)[] = [];
   #full: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
   /** Counts failed writes, to tell whether there was one since the last measurement. */
   #failures = 0;
@@ -30,25 +37,30 @@ export class DiskSpace {
 
   /** Measures now, and then regularly until `stop`. */
   async watch(): Promise<void> {
-    const { runtime, disk, directory, region, logger } = this.#options;
+    const { runtime, disk, directory, region, logger, reserve } = this.#options;
     // Where the file system cannot tell, only a failed write shows that it is full.
     const measured = await disk.freeBytes?.(directory).catch(() => undefined);
+    const freeBytes = measured ?? Number.POSITIVE_INFINITY;
+    const roomBytes =
+      reserve && freeBytes < 2 * HEADROOM_BYTES ? await reserve.roomBytes(freeBytes) : freeBytes;
     if (this.#state === 'stopped') return;
     this.#state = 'watching';
-    this.#freeBytes = measured ?? Number.POSITIVE_INFINITY;
-    if (this.#freeBytes < RESERVE_BYTES) void this.markFull();
+    this.#freeBytes = freeBytes;
+    this.#roomBytes = roomBytes;
+    this.#spending = undefined;
+    if (roomBytes < HEADROOM_BYTES) this.#markFull();
     else if (this.#full !== undefined && this.#failures === 0) {
       logger.info(`region ${region}: the disk has room again; writes are accepted`, { region });
       this.#release();
     }
     this.#failures = 0;
+    this.#wake();
     this.#cancel = runtime.after(POLL_MS, () => void this.watch());
   }
 
-  /** A write failed for lack of space. Returns what `awaitRoom` does. */
-  markFull(): Promise<void> | undefined {
+  #markFull(): void {
     this.#failures += 1;
-    if (this.#full !== undefined || this.#state !== 'watching') return this.awaitRoom();
+    if (this.#full !== undefined || this.#state !== 'watching') return;
     const { region, logger } = this.#options;
     logger.warn(`region ${region}: the disk is full; writes are refused until there is room`, { region });
     let end: () => void = () => undefined;
@@ -56,16 +68,41 @@ export class DiskSpace {
       end = resolve;
     });
     this.#full = { ended, end };
-    return ended;
   }
 
   get isFull(): boolean {
     return this.#full !== undefined;
   }
 
-  /** Whether `bytes` more would leave the reserve untouched. */
+  /** Whether `bytes` more would leave the headroom untouched. */
   hasRoomFor(bytes: number): boolean {
-    return !this.isFull && this.#freeBytes - bytes >= RESERVE_BYTES;
+    return !this.isFull && this.#roomBytes - bytes >= HEADROOM_BYTES;
+  }
+
+  /** Whether `bytes` more fit at all. Only work that frees space may use the headroom. */
+  fits(bytes: number): boolean {
+    return this.#freeBytes - bytes >= MARGIN_BYTES;
+  }
+
+  /** Makes room for a deletion, if the disk is full. */
+  async spendReserve(): Promise<void> {
+    this.#spending ??= this.#options.reserve?.spend('deletion');
+    await this.#spending;
+  }
+
+  /** After a write has run out of space: resolves when `bytes` fit, or at `stop`. Undefined once stopped. */
+  awaitRetry(bytes = 0): Promise<void> | undefined {
+    this.#markFull();
+    return this.isFull ? this.#awaitFit(bytes) : undefined;
+  }
+
+  async #awaitFit(bytes: number): Promise<void> {
+    do await new Promise<void>((resolve) => this.#onMeasured.push(resolve));
+    while (this.isFull && !this.fits(bytes));
+  }
+
+  #wake(): void {
+    for (const resolve of this.#onMeasured.splice(0)) resolve();
   }
 
   /** Resolves when there is room, or at `stop`; undefined when there is room now. */
@@ -78,8 +115,8 @@ export class DiskSpace {
     if (this.#full === undefined) return;
     throw new DatabaseError(
       'ServiceUnavailable',
-      `The disk of the region '${this.#options.region}' is full. The region serves reads, and accepts ` +
-        `writes again when ${RESERVE_BYTES >> 20} MiB are free.`,
+      `The disk of the region '${this.#options.region}' is full. The region serves reads and deletions, ` +
+        'and accepts other writes again when there is room.',
     );
   }
 
@@ -87,6 +124,7 @@ export class DiskSpace {
     this.#state = 'stopped';
     this.#cancel?.();
     this.#release();
+    this.#wake();
   }
 
   #release(): void {

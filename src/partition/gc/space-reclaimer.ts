@@ -1,0 +1,140 @@
+import type { Store, StoreFiles } from '../../store/index.ts';
+import { boundKey, kindEnd, partitionBounds } from '../codec/store-key.ts';
+import type { PartitionHost } from '../host/partition-host.ts';
+import type { FlushablePartition } from '../partition-interfaces.ts';
+
+/** What makes a compaction worth its cost: the bytes that it frees, and their share of a partition. */
+const WORTHWHILE = { bytes: 4 << 20, share: 1 / 4 };
+const WORTHWHILE_WHEN_FULL = { bytes: 1 << 20, share: 1 / 32 };
+const NUMBER_MAX = 0xffff_ffff;
+
+export interface SpaceReclaimerOptions {
+  readonly store: Store;
+  readonly host: PartitionHost;
+  readonly space?: { readonly isFull: boolean; spendReserve(): Promise<void> } | undefined;
+  /** The partition has lost so many bytes of items, which its checkpoints and log may still hold. */
+  readonly onShrunk?: (partition: FlushablePartition, bytes: number) => void;
+}
+
+/** Bytes of a partition's items: the most since its last compaction, and at the last round. */
+interface Size {
+  peak: number;
+  last: number;
+}
+
+/**
+ * Compacts the store where partitions or many items were deleted. LevelDB compacts only where new writes
+ * arrive. The reclaimer persists nothing: after a restart the store's size shows what is left to do.
+ */
+export class SpaceReclaimer {
+  readonly #options: SpaceReclaimerOptions;
+  readonly #sizes = new WeakMap<FlushablePartition, Size>();
+  /** By its first number: the size that a gap between partitions showed after its compaction. */
+  readonly #residues = new Map<number, number>();
+  /** The store's `clearedBytes` when its write buffer was last flushed. */
+  #flushedBytes = 0;
+  #examined: { readonly clearedBytes: number; readonly bytesMin: number } | undefined;
+  #isRunning = false;
+
+  constructor(options: SpaceReclaimerOptions) {
+    this.#options = options;
+  }
+
+  /** Runs a round, unless one is under way. Call it about once a second, when all partitions are open. */
+  async tick(): Promise<void> {
+    const { store, space } = this.#options;
+    if (store.files === undefined || this.#isRunning) return;
+    this.#isRunning = true;
+    try {
+      const worthwhile = space?.isFull ? WORTHWHILE_WHEN_FULL : WORTHWHILE;
+      await this.#reclaimGaps(store.files, worthwhile.bytes);
+      await this.#reclaimItems(store.files, worthwhile);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #reclaimGaps(files: StoreFiles, bytesMin: number): Promise<void> {
+    const { host, space } = this.#options;
+    const clearedBytes = files.clearedBytes();
+    if (clearedBytes === this.#examined?.clearedBytes && bytesMin === this.#examined.bytesMin) return;
+    if (clearedBytes - this.#flushedBytes >= bytesMin) {
+      await space?.spendReserve();
+      await files.flush();
+      this.#flushedBytes = clearedBytes;
+    }
+    const gaps: Gap[] = [];
+    let total = 0;
+    for (const gap of gapsBetween([...host.numbers()])) {
+      const bytes = (await files.sizeOf(gap.from, gap.to)) - (this.#residues.get(gap.first) ?? 0);
+      // A partition that is still being built or cleared has keys, although it is not open.
+      if (bytes <= 0 || (await this.#hasKeys(gap))) continue;
+      gaps.push(gap);
+      total += bytes;
+    }
+    for (const { first, from, to } of total >= bytesMin ? gaps : []) {
+      await space?.spendReserve();
+      await files.compact(from, to);
+      this.#residues.set(first, await files.sizeOf(from, to));
+    }
+    this.#examined = { clearedBytes, bytesMin };
+  }
+
+  async #hasKeys(gap: Gap): Promise<boolean> {
+    const snapshot = this.#options.store.snapshot();
+    const cursor = snapshot.scan(gap);
+    try {
+      return (await cursor.next(1)).length > 0;
+    } finally {
+      await cursor.close();
+      await snapshot.close();
+    }
+  }
+
+  async #reclaimItems(files: StoreFiles, worthwhile: typeof WORTHWHILE): Promise<void> {
+    const { host, space, onShrunk } = this.#options;
+    const due: [FlushablePartition, Size][] = [];
+    for (const partition of [...host.numbers()].flatMap((number) => host.get(number) ?? [])) {
+      const size = this.#sizes.get(partition) ?? (await this.#measure(files, partition));
+      const { itemBytes } = partition.applied;
+      // While deletions go on, compacting at each halving keeps the total work linear.
+      const share = itemBytes < size.last ? 1 / 2 : worthwhile.share;
+      size.peak = Math.max(size.peak, itemBytes);
+      size.last = itemBytes;
+      if (size.peak - itemBytes > share * size.peak) due.push([partition, size]);
+    }
+    if (due.reduce((sum, [, { peak, last }]) => sum + peak - last, 0) < worthwhile.bytes) return;
+    await space?.spendReserve();
+    for (const [partition, size] of due) {
+      const { from, to } = partitionBounds(partition.number);
+      await host.flush(partition);
+      await files.compact(from, to);
+      onShrunk?.(partition, size.peak - size.last);
+      size.peak = size.last;
+    }
+  }
+
+  async #measure(files: StoreFiles, partition: FlushablePartition): Promise<Size> {
+    const { number, history } = partition;
+    const stored = await files.sizeOf(boundKey(number, 'd'), kindEnd(number, 'd'));
+    const earlier = history.checkpoints().map(({ position }) => position.itemBytes);
+    const size = { peak: Math.max(stored, ...earlier), last: 0 };
+    this.#sizes.set(partition, size);
+    return size;
+  }
+}
+
+interface Gap {
+  readonly first: number;
+  readonly from: Buffer;
+  readonly to: Buffer;
+}
+
+/** The key ranges that belong to none of these partitions. */
+function* gapsBetween(numbers: number[]): Generator<Gap> {
+  let first = 0;
+  for (const next of [...numbers.sort((a, b) => a - b), NUMBER_MAX]) {
+    if (first < next) yield { first, from: partitionBounds(first).from, to: partitionBounds(next).from };
+    first = next + 1;
+  }
+}
