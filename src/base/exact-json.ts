@@ -7,7 +7,7 @@ const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
 const LONG_INTEGER = /^-?\d{16,20}$/;
 
 /** The number that a JSON literal spells: a `NumberText` unless a double holds it and prints it the same. */
-export function exactNumber(text: string): Json {
+function exactNumber(text: string): Json {
   const value = Number(text);
   if (!Number.isFinite(value) || text === '-0') return value;
   const isPlain = String(value) === text && (Number.isSafeInteger(value) || !LONG_INTEGER.test(text));
@@ -56,11 +56,22 @@ export function integerOf(value: Json | undefined): bigint | undefined {
   return LONG_INTEGER.test(text) ? BigInt(text) : undefined;
 }
 
+/** The inverse of `integerOf`; the nearest double beyond 20 digits. */
+export function fromInteger(integer: bigint): Json {
+  const text = String(integer);
+  return LONG_INTEGER.test(text) ? exactNumber(text) : Number(text);
+}
+
 /** A new array or object with each child converted; a scalar as it is. */
 export function mapChildren(value: Json, convert: (child: Json, key: string | number) => Json): Json {
   if (Array.isArray(value)) return value.map((child, index) => convert(child, index));
   if (!isJsonObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, child]) => [name, convert(child, name)]));
+}
+
+/** A deep copy. `structuredClone` would turn a `NumberText` into an object. */
+export function cloneJson(value: Json): Json {
+  return mapChildren(value, cloneJson);
 }
 
 /** An element of an array or a member of an object. */

@@ -5,7 +5,16 @@ export { ByteReader, ByteWriter } from './byte-codec.ts';
 export { ByteSlabs } from './byte-slabs.ts';
 export { asBuffer, compareBytes, copyBytes, prefixEnd, writeShortAscii } from './bytes.ts';
 export { crc32c, maskedCrc32c } from './crc32c.ts';
-export { childOf, doubleOf, integerOf, mapChildren, parseExact, restoreDigits } from './exact-json.ts';
+export {
+  childOf,
+  cloneJson,
+  doubleOf,
+  fromInteger,
+  integerOf,
+  mapChildren,
+  parseExact,
+  restoreDigits,
+} from './exact-json.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';
 export { isJsonObject, type Json, type JsonObject, stringifyJson } from './json.ts';
 export {

@@ -4,7 +4,7 @@ export type JsonObject = { [name: string]: Json };
 
 /**
  * A number with the text that it was written in, where a double would print differently. Only `parseExact`
- * and `exactNumber` make one. It travels as a `Json` scalar, and `stringifyJson` writes the text back.
+ * and `fromInteger` make one. It travels as a `Json` scalar, and `stringifyJson` writes the text back.
  */
 export class NumberText {
   readonly text: string;

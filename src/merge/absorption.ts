@@ -1,9 +1,9 @@
 /** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
-import { assert, type JsonObject } from '../base/index.ts';
+import { assert, cloneJson, doubleOf, type JsonObject } from '../base/index.ts';
 import { sameDot } from '../causality/index.ts';
 import { canSetAt, numberAt, type PathEdit, SYSTEM_PROPERTIES, setAt, valueAt } from '../resource/index.ts';
 import { type PendingSeed, seedOf } from './creation.ts';
-import { exactSum } from './exact-sum.ts';
+import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
 
 /** The seed of an item that an upsert found absent by a unique key; undefined once it is collected. */
@@ -32,13 +32,13 @@ export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
     const { path } = edit;
     if (edit.kind === 'seed' || !sameDot(edit.base, seed.base) || !canSetAt(item, path, true)) continue;
     const [own, value] = [valueAt(item, path), valueAt(source, path)];
-    if (edit.kind === 'count' && (own === undefined || typeof own === 'number')) {
-      const [by = 0] = exactSum([...edit.terms, -numberAt(seed.value, path)]);
+    if (edit.kind === 'count' && (own === undefined || doubleOf(own) !== undefined)) {
+      const [by = 0] = exactSum([...edit.terms, ...termsOf(-numberAt(seed.value, path))]);
       edits.push({ kind: 'increment', path, by, from: own ?? 0, makesParents: true });
-      setAt(item, path, (own ?? 0) + by);
+      setAt(item, path, shownSum(exactSum([...termsOf(own), ...termsOf(by)])));
     } else if (own === undefined && value !== undefined) {
       edits.push({ kind: 'set', path, value, makesParents: true });
-      setAt(item, path, structuredClone(value));
+      setAt(item, path, cloneJson(value));
     }
   }
   return { item, rid, self, edits };

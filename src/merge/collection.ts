@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import { doubleOf } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
 import { valueAt } from '../resource/index.ts';
 import { collectConflicts } from './conflict.ts';
+import { termsOf } from './exact-sum.ts';
 import {
   compareWinners,
   hasConflictBook,
@@ -145,5 +147,5 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
  */
 function isShownBy({ path, terms }: Counter, { body }: StoredPut): boolean {
   const value = valueAt(parseItem(body), path);
-  return typeof value !== 'number' || (terms.length === 1 && value === terms[0]);
+  return doubleOf(value) === undefined || termsOf(value).join() === terms.join();
 }

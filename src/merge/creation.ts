@@ -7,7 +7,7 @@
 import type { JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
 import { numberAt, type SeedEdit } from '../resource/index.ts';
-import { exactSum } from './exact-sum.ts';
+import { exactSum, termsOf } from './exact-sum.ts';
 import type { PatchPut, PendingEdit } from './pending-edit.ts';
 
 /** The winning seed of a lineage. While it is pending, so are all edits of the lineage. */
@@ -44,7 +44,11 @@ export function withSeed(
   return pending.map((one) => {
     if (one === known) return seed;
     if (one.kind !== 'count' || !sameDot(one.base, base)) return one;
-    const terms = [...one.terms, numberAt(value, one.path), -numberAt(known.value, one.path)];
+    const terms = [
+      ...one.terms,
+      ...termsOf(numberAt(value, one.path)),
+      ...termsOf(-numberAt(known.value, one.path)),
+    ];
     return { ...one, terms: exactSum(terms) };
   });
 }

@@ -3,6 +3,7 @@
  * order in every region, and all have to show the same number. Doubles are whole multiples of 2^-1074, so
  * big integers hold any sum of them exactly.
  */
+import { doubleOf, fromInteger, integerOf, type Json } from '../base/index.ts';
 
 /**
  * The exact sum as the fewest doubles, each the nearest to what those before it leave; the first is the sum
@@ -26,6 +27,21 @@ export function exactSum(terms: readonly number[]): number[] {
     rest -= unitsOf(part);
   } while (rest !== 0n);
   return parts;
+}
+
+/** The terms of a number as it is written: two for an integer that no double holds. 0 for other values. */
+export function termsOf(value: Json | undefined): number[] {
+  const double = doubleOf(value) ?? 0;
+  const integer = Number.isSafeInteger(double) ? undefined : integerOf(value);
+  const rest = integer === undefined ? 0 : Number(integer - BigInt(double));
+  return rest === 0 ? [double] : [double, rest];
+}
+
+/** The number that an item shows for a result of `exactSum`. */
+export function shownSum(terms: readonly number[]): Json {
+  if (!terms.every(Number.isInteger)) return terms[0] ?? 0;
+  const sum = fromInteger(terms.reduce((total, term) => total + BigInt(term), 0n));
+  return typeof sum === 'number' ? (terms[0] ?? 0) : sum;
 }
 
 const scratch = new DataView(new ArrayBuffer(8));

@@ -1,4 +1,4 @@
-import { assert, type ByteReader, type ByteWriter, type Json, stringifyJson } from '../base/index.ts';
+import { assert, type ByteReader, type ByteWriter, parseExact, stringifyJson } from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
 import { decodePath, decodeSeed, encodePath, encodeSeed } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
@@ -336,7 +336,7 @@ function decodePending(reader: ByteReader): PendingEdit {
   const priority = reader.u8() === 1 ? reader.f64() : undefined;
   const time = reader.f64();
   const path = decodePath(reader);
-  const value = kind === PENDING_REMOVED ? undefined : (JSON.parse(reader.string()) as Json);
+  const value = kind === PENDING_REMOVED ? undefined : parseExact(reader.string());
   const counters: Counter[] = [];
   for (let left = reader.uint(); left > 0; left--) counters.push(decodeCounter(reader));
   const own = { dot, index, context, priority, time, path, value, counters };

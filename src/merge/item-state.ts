@@ -1,4 +1,11 @@
-import { asBuffer, assert, type JsonObject, murmur3x64Hash128, stringifyJson } from '../base/index.ts';
+import {
+  asBuffer,
+  assert,
+  type JsonObject,
+  murmur3x64Hash128,
+  parseExact,
+  stringifyJson,
+} from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, VersionVector } from '../causality/index.ts';
 import {
   CELLS_PRIORITY,
@@ -234,7 +241,7 @@ export function joinsCells({ siblings }: ItemState): boolean {
 /** @internal The join of all siblings, as one write that lists their dots like a merge of patches. */
 export function joinCells({ siblings }: ItemState): StoredPut {
   const { dot, time, incarnation, priority } = siblings[0] as StoredPut;
-  const items = siblings.map(({ body }) => parseItem(body));
+  const items = siblings.map(({ body }) => JSON.parse(asBuffer(body).toString()) as JsonObject);
   const { _rid: rid, _self: self } = items[0] as JsonObject;
   const row = items.map(decodeRow).reduce(joinRows);
   const merged = siblings.map((one) => one.dot).sort(compareDots);
@@ -270,7 +277,7 @@ function mergedBody(
 
 /** @internal Bodies were checked to be JSON objects before they became part of any operation. */
 export function parseItem(body: Uint8Array): JsonObject {
-  return JSON.parse(asBuffer(body).toString('utf8')) as JsonObject;
+  return parseExact(asBuffer(body).toString('utf8')) as JsonObject;
 }
 
 /** The version that a put shows, as its text says too: the same in every region. */

@@ -14,11 +14,11 @@
  * stays: it may still win when its winner is replaced by somebody who had not seen it.
  */
 
-import { asBuffer, type Json, type JsonObject } from '../base/index.ts';
+import { asBuffer, cloneJson, doubleOf, type Json, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot, type VersionVector } from '../causality/index.ts';
 import { canSetAt, isAtOrAbove, type PathEdit, removeAt, setAt, valueAt } from '../resource/index.ts';
 import { type PendingSeed, seedOf, withSeed } from './creation.ts';
-import { exactSum } from './exact-sum.ts';
+import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import type { Patch, Put } from './operation.ts';
 import { PathTree } from './path-tree.ts';
 
@@ -156,21 +156,21 @@ function withIncrement(
   }
   const start = seedOf(pending, base)?.value ?? baseItem?.();
   const before = start === undefined ? foundBy(put, edit) : valueAt(start, path);
-  const terms = [typeof before === 'number' ? before : 0];
+  const terms = termsOf(before);
   return [...next, { kind: 'count', base, ...increased({ path, terms, increments: [] }, more) }];
 }
 
 /** What an increment added to. Those of earlier programs only say what came of it. */
-function foundBy({ body }: PatchPut, { path, by, from }: Extract<PathEdit, { kind: 'increment' }>): number {
+function foundBy({ body }: PatchPut, { path, by, from }: Extract<PathEdit, { kind: 'increment' }>): Json {
   if (from !== undefined) return from;
   const after = valueAt(JSON.parse(asBuffer(body).toString('utf8')) as Json, path);
-  return typeof after === 'number' ? after - by : 0;
+  return typeof after === 'number' ? after - Number(by) : 0;
 }
 
 /** Adds `by` to the number at `path`: part of the patch `dot`. */
 interface Increment {
   readonly path: readonly string[];
-  readonly by: number;
+  readonly by: Json;
   readonly dot: Dot;
   readonly makesParents: true | undefined;
 }
@@ -179,9 +179,9 @@ function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
   const { path } = more;
   const before = one.value === undefined ? undefined : valueAt(one.value, path.slice(one.path.length));
   // Its origin saw a number there, in another edit that won; here it has nothing to add to.
-  if (before !== undefined && typeof before !== 'number') return one;
+  if (!isCountable(before)) return one;
   const known = one.counters.find((counter) => isSamePath(counter.path, path));
-  const counter = increased(known ?? { path, terms: [before ?? 0], increments: [] }, more);
+  const counter = increased(known ?? { path, terms: termsOf(before), increments: [] }, more);
   const counters = one.counters.filter((other) => other !== known);
   return { ...one, counters: [...counters, counter].sort(comparePlaces) };
 }
@@ -190,7 +190,7 @@ function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
 function increased(counter: Counter, { by, dot, makesParents }: Increment): Counter {
   const others = counter.increments.filter((one) => one.origin !== dot.origin);
   const increments = [...others, dot].sort((a, b) => a.origin - b.origin);
-  const next = { path: counter.path, terms: exactSum([...counter.terms, by]), increments };
+  const next = { path: counter.path, terms: exactSum([...counter.terms, ...termsOf(by)]), increments };
   return makingParents(next, makesParents ?? counter.makesParents);
 }
 
@@ -233,18 +233,18 @@ export function applyPending(
   for (const { path, value, makesParents } of due.sort(compareOrder)) {
     if (!canSetAt(item, path, makesParents)) continue;
     if (value === undefined) removeAt(item, path);
-    else setAt(item, path, structuredClone(value));
+    else setAt(item, path, cloneJson(value));
   }
   // Also where nothing is new: the origin of the body added up in its own order, and rounded on the way.
   for (const { path, terms, makesParents } of shownCounters(pending, survivors)) {
     if (canSetAt(item, path, makesParents) && isCountable(valueAt(item, path))) {
-      setAt(item, path, terms[0] ?? 0);
+      setAt(item, path, shownSum(terms));
     }
   }
 }
 
 function isCountable(value: Json | undefined): boolean {
-  return value === undefined || typeof value === 'number';
+  return value === undefined || doubleOf(value) !== undefined;
 }
 
 /** What is counted in the base, and in its surviving edits that are `chosen`, unless another hides it. */

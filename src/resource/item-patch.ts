@@ -2,10 +2,20 @@
  * Partial update of an item: a list of JSON-pointer operations, applied in order, all or none. What comes out
  * is the changed item, for the region that applies it, and the same as edits of places, for all others.
  */
-import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../base/index.ts';
+import {
+  cloneJson,
+  doubleOf,
+  fromInteger,
+  integerOf,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  parseExact,
+  stringifyJson,
+} from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { NESTING_MAX } from './json-check.ts';
-import { appendEdit, defineMember, isAtOrAbove, type PathEdit, valueAt } from './path-edit.ts';
+import { appendEdit, defineMember, isAtOrAbove, type PathEdit } from './path-edit.ts';
 import { isWellFormed } from './resource-id.ts';
 
 export interface Patch {
@@ -80,7 +90,7 @@ function checkValue(value: Json, levels: number): void {
   if (typeof value === 'number' && !Number.isFinite(value)) {
     throw new DatabaseError('BadRequest', 'A number in the patch request is out of range.');
   }
-  if (typeof value !== 'object' || value === null) return;
+  if (!Array.isArray(value) && !isJsonObject(value)) return;
   if (levels <= 0) {
     throw new DatabaseError('BadRequest', `The patch nests the item deeper than ${NESTING_MAX} levels.`);
   }
@@ -124,7 +134,7 @@ export function applyPatch(
   item: JsonObject,
   operations: readonly PatchOperation[],
 ): { readonly item: JsonObject; readonly edits: PathEdit[] } {
-  const copy = structuredClone(item);
+  const copy = cloneJson(item) as JsonObject;
   const edits: PathEdit[] = [];
   for (const operation of operations) applyOne(copy, operation, edits);
   return { item: copy, edits };
@@ -133,16 +143,16 @@ export function applyPatch(
 function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]): void {
   const { op, path } = operation;
   // A copy, since later operations change what is inside, and a patch may be decided more than once.
-  const value = structuredClone(operation.value);
+  const value = cloneJson(operation.value ?? null);
   switch (op) {
     case 'add':
     case 'set':
-      put(item, path, value as Json, op === 'add');
+      put(item, path, value, op === 'add');
       appendEdit(edits, editOf(item, path));
       return;
     case 'replace':
       if (get(item, path) === undefined) throw missing(path);
-      put(item, path, value as Json, false);
+      put(item, path, value, false);
       appendEdit(edits, editOf(item, path));
       return;
     case 'remove':
@@ -150,11 +160,9 @@ function applyOne(item: JsonObject, operation: PatchOperation, edits: PathEdit[]
       appendEdit(edits, editOf(item, path));
       return;
     case 'incr': {
-      const before = valueAt(item, path);
-      const from = typeof before === 'number' ? before : 0;
-      const by = increment(item, path, value as Json);
+      const operands = increment(item, path, value);
       const array = arrayAround(item, path);
-      appendEdit(edits, array === undefined ? { kind: 'increment', path, by, from } : editOf(item, array));
+      appendEdit(edits, array === undefined ? { kind: 'increment', path, ...operands } : editOf(item, array));
       return;
     }
     case 'move': {
@@ -176,7 +184,7 @@ function editOf(item: JsonObject, path: readonly string[]): PathEdit {
   // A copy, since a later operation of the patch may change what is inside; and such as others will read.
   return value === undefined
     ? { kind: 'remove', path: place }
-    : { kind: 'set', path: place, value: JSON.parse(stringifyJson(value)) as Json };
+    : { kind: 'set', path: place, value: parseExact(stringifyJson(value)) };
 }
 
 /** The outermost array that a path leads into: elements have no names that would mean the same elsewhere. */
@@ -189,20 +197,28 @@ function arrayAround(item: JsonObject, path: readonly string[]): readonly string
   return undefined;
 }
 
-/** Gives by how much. */
-function increment(item: JsonObject, path: readonly string[], by: Json): number {
+/** A long integer as it is, any other number as a double; undefined for what is no number. */
+function operandOf(value: Json): Json | undefined {
+  const double = doubleOf(value);
+  return Number.isSafeInteger(double) || integerOf(value) === undefined ? double : value;
+}
+
+/** Returns the operands. Integers of up to 20 digits add exactly. */
+function increment(item: JsonObject, path: readonly string[], amount: Json): { by: Json; from: Json } {
   const current = get(item, path);
-  if (typeof by !== 'number' || (current !== undefined && typeof current !== 'number')) {
+  const [by, from] = [operandOf(amount), current === undefined ? 0 : operandOf(current)];
+  if (by === undefined || from === undefined) {
     throw new DatabaseError(
       'BadRequest',
       `The patch path '/${path.join('/')}' can only be incremented by a number if it holds a number.`,
     );
   }
   // Never -0, as no merged sum is: else it would show only where the counter has been collected.
-  const sum = (current ?? 0) + by + 0;
+  const sum = Number(doubleOf(from)) + Number(doubleOf(by)) + 0;
   if (!Number.isFinite(sum)) throw new DatabaseError('BadRequest', 'The incremented value is out of range.');
-  put(item, path, sum, false);
-  return by;
+  const [a, b] = [integerOf(from), integerOf(by)];
+  put(item, path, a === undefined || b === undefined ? sum : fromInteger(a + b), false);
+  return { by, from };
 }
 
 function get(item: JsonObject, path: readonly string[]): Json | undefined {

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { ByteSlabs, behindSpace, type JsonObject, spells, valueIn } from '../base/index.ts';
+import { ByteSlabs, behindSpace, doubleOf, type JsonObject, spells, valueIn } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { checkJson, invalidContent } from './json-check.ts';
 import { defineMember } from './path-edit.ts';
@@ -178,7 +178,7 @@ export function itemTtl(item: JsonObject): number | undefined {
 
 /** As `itemTtl`, for items of containers that do not look at it: what is no time to live is none. */
 export function ownTtl(item: JsonObject): number | undefined {
-  const ttl = Object.hasOwn(item, 'ttl') ? item.ttl : undefined;
+  const ttl = Object.hasOwn(item, 'ttl') ? doubleOf(item.ttl) : undefined;
   return isTtl(ttl) ? ttl : undefined;
 }
 

@@ -8,6 +8,7 @@ import {
   isJsonObject,
   type Json,
   type JsonObject,
+  parseExact,
   stringifyJson,
 } from '../base/index.ts';
 
@@ -15,7 +16,7 @@ export type PathEdit = (
   | { readonly kind: 'set'; readonly value: Json }
   | { readonly kind: 'remove' }
   /** Adds to the number at the path, which was `from` for its writer; a missing one counts as 0. */
-  | { readonly kind: 'increment'; readonly by: number; readonly from?: number | undefined }
+  | { readonly kind: 'increment'; readonly by: Json; readonly from?: Json | undefined }
   | SeedEdit
 ) & {
   readonly path: readonly string[];
@@ -109,20 +110,31 @@ export function defineMember(object: JsonObject, name: string, value: Json): voi
 }
 
 /** Increments of earlier programs do not say `from`. */
-const CODES = { set: 0, remove: 1, increment: 2, incrementFrom: 3, seed: 4 } as const;
+const CODES = { set: 0, remove: 1, increment: 2, incrementFrom: 3, seed: 4, incrementText: 5 } as const;
 const FLAG_MAKES_PARENTS = 128;
 
 export function encodePathEdits(writer: ByteWriter, edits: readonly PathEdit[]): void {
   writer.uint(edits.length);
   for (const edit of edits) {
-    const hasFrom = edit.kind === 'increment' && edit.from !== undefined;
-    writer.u8(CODES[hasFrom ? 'incrementFrom' : edit.kind] | (edit.makesParents ? FLAG_MAKES_PARENTS : 0));
+    const code = codeOf(edit);
+    writer.u8(code | (edit.makesParents ? FLAG_MAKES_PARENTS : 0));
     encodePath(writer, edit.path);
     if (edit.kind === 'set') writer.string(stringifyJson(edit.value));
     if (edit.kind === 'seed') encodeSeed(writer, edit);
-    if (edit.kind === 'increment') writer.f64(edit.by);
-    if (hasFrom) writer.f64(edit.from);
+    if (edit.kind !== 'increment') continue;
+    for (const operand of edit.from === undefined ? [edit.by] : [edit.by, edit.from]) {
+      if (code === CODES.incrementText) writer.string(stringifyJson(operand));
+      else writer.f64(operand as number);
+    }
   }
+}
+
+/** The operands of an increment are doubles, or long integers as `parseExact` returns them. */
+function codeOf(edit: PathEdit): number {
+  if (edit.kind !== 'increment' || edit.from === undefined) return CODES[edit.kind];
+  return typeof edit.by === 'number' && typeof edit.from === 'number'
+    ? CODES.incrementFrom
+    : CODES.incrementText;
 }
 
 /** @throws RangeError when the bytes are not edits. */
@@ -139,13 +151,15 @@ export function decodePathEdits(reader: ByteReader): PathEdit[] {
 function decodeEdit(reader: ByteReader, code: number, path: readonly string[]): PathEdit {
   switch (code) {
     case CODES.set:
-      return { kind: 'set', path, value: JSON.parse(reader.string()) as Json };
+      return { kind: 'set', path, value: parseExact(reader.string()) };
     case CODES.remove:
       return { kind: 'remove', path };
     case CODES.increment:
       return { kind: 'increment', path, by: reader.f64() };
     case CODES.incrementFrom:
       return { kind: 'increment', path, by: reader.f64(), from: reader.f64() };
+    case CODES.incrementText:
+      return { kind: 'increment', path, by: parseExact(reader.string()), from: parseExact(reader.string()) };
     case CODES.seed:
       return { ...decodeSeed(reader), path };
     default:

@@ -14,7 +14,6 @@ import {
 import { extractPartitionKey, partitionKeyRange } from '../../resource/index.ts';
 import { SCRIPT_LIMITS, type ScriptOutcome, type ScriptRunner } from '../../script/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import { parseJson } from '../items/item-decision.ts';
 import {
   type ScriptScope,
   ScriptTransaction,
@@ -159,5 +158,5 @@ function scopeOf({ handle, record, partition, key: itemKey, loser }: PlacedConfl
 }
 
 function itemOf(body: Uint8Array): JsonObject {
-  return parseJson(asBuffer(body)) as JsonObject;
+  return JSON.parse(asBuffer(body).toString()) as JsonObject;
 }

@@ -4,7 +4,7 @@
  * atomically against the newest state, and what is wrong with it is thrown as a DatabaseError.
  */
 import { isUtf8 } from 'node:buffer';
-import { asBuffer, assert, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import { asBuffer, assert, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type Intent, type PutIntent, type Stamp, type StoredPut } from '../../partition/index.ts';
@@ -77,8 +77,9 @@ export function decidePatch(
   return (visible) => {
     const current = requireVisible(visible);
     checkMatch(current, conditions);
-    const item = parseJson(asBuffer(current.body)) as JsonObject;
-    condition?.require(item, etagOf(current));
+    const text = asBuffer(current.body).toString();
+    condition?.require(JSON.parse(text) as JsonObject, etagOf(current));
+    const item = parseExact(text) as JsonObject;
     const { item: changed, edits } = applyPatch(item, patch.operations);
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
@@ -173,11 +174,11 @@ export function idOf(item: JsonObject): string {
   return item.id;
 }
 
-/** @throws DatabaseError `BadRequest` */
+/** As `parseExact`. @throws DatabaseError `BadRequest` */
 export function parseJson(body: Buffer): Json {
   if (!isUtf8(body)) throw new DatabaseError('BadRequest', 'The body of the request is not UTF-8.');
   try {
-    return JSON.parse(body.toString('utf8')) as Json;
+    return parseExact(body.toString('utf8'));
   } catch (cause) {
     throw new DatabaseError('BadRequest', `The body of the request is not valid JSON. ${String(cause)}`, {
       cause,

@@ -2,7 +2,7 @@
  * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
  * traversal's reads of that element against the stored version.
  */
-import type { JsonObject } from '../../../base/index.ts';
+import { type Json, type JsonObject, parseExact, restoreDigits, stringifyJson } from '../../../base/index.ts';
 import type { Change, Item } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
@@ -228,7 +228,11 @@ export class GraphWriter {
             ? { kind: 'set', path: [name], value: item[name] ?? null }
             : { kind: 'remove', path: [name] },
       );
-      return edits.length === 0 ? KEEP : { kind: 'put', body: this.#encode(item), edits };
+      if (edits.length === 0) return KEEP;
+      // The SQL API may have written numbers that a double does not hold.
+      const untouched = parseExact(String(current?.body)) as JsonObject;
+      for (const name of edited) delete untouched[name];
+      return { kind: 'put', body: this.#encode(restoreDigits(item, untouched), stringifyJson), edits };
     });
     if (stale.length > 0) return stale;
     const text = String(body);
@@ -242,8 +246,8 @@ export class GraphWriter {
     return [];
   }
 
-  #encode(item: JsonObject): Buffer {
-    const body = Buffer.from(JSON.stringify(item));
+  #encode(item: Json, stringify: (item: Json) => string = JSON.stringify): Buffer {
+    const body = Buffer.from(stringify(item));
     this.#budget.addWork(body.length);
     return body;
   }

@@ -1,0 +1,101 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { EngineDeployment } from '../../../kit/engine-deployment.ts';
+import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
+
+/** Both round to the same double. */
+const [T, U] = ['638676324052177511', '638676324052177512'];
+const MEMBERS = `"t":${T},"o":{"u":${U},"ids":[${T},${U}]},"max":9223372036854775807,"price":0.1234567890123456789`;
+const ITEM = `{"id":"i","pk":"p","n":1,${MEMBERS}}`;
+let deployment: EngineDeployment;
+let a: ReturnType<typeof sqlClient>;
+let b: typeof a;
+
+const operation = (op, path, value) => `[{"op":"${op}","path":"${path}","value":${value}}]`;
+const patch = async (client, ...parts) =>
+  (await client.send(`PATCH ${DOCS}/i`, operation(...parts), KEY_P)).text;
+const read = async (client) => (await client.send(`GET ${DOCS}/i`, '', KEY_P)).text;
+
+async function replicate() {
+  await deployment.region(0).pull(deployment.region(1));
+  await deployment.region(1).pull(deployment.region(0));
+}
+
+beforeEach(async () => {
+  deployment = await EngineDeployment.open();
+  await deployment.makeContainer();
+  [a, b] = [0, 1].map((region) => sqlClient(deployment, { region }));
+  await a.send(`POST ${DOCS}`, ITEM, KEY_P);
+  await replicate();
+});
+afterEach(() => deployment.close());
+
+test.each([
+  ['set', '/n', '2', `"n":2,${MEMBERS}`],
+  ['set', '/n', `{"x":[-${U},2.0]}`, `"n":{"x":[-${U},2.0]}`],
+  ['add', '/o/ids/0', U, `"ids":[${U},${T},${U}]`],
+  ['incr', '/t', '1', `"t":${U}`],
+  ['incr', '/n', T, `"n":${U}`],
+  ['incr', '/n', '9007199254740992', '"n":9007199254740993'],
+  ['incr', '/t', `-${U}`, '"t":-1,'],
+  ['incr', '/max', '-1.0', '"max":9223372036854775806'],
+  ['incr', '/o/ids/0', '1', `"ids":[${U},${U}]`],
+  ['set', '/t/text', '1', 'does not exist'],
+])('patch: %s %s %s', async (op, path, value, expected) => {
+  expect(await patch(a, op, path, value)).toContain(expected);
+});
+
+test.each(['True', 'False'])('a patch in a batch keeps digits, atomic: %s', async (atomic) => {
+  const body = `[{"operationType":"Patch","id":"i","resourceBody":{"operations":${operation('incr', '/n', T)}}}]`;
+  const headers = { 'x-ms-cosmos-is-batch-request': 'True', 'x-ms-cosmos-batch-atomic': atomic, ...KEY_P };
+  expect((await a.send(`POST ${DOCS}`, body, headers)).text).toContain(`"n":${U},${MEMBERS}`);
+});
+
+test('concurrent patches merge without rounding', async () => {
+  await patch(a, 'incr', '/t', 5);
+  await patch(b, 'incr', '/t', -5);
+  await patch(a, 'incr', '/n', T);
+  await patch(b, 'incr', '/n', T);
+  await patch(a, 'set', '/x', T);
+  await patch(a, 'incr', '/x', 1);
+  await patch(b, 'set', '/y', `[${T}]`);
+  await replicate();
+  const merged = await read(a);
+  expect(await read(b)).toBe(merged);
+  for (const part of [`"n":${2n * BigInt(T) + 1n},${MEMBERS}`, `"x":${U}`, `"y":[${T}]`])
+    expect(merged).toContain(part);
+});
+
+test('scripts keep the digits of the numbers that they do not change', async () => {
+  const link = JSON.stringify(`${DOCS}/i`);
+  const procedure = `function () { __.readDocument(${link}, (_, d) => { d.n++; __.replaceDocument(${link}, d); }); }`;
+  await a.send('POST /dbs/d/colls/c/sprocs', { id: 's', body: procedure });
+  await a.send('POST /dbs/d/colls/c/sprocs/s', [], KEY_P);
+  expect(await read(a)).toContain(`"n":2,${MEMBERS}`);
+
+  const body = 'function () { const d = __.request.getBody(); d.n = 3; __.request.setBody(d); }';
+  await a.send('POST /dbs/d/colls/c/triggers', {
+    id: 't',
+    body,
+    triggerType: 'Pre',
+    triggerOperation: 'All',
+  });
+  for (const t of [U, String(Number(T))]) {
+    await a.send(`PUT ${DOCS}/i`, ITEM.replace(T, t), {
+      ...KEY_P,
+      'x-ms-documentdb-pre-trigger-include': 't',
+    });
+    expect(await read(a)).toContain(`"n":3,${MEMBERS.replace(T, t)}`);
+  }
+});
+
+test.each([
+  ['SELECT c.t, c.o.u, c.max FROM c', `{"t":${T},"u":${U},"max":9223372036854775807}`],
+  ['SELECT DISTINCT VALUE c.t FROM c', T],
+  ['SELECT VALUE {a: [c.o, c.o.ids[1]]} FROM c ORDER BY c.t', `{"a":[{"u":${U},"ids":[${T},${U}]},${U}]}`],
+  ['SELECT VALUE [ToString(c.t), ToString(c.id), IntMod(c.o.u, 100)] FROM c', `["${T}","i",12]`],
+  ['SELECT VALUE x FROM c JOIN x IN c.o.ids', `${T},${U}`],
+  ['SELECT VALUE c.nope ?? (SELECT VALUE c.max) FROM c', '9223372036854775807'],
+  ["SELECT TOP 1 VALUE c.t FROM c ORDER BY RANK FullTextScore(c.id, 'x')", T],
+])('%s', async (query, rows) => {
+  expect((await a.query(query, query.includes('RANK') ? KEY_P : {})).text).toContain(`"Documents":[${rows}]`);
+});
