@@ -30,6 +30,8 @@ export interface StartRequest {
   readonly data?: string;
   /** The global port; a free one unless given. */
   readonly port?: number;
+  /** A command that execs the server's command line. */
+  readonly launcher?: readonly string[];
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -67,7 +69,7 @@ export class ServerProcess {
     const data = request.data ?? (await makeDataFolder());
     const port = String(request.port ?? 0);
     const argv = ['start', '--port', port, '--json', '--data', data, ...(request.flags ?? [])];
-    const { child, exited, output } = launch(argv, request.env);
+    const { child, exited, output } = launch(argv, request.env, request.launcher);
     const ready = await readyEvent(child, exited, output);
     return new ServerProcess(child, exited, data, ready);
   }
@@ -150,8 +152,10 @@ interface Output {
 export function launch(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {},
+  launcher: readonly string[] = [],
 ): { child: ChildProcess; exited: Promise<Exit>; output: Output } {
-  const child = spawn(process.execPath, [MAIN, ...argv], {
+  const [program = '', ...rest] = [...launcher, process.execPath, MAIN, ...argv];
+  const child = spawn(program, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, ...env },
   });
