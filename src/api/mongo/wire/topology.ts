@@ -2,19 +2,25 @@
  * The topology version, with which drivers stream `hello` instead of polling it. Without one, the Node.js
  * driver keeps its monitor's socket after a network error, and can wait on that closed socket for ever.
  */
-import type { Cancel } from '../../../runtime/index.ts';
+import { type Cancel, sleep } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
 
 /** How often waiting monitors are checked. One timer serves all of them. */
 const CHECK_MS = 200;
+/** A planned failover pauses writes for at most this long. */
+const HANDOVER_WAIT_MS = 5_000;
 /** After these errors a driver does not use the server until its monitor gets the next `hello`. */
 const STATE_CHANGES: ReadonlySet<unknown> = new Set([
   'NotWritablePrimary',
   'NotPrimaryNoSecondaryOk',
   'ShutdownInProgress',
 ]);
+
+export function isStateChangeError(reply: Doc): boolean {
+  return STATE_CHANGES.has(reply.get('codeName'));
+}
 
 interface Waiter {
   readonly counter: number;
@@ -29,6 +35,7 @@ export class Topology {
   readonly #waiters = new Map<number, Waiter>();
   #account: unknown;
   #changes = 0;
+  #isClosed = false;
   #cancelCheck: Cancel | undefined;
 
   constructor(context: ApiContext, processId: ObjectId) {
@@ -48,9 +55,15 @@ export class Topology {
     return this.#changes;
   }
 
-  /** Gives a state change error a new version, so that the driver's monitor hears from the server soon. */
-  stamp(reply: Doc): Doc {
-    if (!STATE_CHANGES.has(reply.get('codeName'))) return reply;
+  /**
+   * Gives a state change error a new version, so that the driver's monitor hears from the server soon.
+   * During a planned failover it holds the error back: a driver retries once, and no region takes writes yet.
+   */
+  async announce(reply: Doc): Promise<Doc> {
+    const { engine, runtime } = this.#context;
+    const endMs = runtime.monotonicMs() + HANDOVER_WAIT_MS;
+    while (engine.account.handover !== null && !this.#isClosed && runtime.monotonicMs() < endMs)
+      await sleep(runtime, CHECK_MS);
     this.#changes++;
     return reply.set('topologyVersion', this.version);
   }
@@ -88,6 +101,7 @@ export class Topology {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const id of this.#waiters.keys()) this.release(id);
   }
 

@@ -12,6 +12,7 @@ import {
   readFrame,
   writeReply,
 } from './message.ts';
+import { isStateChangeError } from './topology.ts';
 
 /** Input beyond this size pauses the connection while a command runs. */
 const BACKLOG_BYTES_MAX = 64 << 10;
@@ -59,9 +60,9 @@ export class WireConnection implements ConnectionHandler {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
         let reply = await this.#run(frame);
         if (!frame.wantsReply) continue;
-        if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
-        if (!this.#connection.write(writeReply(frame, this.#services.topology.stamp(reply), false)))
-          await this.#connection.drained();
+        if (isStateChangeError(reply)) reply = await this.#services.topology.announce(reply);
+        else if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
+        if (!this.#connection.write(writeReply(frame, reply, false))) await this.#connection.drained();
       }
     } catch (error) {
       if (!(error instanceof MongoError)) this.#services.onFault(error);

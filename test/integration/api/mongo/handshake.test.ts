@@ -84,3 +84,21 @@ test('a streaming monitor gets heartbeats, and hears early of a state change err
   expect(heard.at(-1)).toMatchObject({ isWritablePrimary: true });
   monitor.close();
 });
+
+test('a write during a planned failover is refused only once its retry can succeed', async () => {
+  const [from, to] = regions.directory.state.regions.map(({ name }) => name);
+  const [old, next] = await regions.until(
+    Promise.all([from, to].map((name) => connectMongo(endpoint(name)))),
+  );
+  const insert = { insert: 'c', documents: [{}] };
+  await regions.until(old.run(insert));
+  regions.isolate(to);
+  await regions.until(old.run(insert));
+  const failover = regions.changes.failOver(to);
+  await regions.run(100);
+  const retried = old.run(insert).catch(async ({ code }) => [code, (await next.run(insert)).n]);
+  await regions.run(1_000);
+  regions.heal();
+  await regions.until(failover);
+  expect(await regions.until(retried)).toEqual([10107, 1]);
+});
