@@ -1,0 +1,61 @@
+/**
+ * Concurrent read-modify-writes through the real APIs, under cuts and crashes. An acknowledged write counts
+ * once, a refused one never, and one without an answer at most once. Planted faults show that the checks work.
+ */
+import { afterEach, expect, test, vi } from 'vitest';
+import { Conditions } from '../../../src/api/cassandra/rows/conditions.ts';
+import { PartitionWriter } from '../../../src/api/cassandra/rows/partition-writer.ts';
+import * as rows from '../../../src/api/cassandra/rows/row.ts';
+import { GraphWriter } from '../../../src/api/gremlin/graph/graph-writer.ts';
+import { Locks } from '../../../src/api/gremlin/graph/locks.ts';
+import { ReadSet } from '../../../src/api/gremlin/graph/read-set.ts';
+import * as earlyKeys from '../../../src/api/gremlin/traversal/early-keys.ts';
+import { emptyRow } from '../../../src/resource/index.ts';
+import { playCassandra, playGremlin, playTable } from '../workloads/contended-writes.ts';
+
+const PLAY = { gremlin: playGremlin, cassandra: playCassandra, table: playTable };
+const SEEDS = [1, 2];
+
+afterEach(() => vi.restoreAllMocks());
+
+test.each(Object.keys(PLAY).flatMap((api) => SEEDS.map((seed) => [api, seed])))(
+  '%s: every write counts once, seed %i',
+  async (api, seed) => expect(await PLAY[api](seed)).toEqual([]),
+);
+
+test('Gremlin: finds writes that ignore their reads, merges without a lock and vertices without a key', async () => {
+  vi.spyOn(ReadSet.prototype, 'holds').mockReturnValue(true);
+  vi.spyOn(Locks.prototype, 'hold').mockImplementation((_, task) => task());
+  vi.spyOn(earlyKeys, 'withEarlyKeys').mockImplementation((calls) => calls);
+  vi.spyOn(GraphWriter.prototype, 'dropElements').mockResolvedValue([]);
+  expect(await playGremlin(1)).toEqual([
+    'duplicate upsert',
+    'lost update',
+    'two winners',
+    'vertex without key',
+  ]);
+});
+
+test('Gremlin: finds an update that runs again after it took effect', async () => {
+  const { update } = GraphWriter.prototype;
+  let count = 0;
+  vi.spyOn(GraphWriter.prototype, 'update').mockImplementation(async function (edits) {
+    const stale = await update.call(this, edits);
+    const [{ element }] = edits;
+    return stale.length > 0 || count++ % 3 > 0 ? stale : [{ element, current: element.item }];
+  });
+  expect(await playGremlin(1)).toEqual(['update applied twice']);
+});
+
+test('Cassandra: finds edits that ignore the stored row, unchecked conditions and rows without columns', async () => {
+  const { edit } = PartitionWriter.prototype;
+  vi.spyOn(PartitionWriter.prototype, 'edit').mockImplementation(function (key) {
+    return Object.assign(edit.call(this, key), emptyRow(key));
+  });
+  vi.spyOn(Conditions.prototype, 'check').mockReturnValue(undefined);
+  const { liveItem } = rows;
+  vi.spyOn(rows, 'liveItem').mockImplementation((_, ...rest) =>
+    liveItem({ stored: { droppedProperties: [] } }, ...rest),
+  );
+  expect(await playCassandra(1)).toEqual(['lost update', 'row without columns', 'two winners']);
+});
