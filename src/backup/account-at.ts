@@ -3,6 +3,7 @@ import {
   type AccountHistory,
   type AccountState,
   applyCommand,
+  type ContainerRecord,
   servingRegions,
   stateAfter,
   withoutShards,
@@ -22,13 +23,18 @@ export function changeTime({ atMs, databases, containers, offers, scripts }: Acc
 /**
  * The account as it was at `atMs`, with new origins. Partitions and fences are the latest that the chain
  * knows, since a write from before a split or a failover may have reached the log after it. `deleted` has
- * the rids of the containers that were deleted later.
+ * the rids of the containers that were deleted later, and `created` the latest records of those
+ * that were created later.
  */
 export async function accountAt(
   blobs: BlobStore,
   chain: Chain,
   atMs: number,
-): Promise<{ readonly state: AccountState; readonly deleted: ReadonlySet<string> }> {
+): Promise<{
+  readonly state: AccountState;
+  readonly deleted: ReadonlySet<string>;
+  readonly created: readonly ContainerRecord[];
+}> {
   const parts: AccountHistory[] = [];
   for await (const block of readBlocks(blobs, chain.account.name, chain.account.sizeBytes))
     parts.push(JSON.parse(block.toString()));
@@ -53,7 +59,11 @@ export async function accountAt(
   const { epoch, next } = latest;
   const fencing = { ...latest.fencing, fences: { ...fences, ...latest.fencing.fences }, isDue: false };
   const deleted = new Set(Object.keys(containers).filter((rid) => !(rid in latest.containers)));
-  return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted };
+  const records = new Map(
+    later.flatMap((change) => change.containers?.put ?? []).map((one) => [one.rid, one]),
+  );
+  const created = [...records.values()].filter(({ rid }) => !(rid in containers));
+  return { state: withNewOrigins({ ...then, containers, epoch, next, fencing }), deleted, created };
 }
 
 /** Going back in time must neither lift a geo-fence nor return revoked access. */

@@ -14,6 +14,8 @@ import type { HybridTime, Origin } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock } from '../log/index.ts';
 
 export const BACKUP_FORMAT = 1;
+/** A pruned backup. It may lack its first chains, and earlier releases would number the next one wrongly. */
+export const PRUNED_FORMAT = 2;
 export const CATALOG = 'catalog';
 
 /** A backup or a restore cannot be done, and trying again will not help. The message is for the operator. */
@@ -32,12 +34,12 @@ export interface EntriesFile {
 
 /** The copy of one partition's own log. */
 export interface LogCopy {
-  readonly head: Lsn;
+  head: Lsn;
   tail: Lsn;
   /** When the server last listed the log, in Unix milliseconds. */
   listedMs: number;
   bytesSinceCheckpoint: number;
-  readonly files: EntriesFile[];
+  files: EntriesFile[];
 }
 
 /** An unbroken copy of one region's logs. A gap, or a change of region, begins another chain. */
@@ -54,7 +56,7 @@ export interface Chain {
   revision: number;
   readonly account: { readonly name: string; sizeBytes: number };
   readonly logs: Record<PartitionNumber, LogCopy>;
-  readonly checkpoints: ListedCheckpoint[];
+  checkpoints: ListedCheckpoint[];
 }
 
 export interface BackupCatalog {
@@ -63,6 +65,8 @@ export interface BackupCatalog {
   readonly id: string;
   /** Of the account; undefined before the first pass. */
   readonly fingerprint?: string;
+  /** Times before this Unix millisecond were pruned. */
+  readonly prunedMs?: number;
   /** Oldest first. */
   readonly chains: readonly Chain[];
 }
@@ -70,8 +74,8 @@ export interface BackupCatalog {
 /** @throws BlobDamagedError, and BackupError for a newer format. */
 export async function readCatalog(blobs: BlobStore): Promise<BackupCatalog> {
   const catalog = JSON.parse((await readBlock(blobs, CATALOG, 0)).toString()) as BackupCatalog;
-  if (catalog.format <= BACKUP_FORMAT) return catalog;
-  throw new BackupError(`the backup has format ${catalog.format}; this version reads up to ${BACKUP_FORMAT}`);
+  if (catalog.format <= PRUNED_FORMAT) return catalog;
+  throw new BackupError(`the backup has format ${catalog.format}; this version reads up to ${PRUNED_FORMAT}`);
 }
 
 export async function writeCatalog(blobs: BlobStore, catalog: BackupCatalog): Promise<void> {
@@ -79,6 +83,15 @@ export async function writeCatalog(blobs: BlobStore, catalog: BackupCatalog): Pr
   await writer.appendBlock(Buffer.from(JSON.stringify(catalog)));
   await writer.sync();
   await blobs.rename(`${CATALOG}.new`, CATALOG);
+}
+
+export function entriesName(chain: Chain, partition: PartitionNumber, firstLsn: Lsn): string {
+  return `${chain.number}-${partition}-${firstLsn}.entries`;
+}
+
+/** Every blob of a chain. Two chains may share a checkpoint. */
+export function blobsOf({ account, checkpoints, logs }: Chain): { name: string; sizeBytes: number }[] {
+  return [account, ...checkpoints, ...Object.values(logs).flatMap(({ files }) => files)];
 }
 
 /** The log entries in one block of an entries file. */

@@ -10,15 +10,18 @@ import {
 import type { BackupRequest } from '../api/management/index.ts';
 import { createFileBlobStore, openFileLog } from '../log/index.ts';
 import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.ts';
-import { createNodeDisk, createNodeRuntime, type Disk, sleep } from '../runtime/index.ts';
+import { createNodeDisk, createNodeRuntime, type Disk, type Runtime, sleep } from '../runtime/index.ts';
 import { BackupError, CATALOG } from './backup-catalog.ts';
 import { type BackupSummary, BackupWriter } from './backup-writer.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
+import { isBeingRestored, whileRestoring } from './restore-locks.ts';
 
 const PASS_EVERY_MS = 1000;
 const PROGRESS_EVERY_MS = 1000;
 /** A trim or a split at the wrong moment can spoil a pass. */
 const ATTEMPTS_MAX = 3;
+/** A continuous backup is pruned this many times within the time that it keeps. */
+const PRUNES_PER_KEEP = 20;
 const LOCK = 'lock';
 
 export interface BackupProgress {
@@ -31,6 +34,8 @@ export interface FolderBackup {
   /** Sends one request to the server, signed with the date `nowMs`. */
   readonly ask: (request: BackupRequest, nowMs: number) => Promise<Buffer>;
   readonly to: string;
+  /** How far back restores must reach; undefined keeps everything. */
+  readonly keepMs?: number | undefined;
   /** Asked before each pass: false makes that pass the last. */
   readonly goesOn: () => boolean;
   readonly onProgress: (progress: BackupProgress) => void;
@@ -53,6 +58,7 @@ function throttled(report: (progress: BackupProgress) => void): (progress: Backu
 /** @throws BackupError, and whatever fails the last pass repeatedly. */
 export async function backUpToFolder({
   to,
+  keepMs,
   ask,
   goesOn,
   onProgress,
@@ -74,10 +80,20 @@ export async function backUpToFolder({
       },
       run,
     );
+    let pruneAtMs = 0;
     for (let failures = 0; ; await sleep(runtime, PASS_EVERY_MS)) {
       const isLast = !goesOn();
       try {
-        onPass(await writer.pass());
+        let summary = await writer.pass();
+        if (keepMs !== undefined && (isLast || runtime.monotonicMs() >= pruneAtMs)) {
+          pruneAtMs = runtime.monotonicMs() + keepMs / PRUNES_PER_KEEP;
+          // By the slower clock, so that one fast clock cannot prune too much.
+          const horizonMs = Math.floor(Math.min(runtime.nowMs(), summary.untilMs)) - keepMs;
+          await writer.prune(horizonMs);
+          const prunedBytes = (await isBeingRestored(disk, to)) ? 0 : await writer.sweep();
+          summary = { ...summary, fromMs: Math.max(summary.fromMs, horizonMs), prunedBytes };
+        }
+        onPass(summary);
         if (isLast) return;
       } catch (error) {
         if (error instanceof BackupError) throw error;
@@ -115,19 +131,24 @@ export interface FolderRestore {
 }
 
 /** Makes a new data directory. @throws BackupError, BlobDamagedError, DataDirectoryError */
-export async function restoreFromFolder({
-  from,
-  data,
-  atMs,
-  onProgress,
-  allowedRegions,
-}: FolderRestore): Promise<RestorePlan> {
+export async function restoreFromFolder(options: FolderRestore): Promise<RestorePlan> {
   const [runtime, disk] = [createNodeRuntime(), createNodeDisk()];
+  const { from } = options;
+  if (!(await disk.list(from)).includes(CATALOG))
+    throw new BackupError(`${from} holds no backup: the file ${CATALOG} is missing`);
+  return whileRestoring(disk, { folder: from, uuid: runtime.uuid() }, () =>
+    restoreLocked(runtime, disk, options),
+  );
+}
+
+async function restoreLocked(
+  runtime: Runtime,
+  disk: Disk,
+  { from, data, atMs, onProgress, allowedRegions }: FolderRestore,
+): Promise<RestorePlan> {
   const report = throttled(onProgress);
   const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
     report({ phase, doneBytes, totalBytes });
-  if (!(await disk.list(from)).includes(CATALOG))
-    throw new BackupError(`${from} holds no backup: the file ${CATALOG} is missing`);
   await DataDirectory.demandVacant(disk, data);
   const plan = await planRestore(createFileBlobStore(disk, from), atMs, during('verifying'));
   const { geoFences, warnings } = restoredFences(plan.state, allowedRegions);

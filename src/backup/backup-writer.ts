@@ -11,10 +11,12 @@ import {
   CATALOG,
   type Chain,
   entriesIn,
+  entriesName,
   type LogCopy,
   readCatalog,
   writeCatalog,
 } from './backup-catalog.ts';
+import { pruneCatalog, removeUnlisted } from './prune.ts';
 
 export interface BackupWriterOptions {
   readonly blobs: BlobStore;
@@ -27,6 +29,8 @@ export interface BackupWriterOptions {
 /** What a backup covers after a pass. */
 export interface BackupSummary extends Pick<Chain, 'fromMs' | 'untilMs' | 'unreached'> {
   readonly copiedBytes: number;
+  /** Of the deleted files, if the backup was pruned after the pass. */
+  readonly prunedBytes?: number;
 }
 
 const FILE_BYTES = 256 << 20;
@@ -37,6 +41,8 @@ const LOG_PER_CHECKPOINT = 4;
 export class BackupWriter {
   readonly #options: BackupWriterOptions;
   #catalog: BackupCatalog;
+  /** The logs of the last listing. */
+  #serverLogs: BackupListing['logs'] = [];
   #origin: number;
   #copiedBytes = 0;
 
@@ -56,7 +62,8 @@ export class BackupWriter {
 
   /** Atomic: after a failure or a crash the backup is what it was, and the pass can be repeated. */
   async pass(): Promise<BackupSummary> {
-    const { blobs } = this.#options;
+    // A commit that failed may have taken effect all the same.
+    this.#catalog = await readCatalog(this.#options.blobs);
     this.#copiedBytes = 0;
     let chain = structuredClone(this.#catalog.chains.at(-1));
     let listing = await this.#list(chain);
@@ -79,6 +86,7 @@ export class BackupWriter {
     for (const checkpoint of listing.newest) {
       const log = chain.logs[Number.parseInt(checkpoint.name, 10)];
       if (log === undefined || log.bytesSinceCheckpoint < LOG_PER_CHECKPOINT * checkpoint.sizeBytes) continue;
+      if (hasCheckpoint(chain, checkpoint.name)) continue;
       if (await this.#copyCheckpoint(chain, checkpoint)) log.bytesSinceCheckpoint = 0;
     }
     await this.#copyAccount(chain, listing);
@@ -89,11 +97,30 @@ export class BackupWriter {
     const catalog = {
       ...this.#catalog,
       fingerprint,
-      chains: [...this.#catalog.chains.slice(0, chain.number - 1), chain],
+      chains: [...this.#catalog.chains.filter(({ number }) => number !== chain.number), chain],
     };
-    await writeCatalog(blobs, catalog);
-    this.#catalog = catalog;
+    await this.#commit(catalog);
+    this.#serverLogs = listing.logs;
     return { fromMs: chain.fromMs, untilMs: chain.untilMs, unreached, copiedBytes: this.#copiedBytes };
+  }
+
+  /** Call after a pass. Atomically gives up the time before the Unix millisecond `horizonMs`. */
+  async prune(horizonMs: number): Promise<void> {
+    const catalog = await pruneCatalog(
+      { blobs: this.#options.blobs, horizonMs, serverLogs: this.#serverLogs },
+      this.#catalog,
+    );
+    if (catalog !== this.#catalog) await this.#commit(catalog);
+  }
+
+  /** Call after `prune`. Deletes the blobs that the backup no longer lists, and gives their size. */
+  sweep(): Promise<number> {
+    return removeUnlisted(this.#options.blobs, this.#catalog);
+  }
+
+  async #commit(catalog: BackupCatalog): Promise<void> {
+    await writeCatalog(this.#options.blobs, catalog);
+    this.#catalog = catalog;
   }
 
   /** Lets the server trim without regard to this backup. If the server is not reached, its hold expires. */
@@ -118,7 +145,7 @@ export class BackupWriter {
   }
 
   async #beginChain({ origin, atMs, account, bases }: BackupListing): Promise<Chain> {
-    const number = this.#catalog.chains.length + 1;
+    const number = (this.#catalog.chains.at(-1)?.number ?? 0) + 1;
     const fromMs = account.changes.map(changeTime).find((ms) => ms > 0) ?? atMs;
     const chain: Chain = {
       number,
@@ -142,7 +169,7 @@ export class BackupWriter {
   }
 
   async #copyCheckpoint(chain: Chain, { name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
-    if (chain.checkpoints.some((known) => known.name === name)) return true;
+    if (hasCheckpoint(chain, name)) return true;
     const { blobs, onProgress } = this.#options;
     const read = (offset: number) => this.#ask({ kind: 'checkpoint', name, offset });
     const isCopied = await copyBlob({
@@ -167,7 +194,7 @@ export class BackupWriter {
     let file = log.files.at(-1);
     if (file === undefined || file.sizeBytes >= FILE_BYTES) {
       const firstLsn = log.tail + 1;
-      const name = `${chain.number}-${partition}-${firstLsn}.entries`;
+      const name = entriesName(chain, partition, firstLsn);
       file = { name, firstLsn, lastLsn: log.tail, sizeBytes: 0, timeMin: Number.MAX_VALUE };
       log.files.push(file);
     }
@@ -203,6 +230,10 @@ export class BackupWriter {
     if ((await blobs.size(name)) >= sizeBytes) return new BlobWriter(blobs, name, sizeBytes);
     throw new BackupError(`${name} of the backup is missing or cut short; back up to a new folder`);
   }
+}
+
+function hasCheckpoint({ checkpoints }: Chain, name: string): boolean {
+  return checkpoints.some((known) => known.name === name);
 }
 
 function continues(chain: Chain, { origin, account, logs, copiedFrom }: BackupListing): boolean {

@@ -21,7 +21,14 @@ import {
 } from '../partition/index.ts';
 import { copyBlob, PIECE_BYTES } from '../region/index.ts';
 import { accountAt, latestPolicies } from './account-at.ts';
-import { BackupError, type Chain, type EntriesFile, entriesIn, readCatalog } from './backup-catalog.ts';
+import {
+  BackupError,
+  blobsOf,
+  type Chain,
+  type EntriesFile,
+  entriesIn,
+  readCatalog,
+} from './backup-catalog.ts';
 
 /** Where one partition's data is in a backup. */
 interface PartitionPlan {
@@ -59,8 +66,8 @@ export async function planRestore(
   atMs: number | undefined,
   onProgress: OnProgress,
 ): Promise<RestorePlan> {
-  const { chains } = await readCatalog(blobs);
-  const chain = chooseChain(chains, atMs);
+  const { prunedMs = Number.NEGATIVE_INFINITY, chains } = await readCatalog(blobs);
+  const chain = chooseChain(chains, atMs, prunedMs);
   const damages = await findDamage(blobs, chains, onProgress);
   const refusal = (reason: string) => new BackupError([reason, ...damages.values()].join('; '));
   if (damages.has(chain.account.name)) throw refusal('the account cannot be restored');
@@ -97,7 +104,7 @@ export async function planRestore(
   return { blobs, state, containerCount, atMs: momentMs, before, partitions, warnings };
 }
 
-function chooseChain(chains: readonly Chain[], atMs: number | undefined): Chain {
+function chooseChain(chains: readonly Chain[], atMs: number | undefined, prunedMs: number): Chain {
   if (atMs === undefined || chains.length === 0) {
     const last = chains.at(-1);
     if (last === undefined) throw new BackupError('no backup into this folder was completed');
@@ -108,7 +115,8 @@ function chooseChain(chains: readonly Chain[], atMs: number | undefined): Chain 
   const chain = covering.find(({ completeMs }) => atMs <= completeMs) ?? covering.at(-1);
   if (chain !== undefined) return chain;
   const spans = chains.map(({ fromMs, untilMs }) => `${iso(fromMs)} to ${iso(untilMs)}`);
-  throw new BackupError(`the backup does not cover ${iso(atMs)}; it covers ${spans.join(', and ')}`);
+  const why = atMs < prunedMs ? `: --keep has pruned the time before ${iso(prunedMs)}` : '';
+  throw new BackupError(`the backup does not cover ${iso(atMs)}${why}; it covers ${spans.join(', and ')}`);
 }
 
 /** What is wrong with each damaged or missing blob, by its name. */
@@ -117,11 +125,7 @@ async function findDamage(
   chains: readonly Chain[],
   onProgress: OnProgress,
 ): Promise<Map<string, string>> {
-  const all = chains.flatMap(({ account, checkpoints, logs }) => [
-    account,
-    ...checkpoints,
-    ...Object.values(logs).flatMap(({ files }) => files),
-  ]);
+  const all = chains.flatMap(blobsOf);
   const totalBytes = sizeOf(all);
   const damages = new Map<string, string>();
   let doneBytes = 0;
@@ -145,7 +149,7 @@ function copiedUntilMs({ logs }: Chain, { partitions }: ContainerRecord): number
 }
 
 /** The newest usable checkpoint and the log after it; undefined when the chain lacks either. */
-async function planPartition(
+export async function planPartition(
   { blobs, state, before }: Pick<RestorePlan, 'blobs' | 'state' | 'before'>,
   chain: Chain,
   record: PartitionRecord,

@@ -34,6 +34,8 @@ const IDLE_REPORT_MS = 60_000;
 const UNDATED_SERVER_REFUSAL = "A backup needs the account's key; pass it with --key.";
 const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
 const iso = (ms: number) => new Date(ms).toISOString();
 
 /** Results go to standard output; progress and warnings to standard error. */
@@ -94,7 +96,8 @@ const unexpected = (word: string) => `unexpected argument '${word}'`;
 /** Runs `orrery backup`. An interrupted continuous backup makes one last pass. */
 export function backup(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(BACKUP_OPTIONS, argv, environment());
-  const { to = '', key } = values;
+  const { to = '', key, keep } = values;
+  const keepMs = keep === undefined ? undefined : parseDuration(keep);
   const reporter = new Reporter(terminal, values.json);
   let goesOn = values.continuous;
   const stop = () => {
@@ -102,24 +105,27 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
   };
   if (goesOn) process.once('SIGINT', stop).once('SIGTERM', stop);
   let reportedMs = 0;
-  const onPass = ({ fromMs, untilMs, copiedBytes, unreached }: BackupSummary) => {
+  const onPass = ({ fromMs, untilMs, copiedBytes, prunedBytes, unreached }: BackupSummary) => {
     if (unreached.length > 0) reporter.warn(`the backup may lack the last writes of ${unreached.join(', ')}`);
-    if (goesOn && copiedBytes === 0 && untilMs - reportedMs < IDLE_REPORT_MS) return;
+    if (goesOn && copiedBytes === 0 && !prunedBytes && untilMs - reportedMs < IDLE_REPORT_MS) return;
     reportedMs = untilMs;
     const [from, until] = [iso(fromMs), iso(untilMs)];
+    const pruned = prunedBytes ? `, pruned ${megabytes(prunedBytes)}` : '';
     reporter.result(
-      { event: 'backup', from, until, copiedBytes, unreached },
-      `copied ${megabytes(copiedBytes)}; the backup covers ${from} to ${until}`,
+      { event: 'backup', from, until, copiedBytes, prunedBytes, unreached },
+      `copied ${megabytes(copiedBytes)}${pruned}; the backup covers ${from} to ${until}`,
     );
   };
   const found = [
     ...problems,
     ...positionals.map(unexpected),
     ...(to === '' ? ['backup needs --to DIR'] : []),
+    ...(Number.isNaN(keepMs) ? [`--keep must be a duration like 90s, 30m, 12h or 7d, not '${keep}'`] : []),
   ];
   return reporter.run(argv, found, () =>
     backUpToFolder({
       to,
+      keepMs,
       ask: (request, nowMs) => askServer(managementUrl(values), key, JSON.stringify(request), nowMs),
       goesOn: () => goesOn,
       onProgress: reporter.progress,
@@ -159,6 +165,12 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
       `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,
     );
   });
+}
+
+/** Milliseconds; NaN unless the text is a positive number with a unit. */
+function parseDuration(text: string): number {
+  const [, count, unit = ''] = /^(\d{1,9}(?:\.\d+)?)([a-z])$/.exec(text) ?? [];
+  return Math.ceil(Number(count) * Number(UNIT_MS[unit])) || Number.NaN;
 }
 
 /** NaN also for 30 February, which `Date.parse` would move into March. */

@@ -12,6 +12,11 @@ export const BACKUP_OPTIONS = {
     variable: false,
     help: 'Copy new writes every second until interrupted.',
   },
+  keep: {
+    ...FOLDER,
+    placeholder: 'DURATION',
+    help: 'Prune what no restore within this time needs, like 90s, 30m, 12h or 7d.',
+  },
   key: OPTIONS.key,
   ...CLIENT_OPTIONS,
 } as const satisfies OptionTable;

@@ -326,8 +326,13 @@ test('a running backup continues through moves, and restores the moments before 
       (await blobs.list()).filter((name) => name.endsWith('.account')),
       'one chain',
     ).toHaveLength(1);
-    for (const [value, atMs] of moments.entries())
+    let prunedBytes = 0;
+    for (const [value, atMs] of moments.entries()) {
       expect(valuesOf(await restore(atMs))).toEqual(IDS.map(() => value));
+      await writer.prune(moments[value + 1] ?? atMs);
+      prunedBytes += await writer.sweep();
+    }
+    expect(prunedBytes).toBeGreaterThan(0);
   }));
 
 test('the fence of an idle range does not keep its busy sibling from being rolled back or restored', () =>

@@ -24,7 +24,7 @@ interface Parts {
   readonly regionOf: (name: string) => Region | undefined;
 }
 
-/** A continuous backup that runs through all faults of a world, and is restored at its end. */
+/** A continuous backup that runs and prunes through all faults of a world, and is restored at its end. */
 export class SimulatedBackup {
   readonly #parts: Parts;
   readonly #blobs: BlobStore;
@@ -44,13 +44,19 @@ export class SimulatedBackup {
       ask: (request: BackupRequest) => this.#ask(request),
       onProgress: ignore,
     };
+    const startMs = this.#parts.machine.nowMs();
     for (let attempts = 0; ; ) {
       await sleep(this.#parts.machine, PASS_EVERY_MS);
       const isLast = this.#isEnding;
       try {
         // Opened for each pass, as after a crash of the backup's own process.
-        const summary = await (await BackupWriter.open(options, 'simulated')).pass();
-        if (isLast) return summary;
+        const writer = await BackupWriter.open(options, 'simulated');
+        const { fromMs, untilMs } = await writer.pass();
+        // The longer the world runs, the more is kept, so that the restores cross its faults.
+        const horizonMs = Math.floor(startMs + (this.#parts.machine.nowMs() - startMs) / 3);
+        await writer.prune(Math.min(horizonMs, untilMs));
+        await writer.sweep();
+        if (isLast) return { fromMs: Math.max(fromMs, horizonMs), untilMs };
       } catch (error) {
         const isExpected = [DatabaseError, RangeError, LogDamagedError].some((kind) => error instanceof kind);
         if (!isExpected || (isLast && ++attempts === LAST_ATTEMPTS)) throw error;

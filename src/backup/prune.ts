@@ -1,0 +1,182 @@
+/**
+ * Pruning keeps, of each partition, the checkpoint from which a restore to the horizon would start, and all
+ * that follows it. It writes only new blobs, so the backup is whole until its catalog is replaced.
+ */
+import { lineagesOf, type PartitionRecord } from '../account/index.ts';
+import type { BackupListing } from '../api/management/index.ts';
+import { assert, ByteWriter } from '../base/index.ts';
+import { hybridTime } from '../causality/index.ts';
+import {
+  BlobDamagedError,
+  type BlobStore,
+  BlobWriter,
+  type Lsn,
+  type PartitionNumber,
+  readBlocks,
+  verifyBlocks,
+} from '../log/index.ts';
+import { Checkpoint } from '../partition/index.ts';
+import { accountAt } from './account-at.ts';
+import {
+  type BackupCatalog,
+  blobsOf,
+  type Chain,
+  type EntriesFile,
+  entriesIn,
+  entriesName,
+  PRUNED_FORMAT,
+} from './backup-catalog.ts';
+import { planPartition } from './restore.ts';
+
+export interface Pruning {
+  readonly blobs: BlobStore;
+  /** Every time from this Unix millisecond on stays restorable. */
+  readonly horizonMs: number;
+  /** The logs that the server has now. */
+  readonly serverLogs: BackupListing['logs'];
+}
+
+const OWN_BLOB = /^\d+(\.account|-\d+-\d+\.entries|-\d+-\w+\.checkpoint)$/;
+/** A file is rewritten once this share of its entries is obsolete, which bounds write amplification. */
+const OBSOLETE_SHARE_MIN = 0.25;
+
+/** The catalog without the time before the horizon; itself if it has none. @throws BlobDamagedError */
+export async function pruneCatalog(pruning: Pruning, catalog: BackupCatalog): Promise<BackupCatalog> {
+  const { horizonMs } = pruning;
+  if (catalog.chains.every(({ fromMs }) => fromMs >= horizonMs)) return catalog;
+  const chains = structuredClone(catalog.chains.filter(({ untilMs }) => untilMs >= horizonMs));
+  assert(chains.at(-1)?.number === catalog.chains.at(-1)?.number, 'the newest chain is never pruned away');
+  try {
+    for (const chain of chains)
+      if (chain.fromMs < horizonMs) await pruneChain(pruning, chain, chain === chains.at(-1));
+  } catch (error) {
+    if (!(error instanceof BlobDamagedError)) throw error;
+    throw new BlobDamagedError(`nothing was pruned, because ${error.message}; back up to a new folder`);
+  }
+  return { ...catalog, format: PRUNED_FORMAT, prunedMs: Math.max(horizonMs, catalog.prunedMs ?? 0), chains };
+}
+
+async function pruneChain(pruning: Pruning, chain: Chain, isNewest: boolean): Promise<void> {
+  const { blobs, horizonMs } = pruning;
+  const lsns = new Map<string, Lsn>();
+  for (const { name } of chain.checkpoints) lsns.set(name, (await Checkpoint.open(blobs, name)).position.lsn);
+  const starts = await findStarts(pruning, chain, lsns, isNewest);
+  // By log: the last own entry that no partition needs. The children of a split share their parent's log.
+  const cuts = new Map<PartitionNumber, Lsn>();
+  const needed = new Set<string>();
+  for (const { record, base } of starts) {
+    const start = base?.position.lsn ?? 0;
+    let isShortened = false;
+    for (const { number, inherited } of logsOf(chain, record)) {
+      const { head = 1, tail = 0 } = chain.logs[number] ?? {};
+      const cut = Math.min(start - inherited, tail);
+      cuts.set(number, Math.min(cut, cuts.get(number) ?? cut));
+      isShortened ||= cut >= head;
+      for (const [name, lsn] of lsns) if (ownerOf(name) === number && lsn >= start) needed.add(name);
+    }
+    // The checkpoint is about to become the only copy of these entries.
+    const damage = base && isShortened && (await verifyBlocks(blobs, base.name, base.sizeBytes)).damage;
+    if (damage) throw damage;
+  }
+  for (const [key, { listedMs }] of Object.entries(chain.logs)) {
+    const number = Number(key);
+    const cut = cuts.get(number);
+    if (cut !== undefined) await shortenLog(blobs, chain, number, cut);
+    // The log of a deleted container. That of a split in progress is still listed.
+    else if (listedMs < horizonMs) delete chain.logs[number];
+  }
+  chain.checkpoints = chain.checkpoints.filter(({ name }) =>
+    cuts.has(ownerOf(name)) ? needed.has(name) : ownerOf(name) in chain.logs,
+  );
+  chain.fromMs = horizonMs;
+}
+
+const ownerOf = (checkpoint: string): PartitionNumber => Number.parseInt(checkpoint, 10);
+
+/** Each log in a partition's history, with the number of entries that come before its own. */
+function* logsOf(
+  chain: Chain,
+  record: PartitionRecord,
+): Generator<{ number: PartitionNumber; inherited: Lsn }> {
+  for (const lineage of lineagesOf(record)) {
+    let inherited = 0;
+    for (const number of lineage) {
+      yield { number, inherited };
+      inherited += chain.logs[number]?.tail ?? 0;
+    }
+  }
+}
+
+/** The partitions that exist at the horizon or later, each with the oldest checkpoint that it needs. */
+async function findStarts(
+  { blobs, horizonMs, serverLogs }: Pruning,
+  chain: Chain,
+  lsns: ReadonlyMap<string, Lsn>,
+  isNewest: boolean,
+): Promise<{ record: PartitionRecord; base: Checkpoint | undefined }[]> {
+  const { state, created } = await accountAt(blobs, chain, horizonMs);
+  const latest = await accountAt(blobs, chain, Number.POSITIVE_INFINITY);
+  // A failover at Strong can still cancel writes in a checkpoint, unless the server has trimmed them.
+  const mayBeFenced = isNewest && latest.state.consistency.level === 'Strong';
+  const heads = new Map(serverLogs.map(({ partition, head }) => [partition, head]));
+  const moment = { blobs, state, before: hybridTime(horizonMs + 1) };
+  const starts = [];
+  for (const record of [...Object.values(state.containers), ...created].flatMap(
+    ({ partitions }) => partitions,
+  )) {
+    let trimmed = 0;
+    for (const { number, inherited } of logsOf(chain, record)) {
+      const head = heads.get(number) ?? 1;
+      if (head > 1) trimmed = Math.max(trimmed, inherited + head - 1);
+    }
+    const checkpoints = chain.checkpoints.filter(
+      ({ name }) => !mayBeFenced || (lsns.get(name) ?? 0) <= trimmed,
+    );
+    const plan = await planPartition(moment, { ...chain, checkpoints }, record, new Map());
+    starts.push({ record, base: plan?.checkpoint });
+  }
+  return starts;
+}
+
+/** Drops a log's own entries up to `cut`. */
+async function shortenLog(blobs: BlobStore, chain: Chain, number: PartitionNumber, cut: Lsn): Promise<void> {
+  const log = chain.logs[number];
+  if (log === undefined || cut < log.head) return;
+  log.head = cut + 1;
+  log.files = log.files.filter(({ lastLsn }) => lastLsn > cut);
+  const [file] = log.files;
+  if (file && log.head - file.firstLsn >= OBSOLETE_SHARE_MIN * (file.lastLsn + 1 - file.firstLsn))
+    log.files[0] = await copyFrom(blobs, file, log.head, entriesName(chain, number, log.head));
+}
+
+/** Copies a file's entries from `firstLsn` on into a new blob. */
+async function copyFrom(
+  blobs: BlobStore,
+  file: EntriesFile,
+  firstLsn: Lsn,
+  name: string,
+): Promise<EntriesFile> {
+  assert(name !== file.name, 'a listed file is never overwritten');
+  const writer = new BlobWriter(blobs, name);
+  let lsn = file.firstLsn;
+  for await (const block of readBlocks(blobs, file.name, file.sizeBytes)) {
+    const kept = new ByteWriter(block.length);
+    for (const entry of entriesIn(block)) if (lsn++ >= firstLsn) kept.bytes(entry);
+    if (kept.length > 0) await writer.appendBlock(kept.take());
+  }
+  assert(lsn === file.lastLsn + 1, 'a file has the entries that the catalog counts');
+  await writer.sync();
+  return { ...file, name, firstLsn, sizeBytes: writer.size };
+}
+
+/** Deletes what pruning has dropped or a crash has left, and gives its size. Other files stay. */
+export async function removeUnlisted(blobs: BlobStore, { chains }: BackupCatalog): Promise<number> {
+  const listed = new Set(chains.flatMap(blobsOf).map(({ name }) => name));
+  let removedBytes = 0;
+  for (const name of await blobs.list()) {
+    if (listed.has(name) || !OWN_BLOB.test(name)) continue;
+    removedBytes += await blobs.size(name);
+    await blobs.remove(name);
+  }
+  return removedBytes;
+}
