@@ -13,6 +13,7 @@ import { checkpointFolder, DataDirectory, markCaughtUp } from '../region/index.t
 import { createNodeDisk, createNodeRuntime, type Disk, type Runtime, sleep } from '../runtime/index.ts';
 import { BackupError, CATALOG } from './backup-catalog.ts';
 import { type BackupSummary, BackupWriter } from './backup-writer.ts';
+import { withTtlDisabled } from './disable-ttl.ts';
 import { planRestore, type RestorePlan, restoreRegion } from './restore.ts';
 import { isBeingRestored, whileRestoring } from './restore-locks.ts';
 
@@ -123,6 +124,7 @@ async function lockBackupFolder(disk: Disk, path: string): Promise<() => Promise
 export interface FolderRestore {
   /** A geo-fence in place of those that the backup's regions violate. */
   readonly allowedRegions?: readonly string[] | undefined;
+  readonly disableTtl?: boolean;
   readonly from: string;
   readonly data: string;
   /** Unix milliseconds; undefined for the end of the backup. */
@@ -144,7 +146,7 @@ export async function restoreFromFolder(options: FolderRestore): Promise<Restore
 async function restoreLocked(
   runtime: Runtime,
   disk: Disk,
-  { from, data, atMs, onProgress, allowedRegions }: FolderRestore,
+  { from, data, atMs, onProgress, allowedRegions, disableTtl }: FolderRestore,
 ): Promise<RestorePlan> {
   const report = throttled(onProgress);
   const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
@@ -152,6 +154,7 @@ async function restoreLocked(
   await DataDirectory.demandVacant(disk, data);
   const plan = await planRestore(createFileBlobStore(disk, from), atMs, during('verifying'));
   const { geoFences, warnings } = restoredFences(plan.state, allowedRegions);
+  const state = disableTtl ? await withTtlDisabled(plan.state, plan.atMs) : plan.state;
   await DataDirectory.restore(disk, data, async (directory) => {
     for (const { name, origin } of plan.state.regions) {
       const paths = directory.region(name);
@@ -163,7 +166,7 @@ async function restoreLocked(
     const log = await directory.openAccount(runtime);
     const keySecret = plan.state.keySecret ?? plan.state.tokenSecret;
     // A new secret makes it a new account: continuations of the old one could skip its changes.
-    const initial = { ...plan.state, geoFences, keySecret, tokenSecret: runtime.uuid() };
+    const initial = { ...state, geoFences, keySecret, tokenSecret: runtime.uuid() };
     await openEmbeddedDirectory({ runtime, log, initial }).finally(() => log.close());
   });
   return { ...plan, warnings: [...plan.warnings, ...warnings] };

@@ -148,7 +148,7 @@ async function askServer(base: string, key: string, body: string, nowMs?: number
 /** Runs `orrery restore`. */
 export function restore(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(RESTORE_OPTIONS, argv, environment());
-  const { from = '', data = '', at } = values;
+  const { from = '', data = '', at, disableTtl } = values;
   const found = [...problems, ...positionals.map(unexpected)];
   if (from === '' || data === '') found.push('restore needs --from DIR and --data NEW');
   const atMs = at === undefined ? undefined : parseTime(at);
@@ -157,7 +157,14 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
   const reporter = new Reporter(terminal, values.json);
   return reporter.run(argv, found, async () => {
     const allowedRegions = values.allowedRegions?.split(',');
-    const plan = await restoreFromFolder({ from, data, atMs, allowedRegions, onProgress: reporter.progress });
+    const plan = await restoreFromFolder({
+      from,
+      data,
+      atMs,
+      allowedRegions,
+      disableTtl,
+      onProgress: reporter.progress,
+    });
     for (const warning of plan.warnings) reporter.warn(warning);
     const containers = plan.containerCount;
     reporter.result(

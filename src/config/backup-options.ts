@@ -30,6 +30,12 @@ export const RESTORE_OPTIONS = {
     placeholder: 'TIME',
     help: 'Moment to restore, like 2027-01-05T10:00:00Z; the end unless given.',
   },
+  disableTtl: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Switch expiry off in every container, to get back what has expired since.',
+  },
   allowedRegions: {
     ...OPTIONS.allowedRegions,
     help: 'A geo-fence in place of those that the backup violates.',

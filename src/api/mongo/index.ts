@@ -5,4 +5,5 @@ export {
   parseExtendedJson,
   toExtendedJson,
 } from './bson/index.ts';
+export { schemaWithoutTtl } from './catalog/disable-ttl.ts';
 export { createMongoApi } from './mongo-api.ts';

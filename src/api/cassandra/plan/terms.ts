@@ -279,7 +279,8 @@ function compileCellProperty(name: 'writetime' | 'ttl', term: Term, scope: Scope
       const cell = item && decodeRow(item).cells.get(column.property);
       if (cell === undefined) return null;
       if (name === 'writetime') return jsonInteger(BigInt(cell.time));
-      return cell.expiry === 0 ? null : cell.expiry - nowSeconds;
+      const expires = cell.expiry !== 0 && scope.table.stored.ttlDisabledAt === undefined;
+      return expires ? cell.expiry - nowSeconds : null;
     },
   };
 }

@@ -28,7 +28,7 @@ export class PartitionWriter {
   constructor(table: Table, transaction: ItemTransaction, nowSeconds: number) {
     this.#table = table;
     this.#transaction = transaction;
-    this.#nowSeconds = nowSeconds;
+    this.#nowSeconds = table.expiryTime(nowSeconds);
   }
 
   #load(id: string): ItemKey | undefined {

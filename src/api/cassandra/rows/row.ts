@@ -58,10 +58,11 @@ export function liveItem(
   const { firstExpiry = Number.POSITIVE_INFINITY, deleted = NEVER_DELETED, marker } = metadataOf(item);
   // A row without a marker exists only through its cells, and those of dropped columns do not count.
   const hasDropped = !marker && table.stored.droppedProperties.some((property) => property in item);
-  if (firstExpiry > nowSeconds && deletedAt <= cellTimeOf(deleted) && !hasDropped) return item;
+  const expiryTime = table.expiryTime(nowSeconds);
+  if (firstExpiry > expiryTime && deletedAt <= cellTimeOf(deleted) && !hasDropped) return item;
   const row = decodeRow(item);
   deleteCells(row, deletedAt);
-  purgeCells(row, nowSeconds);
+  purgeCells(row, expiryTime);
   removeDroppedColumns(table, row);
   return liveItem(table, encodeRow(row) as ItemKey, nowSeconds);
 }

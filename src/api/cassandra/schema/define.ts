@@ -153,7 +153,13 @@ function saveTable(
 ): Promise<unknown> {
   const { model, indexingPolicy } = containerOf(keyspace, name, stored);
   const { definition, etag } = resources.containerOf(path);
-  return resources.replaceContainer(path, { ...containerBody(definition), indexingPolicy }, etag, model);
+  const expiry = stored.ttlDisabledAt === undefined && { defaultTtl: -1 };
+  return resources.replaceContainer(
+    path,
+    { ...expiry, ...containerBody(definition), indexingPolicy },
+    etag,
+    model,
+  );
 }
 
 async function defineTable(engine: Engine, definition: Definition, keyspace: Keyspace): Promise<unknown> {

@@ -35,5 +35,7 @@ export interface StoredTable {
   columns: StoredColumn[];
   droppedProperties: string[];
   indexes: StoredIndex[];
+  /** Unix seconds. Cells that lived then do not expire, until `default_time_to_live` is set again. */
+  ttlDisabledAt?: number;
   options: StoredOptions;
 }

@@ -1,4 +1,5 @@
 /** What CREATE TABLE, ALTER TABLE and CREATE INDEX do to a stored table. */
+import type { JsonObject } from '../../../base/index.ts';
 import type { ColumnSyntax, Definition } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { hasDuration, isCollection } from '../types/cql-type.ts';
@@ -95,6 +96,13 @@ export function alterTable(
     unindexed(from).name = to;
   }
   setTableOptions(stored.options, options);
+  if (options.has('default_time_to_live')) delete stored.ttlDisabledAt;
+}
+
+/** A stored table in which no cell expires after the Unix millisecond `atMs`. */
+export function schemaWithoutTtl(schema: JsonObject, atMs: number): JsonObject {
+  const { default_time_to_live: _, ...options } = schema.options as JsonObject;
+  return { ttlDisabledAt: Math.floor(atMs / 1000), ...schema, options };
 }
 
 /** The rules that hold between the columns of every table. */

@@ -121,6 +121,11 @@ export class Table {
     this.defaultTtl = Number(ttl);
   }
 
+  /** The time by which this table's cells expire, in Unix seconds. */
+  expiryTime(nowSeconds: number): number {
+    return this.stored.ttlDisabledAt ?? nowSeconds;
+  }
+
   column(name: string): Column {
     return this.columns.find((column) => column.name === name) ?? refuse(`Undefined column name ${name}`);
   }

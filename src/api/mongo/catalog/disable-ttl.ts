@@ -1,0 +1,13 @@
+import type { ContainerRecord } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import { Collection, encodeSchema } from './collection.ts';
+import { parseIndex } from './index-definition.ts';
+
+/** The collection's stored schema, with its TTL indexes turned into ordinary ones. */
+export function schemaWithoutTtl(record: ContainerRecord): JsonObject {
+  const collection = new Collection({ database: '', container: record.definition.id }, record);
+  const indexes = collection.indexes.map(({ spec }) =>
+    parseIndex(new Map([...spec].filter(([name]) => name !== 'expireAfterSeconds'))),
+  );
+  return encodeSchema({ ...collection, indexes });
+}
