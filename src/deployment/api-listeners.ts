@@ -43,6 +43,8 @@ export interface ApiListeners {
 export type ApiTarget = Pick<RegionApis, 'accept' | 'handle'>;
 
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
+/** A proxy cannot answer the MongoDB writes under way, so it waits this long for their replies and retries. */
+const MONGO_GRACE_MS = 5_000;
 
 /** Serves the region in this process that `target` returns; undefined while that region is down. */
 export async function listenApis(
@@ -51,11 +53,14 @@ export async function listenApis(
   onUnserved?: (kind: UnservedKind | undefined) => void,
 ): Promise<ApiListeners> {
   const { host, tls, origins } = options;
-  const bound = new Map<Connection, ApiTarget | undefined>();
+  const bound = new Map<
+    Connection,
+    { region: ApiTarget | undefined; handler: ConnectionHandler | undefined }
+  >();
   const accept = (api: ApiName, connection: Connection): ConnectionHandler => {
     const region = target();
     const handler = region?.accept(api, connection);
-    bound.set(connection, region);
+    bound.set(connection, { region, handler });
     if (region === undefined) onUnserved?.('connection');
     return {
       onData(data, isText) {
@@ -94,9 +99,15 @@ export async function listenApis(
     });
   });
   const dropStale = () => {
-    for (const [connection, region] of bound) if (region !== target()) connection.close();
+    const stale = [...bound].filter(([, { region }]) => region !== target());
+    for (const [, { handler }] of stale) handler?.onShutdown?.();
+    for (const [connection] of stale) connection.close();
   };
-  return { ...listeners, dropStale };
+  const close = (): Promise<void> => {
+    for (const { handler } of bound.values()) handler?.onShutdown?.();
+    return listeners.close();
+  };
+  return { ports: listeners.ports, dropStale, close };
 }
 
 /** The extra port of a region's process by which Cassandra recognizes clients of the global port. */
@@ -111,18 +122,18 @@ export async function proxyApis(
   target: (clientAddress: string) => ApiPorts | undefined,
   onRefused?: (clientAddress: string) => void,
 ): Promise<ApiListeners> {
-  const proxies: TcpProxy[] = [];
+  const proxies = new Map<ApiName, TcpProxy>();
   const listeners = await listenEach(options, async (api, port) => {
     const proxy = await listenTcpProxy(
       { host: options.host, port },
       (peer) => target(peer)?.[api],
       onRefused,
     );
-    proxies.push(proxy);
+    proxies.set(api, proxy);
     return proxy;
   });
   const dropStale = () => {
-    for (const proxy of proxies) proxy.dropStale();
+    for (const [api, proxy] of proxies) proxy.dropStale(api === 'mongo' ? MONGO_GRACE_MS : 0);
   };
   return { ...listeners, dropStale };
 }

@@ -43,6 +43,10 @@ export class GatedConnection implements ConnectionHandler {
     }
   }
 
+  onShutdown(): void {
+    this.#handler?.onShutdown?.();
+  }
+
   onClose(): void {
     const handler = this.#handler;
     this.#isClosed = true;

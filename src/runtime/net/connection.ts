@@ -29,6 +29,8 @@ export interface Connection {
 export interface ConnectionHandler {
   /** Any chunk of a byte stream, or one whole WebSocket message. The handler may keep `data`. */
   onData(data: Buffer, isText: boolean): void;
+  /** The server is about to close all connections to this region. The handler may still write. */
+  onShutdown?(): void;
   /** Called once, whichever side closed the connection. */
   onClose(): void;
 }

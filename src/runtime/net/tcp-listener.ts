@@ -41,7 +41,7 @@ export function listenTcp(address: ListenAddress, accept: (socket: Socket) => vo
 
 export interface TcpProxy extends TcpListener {
   /** Drops the connections that lead to a former target. A connection also checks when it sends data. */
-  dropStale(): void;
+  dropStale(delayMs?: number): void;
 }
 
 /** Forwards connections unchanged, TLS included, to another port of the address that the client dialled. */
@@ -76,8 +76,9 @@ export async function listenTcpProxy(
     });
     client.pipe(upstream).pipe(client);
   });
-  const dropStale = () => {
-    for (const check of checks) check();
+  const dropStale = (delayMs = 0): void => {
+    if (delayMs > 0) setTimeout(dropStale, delayMs).unref();
+    else for (const check of checks) check();
   };
   return { ...listener, dropStale };
 }

@@ -4,7 +4,7 @@
  */
 import { type Cancel, sleep } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
-import { type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
+import { CODES, type Doc, doc, MongoError, ObjectId } from '../bson/index.ts';
 import type { Fields } from '../fields.ts';
 
 /** How often waiting monitors are checked. One timer serves all of them. */
@@ -62,8 +62,21 @@ export class Topology {
   async announce(reply: Doc): Promise<Doc> {
     const { engine, runtime } = this.#context;
     const endMs = runtime.monotonicMs() + HANDOVER_WAIT_MS;
+    const isHeld = engine.account.handover !== null;
     while (engine.account.handover !== null && !this.#isClosed && runtime.monotonicMs() < endMs)
       await sleep(runtime, CHECK_MS);
+    // The retry needs a new connection, because the global port leads to another region now.
+    return isHeld && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
+  }
+
+  /** Gives an error the code after which a driver replaces its connections. The labels stay. */
+  asShutdown(reply: Doc): Doc {
+    return this.#withNewVersion(
+      reply.set('code', CODES.ShutdownInProgress).set('codeName', 'ShutdownInProgress'),
+    );
+  }
+
+  #withNewVersion(reply: Doc): Doc {
     this.#changes++;
     return reply.set('topologyVersion', this.version);
   }

@@ -28,6 +28,8 @@ export class WireConnection implements ConnectionHandler {
   #neededBytes = 4;
   #isBusy = false;
   #isPaused = false;
+  /** The retryable write, or the statement of a transaction, that awaits its reply. */
+  #unanswered: { readonly frame: Frame; readonly command: Doc } | undefined;
 
   constructor(services: Services, connection: Connection) {
     this.#services = services;
@@ -47,6 +49,17 @@ export class WireConnection implements ConnectionHandler {
     }
   }
 
+  /** After a bare close, the Node.js driver retries only on the first of its connections that fails. */
+  onShutdown(): void {
+    if (this.#unanswered === undefined) return;
+    const { frame, command } = this.#unanswered;
+    this.#unanswered = undefined;
+    // This code gets the labels of a command that may have taken effect.
+    const error = new MongoError('HostUnreachable', 'The region no longer serves this connection');
+    const reply = this.#services.topology.asShutdown(errorReply(error, this.#services, command));
+    this.#connection.write(writeReply(frame, reply, false));
+  }
+
   /** Commands that arrived in full still run: a client may close right after an unacknowledged write. */
   onClose(): void {
     this.#services.connections.current--;
@@ -62,6 +75,7 @@ export class WireConnection implements ConnectionHandler {
         if (!frame.wantsReply) continue;
         if (isStateChangeError(reply)) reply = await this.#services.topology.announce(reply);
         else if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
+        this.#unanswered = undefined;
         if (!this.#connection.write(writeReply(frame, reply, false))) await this.#connection.drained();
       }
     } catch (error) {
@@ -92,7 +106,9 @@ export class WireConnection implements ConnectionHandler {
 
   #run(frame: Frame): Doc | Promise<Doc> {
     try {
-      return dispatch(this.#services, this.#client, readCommand(frame));
+      const command = readCommand(frame);
+      if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
+      return dispatch(this.#services, this.#client, command);
     } catch (error) {
       return errorReply(error, this.#services);
     }

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo, messageOf, replyOf } from '../../../kit/mongo-client.ts';
 
-const { regions, endpoint } = await openApiDeployment('mongo', {
+const { regions, endpoint, crash } = await openApiDeployment('mongo', {
   regions: ['A', 'B'],
   multipleWriteRegions: false,
 });
@@ -10,6 +10,11 @@ afterAll(async () => {
   await regions.close();
   expect(regions.failures).toEqual([]);
 });
+
+const RETRYABLE = {
+  lsid: { id: { $binary: { base64: btoa('0123456789abcdef'), subType: '04' } } },
+  txnNumber: { $numberLong: '1' },
+};
 
 /** Sends the body of an OP_MSG as an OP_QUERY, and aligns the OP_REPLY's document with that of an OP_MSG. */
 async function requestByOpQuery(connection, message: Buffer) {
@@ -96,9 +101,19 @@ test('a write during a planned failover is refused only once its retry can succe
   await regions.until(old.run(insert));
   const failover = regions.changes.failOver(to);
   await regions.run(100);
-  const retried = old.run(insert).catch(async ({ code }) => [code, (await next.run(insert)).n]);
+  const retried = old
+    .run({ ...insert, ...RETRYABLE })
+    .catch(async ({ code }) => [code, (await next.run(insert)).n]);
   await regions.run(1_000);
   regions.heal();
   await regions.until(failover);
-  expect(await regions.until(retried)).toEqual([10107, 1]);
+  expect(await regions.until(retried)).toEqual([91, 1]);
+});
+
+test('a region that stops tells the driver to retry the write under way', async () => {
+  const [{ name }] = regions.directory.state.regions;
+  const { run } = await regions.until(connectMongo(endpoint(name)));
+  const write = run({ insert: 'c', documents: [{}], ...RETRYABLE });
+  crash(name);
+  await expect(write).rejects.toMatchObject({ code: 91, errorLabels: ['RetryableWriteError'] });
 });
