@@ -88,6 +88,7 @@ export type {
   Topology,
 } from './state.ts';
 export { type Hub, hubOf } from './topology/hub.ts';
+export { holdAllCommits } from './topology/quorum.ts';
 export { coordinatesOf, greatCircleLatency, isKnownRegion, REGION_NAMES } from './topology/region-map.ts';
 export { displayedRegionName, foldedRegionName, regionNameProblem } from './topology/region-name.ts';
 export {

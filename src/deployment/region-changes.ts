@@ -10,7 +10,6 @@ import {
   displayedRegionName,
   findRegion,
   foldedRegionName,
-  hasAllAnswered,
   type RegionRecord,
   regionNameProblem,
   servingRegions,
@@ -21,6 +20,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { completeReports, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+import { Succession } from './succession.ts';
 
 /** How things are done to regions, wherever they run. */
 export interface RegionHosts {
@@ -214,15 +214,14 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is well again.`);
       const { multipleWriteRegions, regions } = directory.state;
-      const isWriter = !multipleWriteRegions && regions[0]?.name === region;
-      const successor = isWriter ? await this.#successorOf(region) : undefined;
-      await directory.execute({ kind: 'takeOffline', region, successor });
-      if (successor === undefined) {
-        await hosts.fence(region);
-        if (multipleWriteRegions) await reportRisk(this.#options, region);
+      if (!multipleWriteRegions && regions[0]?.name === region) {
+        const polling = { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
+        await this.#takeOver(await new Succession({ ...this.#options, ...polling, lost: region }).run());
         return;
       }
-      await this.#takeOver(successor);
+      await directory.execute({ kind: 'takeOffline', region });
+      await hosts.fence(region);
+      if (multipleWriteRegions) await reportRisk(this.#options, region);
     });
   }
 
@@ -234,29 +233,6 @@ export class RegionChanges {
     await this.#open();
     const lost = regions.find(({ name, phase }) => name === handover?.from && phase === 'offline');
     if (lost !== undefined) await reportRisk(this.#options, lost.name);
-  }
-
-  async #successorOf(region: string): Promise<string> {
-    const { directory, hosts } = this.#options;
-    const { state } = directory;
-    const fit = new Map<string, RegionStatus>();
-    for (const record of servingRegions(state)) {
-      const { name } = record;
-      const status = name !== region && hasAllAnswered(state, record) ? await hosts.status(name) : undefined;
-      if (status?.isServing !== true) continue;
-      if (state.consistency.level !== 'BoundedStaleness') return name;
-      fit.set(name, status);
-    }
-    // A write region reads without a lease: one that is cut off would show what is older than the bound.
-    for (const name of fit.keys()) {
-      if (await this.#hasAllOf(name, async () => [...fit.values()], INHERIT_MS)) return name;
-    }
-    const [first] = fit.keys();
-    if (first !== undefined) return first;
-    throw new DatabaseError(
-      'ServiceUnavailable',
-      `No region is well enough to write in the place of '${region}'.`,
-    );
   }
 
   /** Writes pause until each future write region has the writes of each present one. */

@@ -202,6 +202,8 @@ export type RegionCommand =
       /** Stops writes in the write region, so that `to` can catch up. */
       readonly kind: 'beginHandover';
       readonly to: string;
+      /** At Strong: also stops commits, even if the write region is cut off. `takeOffline` follows. */
+      readonly isForced?: boolean;
     }
   | {
       /** Makes the caught-up target the write region. It does not accept writes yet. */
@@ -229,6 +231,8 @@ export type RegionCommand =
       readonly kind: 'takeOffline';
       readonly region: string;
       readonly successor?: string | undefined;
+      /** After a forced `beginHandover`: the origins whose writes the successor has, its own included. */
+      readonly caughtUpWith?: readonly Origin[];
     }
   | {
       /** Makes an offline or leaving region rejoin. */

@@ -15,7 +15,8 @@
  * `completeHandover`.
  *
  * A member of a Strong account's quorum set has all that was ever answered, with one exception: a write
- * region that has lost its disk and not caught up yet. So whoever takes over must be of the set.
+ * region that has lost its disk and not caught up yet. So whoever takes over must be of the set, or must
+ * catch up with a member between a forced `beginHandover` and `takeOffline`.
  */
 
 import { unreachable } from '../../base/index.ts';
@@ -26,6 +27,7 @@ import type { AccountChange } from '../directory/account-change.ts';
 import { demandSameCloud } from '../security/clouds.ts';
 import { demandWithinFences } from '../security/geo-fence.ts';
 import type { AccountState, Handover, RegionPhase, RegionRecord } from '../state.ts';
+import { holdAllCommits } from '../topology/quorum.ts';
 import { displayedRegionName, foldedRegionName, regionNameProblem } from '../topology/region-name.ts';
 import { findRegion, hasAllAnswered, inOrder, servingRegions } from '../topology/region-roles.ts';
 import { withWriter } from '../topology/writer-terms.ts';
@@ -181,7 +183,7 @@ function changePriorities(state: AccountState, { regions }: Of<'changePriorities
   return decision(state, { regions: [...ordered, ...others], epoch }, undefined);
 }
 
-function beginHandover(state: AccountState, { to }: Of<'beginHandover'>): Decision {
+function beginHandover(state: AccountState, { to, isForced }: Of<'beginHandover'>): Decision {
   const successor = demandPhase(state, to, [undefined]);
   demandNoHandover(state);
   const [writer] = state.regions;
@@ -191,7 +193,7 @@ function beginHandover(state: AccountState, { to }: Of<'beginHandover'>): Decisi
       'Every region of this account takes writes: there is none to move.',
     );
   }
-  if (state.automaticFailover) {
+  if (state.automaticFailover && !isForced) {
     throw new DatabaseError(
       'BadRequest',
       'The write region cannot be changed by hand while automatic failover is on; turn it off first.',
@@ -200,8 +202,12 @@ function beginHandover(state: AccountState, { to }: Of<'beginHandover'>): Decisi
   if (writer === undefined || writer === successor) {
     throw new DatabaseError('BadRequest', `'${to}' is the write region already.`);
   }
-  demandKnowing(state, successor);
   const handover = { from: writer.name, to };
+  // A write region that knows of a due fence commits nothing. One that does not know is in the old epoch,
+  // and gets no more reports from a region that has entered the new one.
+  if (isForced)
+    return decision(state, { handover, fencing: afterWriterLoss(state), epoch: state.epoch + 1 }, handover);
+  demandKnowing(state, successor);
   return decision(state, { handover }, handover);
 }
 
@@ -240,12 +246,24 @@ function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<
   if (!isFirst || state.multipleWriteRegions) return moved(state, record, 'offline');
   const successor = demandPhase(state, command.successor ?? '', [undefined]);
   if (successor === record) throw new DatabaseError('BadRequest', 'A region cannot succeed itself.');
-  demandKnowing(state, successor);
-  const { result, change } = moved(state, record, 'offline');
+  const joined = withCaughtUp(state, successor, command.caughtUpWith);
+  demandKnowing(joined, successor);
+  const { result, change } = moved(joined, record, 'offline');
   const regions = [successor, ...(change.fields?.regions ?? []).filter((one) => one !== successor)];
   const handover = { from: record.name, to: successor.name };
   const fields = { ...change.fields, regions, handover, fencing: afterWriterLoss(state) };
   return { result, change: { ...change, fields } };
+}
+
+/** Adds the successor to the quorum set, if it has caught up with a member since commits stopped. */
+function withCaughtUp(
+  state: AccountState,
+  { name, origin }: RegionRecord,
+  sources: readonly Origin[] = [],
+): AccountState {
+  const { handover, quorum } = state;
+  if (handover?.to !== name || !sources.includes(origin) || !holdAllCommits(state, sources)) return state;
+  return { ...state, quorum: { ...quorum, origins: [...new Set([origin, ...quorum.origins])] } };
 }
 
 function bringOnline(state: AccountState, { region }: Of<'bringOnline'>): Decision<RegionRecord> {

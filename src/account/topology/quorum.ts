@@ -44,3 +44,13 @@ export function replaceQuorum(
 export function wholeQuorum(regions: AccountState['regions'], epoch: number): AccountState['quorum'] {
   return { epoch, origins: servingRegions({ regions }).map((region) => region.origin) };
 }
+
+/**
+ * Whether `origins` together hold every committed write of the write region: they include another member of
+ * the quorum set of each shard that it writes to.
+ */
+export function holdAllCommits(state: AccountState, origins: readonly Origin[]): boolean {
+  const others = origins.filter((origin) => origin !== state.regions[0]?.origin);
+  const shards = state.shards?.filter(({ writer }) => writer === undefined) ?? [state];
+  return shards.every(({ quorum }) => others.some((origin) => quorum.origins.includes(origin)));
+}
