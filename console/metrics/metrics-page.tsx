@@ -40,18 +40,29 @@ interface Pane {
   title: string;
   unit: string;
   series: [label: string, figure: string, target: string][];
+  /** Events that the series do not show. */
+  notes?: (summary: Figures) => string[];
+  /** Whether a note means that the series miss a part of the period. */
+  notesAreGaps?: boolean;
 }
 
 const POLL_MS = 10_000;
 const ROWS_MAX = 50;
 const PERIODS = { 5: '5 minutes', 30: '30 minutes', 360: '6 hours', 1440: '24 hours' };
+const noteOn = (label: string, count?: number | null): string[] =>
+  count ? [`${label}: ${formatNumber(count)}.`] : [];
 const PANES: Pane[] = [
   {
     title: 'Availability',
+    notesAreGaps: true,
     unit: '%',
     series: [
       ['Reads', 'readAvailability', 'readAvailability'],
       ['Writes', 'writeAvailability', 'writeAvailability'],
+    ],
+    notes: ({ refusedConnections, uptime }) => [
+      ...noteOn('Refused connections', refusedConnections),
+      ...((uptime ?? 100) < 100 ? [`Health checks answered: ${formatNumber(uptime, '%', 1)}.`] : []),
     ],
   },
   {
@@ -62,8 +73,20 @@ const PANES: Pane[] = [
       ['Writes', 'writeP99Ms', 'latencyMs'],
     ],
   },
-  { title: 'Throughput', unit: '%', series: [['Delivered', 'throughput', 'throughput']] },
-  { title: 'Consistency', unit: '%', series: [['Probes passed', 'consistency', 'consistency']] },
+  {
+    title: 'Throughput',
+    unit: '%',
+    series: [['Delivered', 'throughput', 'throughput']],
+    notes: ({ throttled }) => noteOn('Requests throttled with 429', throttled),
+  },
+  {
+    title: 'Consistency',
+    notesAreGaps: true,
+    unit: '%',
+    series: [['Probes passed', 'consistency', 'consistency']],
+    notes: ({ skippedProbes }) =>
+      noteOn('Probes skipped because a region was slow or unreachable', skippedProbes),
+  },
 ];
 
 export function MetricsPage({ topology }: { topology: Topology }) {
@@ -72,7 +95,7 @@ export function MetricsPage({ topology }: { topology: Topology }) {
   const isShown = (row: { region: string }) => region === '' || row.region === region;
   return (
     <>
-      <Heading title="Metrics" text="The four service levels, measured against their promises.">
+      <Heading title="Metrics" text="The four service levels, measured against their targets.">
         <Select
           label="Region"
           value={region}
@@ -111,7 +134,7 @@ export function MetricsPage({ topology }: { topology: Topology }) {
 }
 
 function SlaPane({
-  pane: { title, unit, series },
+  pane: { title, unit, series, notes, notesAreGaps },
   targets,
   history,
 }: {
@@ -127,14 +150,16 @@ function SlaPane({
     values: points.map((point) => point[figure] ?? null),
   }));
   const promises = [...new Set(lines.map(({ promised }) => promised))].map((promised) => ({
-    label: `Promise (${promised} ${unit})`,
+    label: `Target (${promised} ${unit})`,
     values: points.map(() => promised),
     isPromise: true,
   }));
   const isMissed = lines.some(
     ({ value, promised }) => value !== null && (unit === '%' ? value < promised : value > promised),
   );
-  const verdict = isMissed ? <Badge tone="bad">Missed</Badge> : <Badge tone="good">Met</Badge>;
+  const note = notes?.(history?.summary ?? {}).join(' ');
+  const met = note && notesAreGaps ? <Badge tone="warn">Incomplete</Badge> : <Badge tone="good">Met</Badge>;
+  const verdict = isMissed ? <Badge tone="bad">Missed</Badge> : met;
   return (
     <Card
       title={title}
@@ -148,6 +173,7 @@ function SlaPane({
           </p>
         ))}
       </div>
+      {note && <p class="muted">{note}</p>}
       <Chart xs={points.map(({ time }) => time)} lines={[...lines, ...promises]} unit={unit} />
     </Card>
   );

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { PATH, RegionDeployment } from '../../test/kit/region-deployment.ts';
 import { SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
-import { loggerOf } from '../base/index.ts';
+import { Histogram, loggerOf } from '../base/index.ts';
 import { replaceFile } from '../runtime/index.ts';
 import { parseAlertRule } from './alert-rule.ts';
 import { Files } from './files.ts';
 import { DAY_MS, History, HOUR_MS } from './history.ts';
 import { openMonitor } from './monitor.ts';
 import { slaReport } from './sla-report.ts';
-import { summaryOf } from './summary.ts';
+import { countUpTo, histogramSummary, percentile, summaryOf } from './summary.ts';
 
 async function open() {
   const world = await RegionDeployment.open({
@@ -124,6 +124,22 @@ test('the history is bounded, evicts details before SLAs, and skips a damaged fi
   const count = (metric) => loaded.query(metric, { fromMs: 0, toMs: nowMs })[0].whole.count;
   expect([count('RegionUp'), count('ThrottledRequests')]).toEqual([36, 12]);
   expect(lines).toEqual([expect.stringContaining('damaged')]);
+});
+
+test('the wide buckets of a released history merge with fine ones', async () => {
+  const { world, options } = await open();
+  const files = new Files({ ...options, folder: 'released' });
+  const LatencyP99 =
+    '[[["A","read"],{"count":10,"total":2000,"min":0,"max":500,"buckets":[[0,0,2],[200,500,8]]}]]';
+  await world.until(files.write('history-10s-0', { detailsFromMs: 0, intervals: [[0, { LatencyP99 }]] }));
+  const history = new History({ nowMs: () => 1 });
+  await world.until(history.load(files));
+  const histogram = new Histogram([], { isFine: true });
+  histogram.add(31, 10);
+  history.add(new Map([['LatencyP99', [[['A', 'read'], histogramSummary(histogram.snapshot())]]]]));
+  const [{ whole }] = history.query('LatencyP99', history.last(HOUR_MS));
+  expect([10, 50, 99].map((percent) => percentile(whole, percent))).toEqual([0, 31, 490]);
+  expect([0, 200, 500].map((ms) => countUpTo(whole, ms))).toEqual([2, 12, 20]);
 });
 
 test.each([

@@ -106,7 +106,9 @@ export class Monitor {
     if (this.#isClosed) return;
     const { runtime } = this.#options;
     // Aims at the middle of the next interval, so that timer drift leaves no interval without a sample.
-    this.#cancel = runtime.after(1.5 * SAMPLE_MS - (runtime.nowMs() % SAMPLE_MS), () => {
+    // A longer wait than one interval would miss peaks, which budgets soon forget.
+    const delayMs = Math.min(SAMPLE_MS, 1.5 * SAMPLE_MS - (runtime.nowMs() % SAMPLE_MS));
+    this.#cancel = runtime.after(delayMs, () => {
       void this.#inBackground(() => this.#tick()).then(() => this.#schedule());
     });
   }

@@ -22,3 +22,10 @@ export function wrappingErrors<A, R>(callback: (argument: A) => R): (argument: A
 export function rethrowUnwrapped(error: unknown): never {
   throw findCause(error, CallbackError)?.cause ?? error;
 }
+
+/** A callback throws this to abort an attempt that its caller repeats. Only the last attempt is counted. */
+export const REPEAT = Symbol('the transaction will be repeated');
+
+export function isRepeated(error: unknown): boolean {
+  return findCause(error, CallbackError)?.cause === REPEAT;
+}

@@ -13,6 +13,7 @@ import {
   settleFailure,
   type Ticket,
 } from '../throughput/governor.ts';
+import { isRepeated } from './callback-errors.ts';
 import { type Deadlines, tooLate, tooLateToBegin } from './deadlines.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
@@ -139,7 +140,7 @@ export class OperationRunner {
 
   #failed({ meter, startMs, ticket }: Running, error: unknown): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    if (isRedirect(error)) {
+    if (isRedirect(error) || isRepeated(error)) {
       if (ticket !== undefined) refund(ticket, nowMs);
       return;
     }

@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Items, ResultHead } from '../engine.ts';
 import type { Change, Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { REPEAT } from '../requests/callback-errors.ts';
 import { demandFit } from './message-size.ts';
 import { decodeError, encodeError, type WireError } from './wire-error.ts';
 
@@ -68,12 +69,13 @@ export async function replay(items: Items, scope: PartitionScope, attempt: Attem
       }
       if (fingerprint(outcome) !== assumed) corrections.set(index, outcome);
     }
-    if (corrections.size > 0 || attempt.isAborted) throw ABORT;
+    if (corrections.size > 0) throw REPEAT;
+    if (attempt.isAborted) throw ABORT;
   };
   try {
     return { head: await items.transact(scope, body), written, corrections };
   } catch (error) {
-    if (error !== ABORT) throw error;
+    if (error !== ABORT && error !== REPEAT) throw error;
     demandFit([...corrections.values()].map(({ item }) => item?.body));
     return { corrections };
   }
