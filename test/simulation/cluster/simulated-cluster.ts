@@ -54,7 +54,12 @@ export class SimulatedCluster {
   constructor(
     seed: number,
     level = 'Session',
-    { shards = 1, nodes = NODES, ...plan }: Partial<AccountPlan> & { shards?: number; nodes?: string[] } = {},
+    {
+      shards = 1,
+      nodes = NODES,
+      features,
+      ...plan
+    }: Partial<AccountPlan> & { shards?: number; nodes?: string[]; features?: string[] } = {},
   ) {
     this.nodes = nodes;
     this.random = new SeededRandom(seed);
@@ -73,6 +78,7 @@ export class SimulatedCluster {
       consistency,
       ...plan,
     });
+    if (features) this.#account = { ...this.#account, features };
     if (shards > 1) this.#account = applyCommand(this.#account, { kind: 'addShards', count: shards }).state;
   }
 
