@@ -285,7 +285,8 @@ describe('the data', () => {
       (name) => !cases.some(([text, , value]) => value !== undefined && isCalled(text, name)),
     );
     expect(withoutValue).toEqual([]);
-    const neverUndefined = CALLED.filter((one) => !isAlwaysDefined(one))
+    // A rank has a row for every item.
+    const neverUndefined = CALLED.filter((one) => !isAlwaysDefined(one) && !RANK_CALL.test(`${one.name}(`))
       .map(({ name }) => name)
       .filter((name) => !cases.some(([text, , value]) => value === undefined && isCall(text, name)));
     expect(neverUndefined).toEqual([]);

@@ -32,8 +32,22 @@ export function isInRange({ ms }: Instant): boolean {
 
 const DATE_TIME = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2}):(\d{2})(?:\.(\d{1,7}))?)?Z?$/;
 
-/** `YYYY-MM-DD`, with or without `Thh:mm:ss[.f…]` and `Z`; undefined for any other text, or no such day. */
+const OFFSET = /^:\d[\d.]*([+-])([01]\d|2[0-3]):([0-5]\d)$/;
+const MINUTES_LENGTH = 'YYYY-MM-DDThh:mm'.length;
+
+/** As `parseUtcDateTime`, but a time may end in an offset such as `-08:00`, and is then converted to UTC. */
 export function parseDateTime(text: string): Instant | undefined {
+  const offset = text.at(-3) === ':' ? OFFSET.exec(text.slice(MINUTES_LENGTH)) : null;
+  if (offset === null) return parseUtcDateTime(text);
+  const [, sign, hours, minutes] = offset;
+  const local = parseUtcDateTime(text.slice(0, -'+hh:mm'.length));
+  const offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+  const instant = local && { ...local, ms: local.ms - offsetMs };
+  return instant !== undefined && isInRange(instant) ? instant : undefined;
+}
+
+/** `YYYY-MM-DD`, with or without `Thh:mm:ss[.f…]` and `Z`; undefined for any other text, or no such day. */
+export function parseUtcDateTime(text: string): Instant | undefined {
   const match = DATE_TIME.exec(text);
   if (match === null) return undefined;
   const [, year, month, day, hour, minute, second, fraction] = match;

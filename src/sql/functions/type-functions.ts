@@ -1,7 +1,7 @@
 import { isJsonObject } from '../../base/index.ts';
 import { isPrimitive, type Value } from '../../scan/index.ts';
 import { type BuiltInFunction, type FunctionFamily, pure } from './built-in-function.ts';
-import { parseDateTime } from './date-time.ts';
+import { parseUtcDateTime } from './date-time.ts';
 
 function typeCheck(name: string, about: string, holds: (value: Value) => boolean): BuiltInFunction {
   return pure(`${name}(value)`, about, holds);
@@ -28,7 +28,7 @@ export const TYPE_FUNCTIONS: FunctionFamily = {
     typeCheck(
       'IS_DATETIME',
       'true for a text that is a date, or a date and time, in ISO 8601',
-      (value) => typeof value === 'string' && parseDateTime(value) !== undefined,
+      (value) => typeof value === 'string' && parseUtcDateTime(value) !== undefined,
     ),
     typeCheck('IS_DEFINED', 'true for everything but `undefined`', (value) => value !== undefined),
     typeCheck(

@@ -20,6 +20,7 @@ const TYPE_CHECKS: Readonly<Record<string, TypeCheck>> = {
   IS_DEFINED: 'defined',
   IS_NULL: 'null',
   IS_BOOL: 'boolean',
+  IS_BOOLEAN: 'boolean',
   IS_NUMBER: 'number',
   IS_STRING: 'string',
   IS_ARRAY: 'array',
