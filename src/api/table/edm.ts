@@ -114,9 +114,15 @@ export function edmJson({ $t, $v }: EdmValue): string {
 
 const TYPE_NAMES = new Map<number, string>(Object.entries(EDM).map(([name, tag]) => [tag, `Edm.${name}`]));
 
+/**
+ * Which values get an `@odata.type`. The JavaScript client cannot tell 5.0 from 5 without one, while the .NET
+ * client fails on an annotated number.
+ */
+export type Annotations = 'none' | 'strings' | 'strings and whole doubles';
+
 /** The value's `@odata.type`, unless its JSON text shows the type. */
-export function annotationOf({ $t, $v }: EdmValue): string | undefined {
-  // JavaScript clients cannot tell 5.0 from 5, so whole doubles are annotated too.
+export function annotationOf({ $t, $v }: EdmValue, annotations: Annotations): string | undefined {
+  if (annotations === 'none' || (annotations === 'strings' && typeof $v !== 'string')) return undefined;
   const isAmbiguous = typeof $v === 'string' ? $t !== EDM.String : $t === EDM.Double && Number.isInteger($v);
   return isAmbiguous ? TYPE_NAMES.get($t) : undefined;
 }

@@ -1,6 +1,6 @@
 /** Response bodies at the metadata level that the client asks for. */
 import type { HttpResponse } from '../../runtime/index.ts';
-import { annotationOf, type EdmValue, edmJson, isEdmValue } from './edm.ts';
+import { type Annotations, annotationOf, type EdmValue, edmJson, isEdmValue } from './edm.ts';
 import { type Entity, type EntityKey, propertyName } from './entity.ts';
 import { TableError } from './errors.ts';
 import { header, type TableRequest } from './request.ts';
@@ -14,21 +14,21 @@ export function entityLink(table: string, key: EntityKey): string {
   return `${literal(table)}(PartitionKey='${literal(key.partitionKey)}',RowKey='${literal(key.rowKey)}')`;
 }
 
-function member(name: string, value: EdmValue | undefined, isAnnotated: boolean): string {
+function member(name: string, value: EdmValue | undefined, annotations: Annotations): string {
   if (value === undefined) return `${quote(name)}:null`;
-  const type = isAnnotated ? annotationOf(value) : undefined;
+  const type = annotationOf(value, annotations);
   const text = `${quote(name)}:${edmJson(value)}`;
   return type === undefined ? text : `${quote(`${name}@odata.type`)}:"${type}",${text}`;
 }
 
 /** The keys, the Timestamp and all properties as JSON members, without braces. */
-export function entityMembers(entity: Entity, isAnnotated: boolean): string {
+export function entityMembers(entity: Entity, annotations: Annotations): string {
   const { item, partitionKey, rowKey, timestamp } = entity;
   let text = `"PartitionKey":${quote(partitionKey)},"RowKey":${quote(rowKey)},"Timestamp":"${timestamp}"`;
   for (const name in item) {
     const value = item[name];
     if (typeof value === 'object' && isEdmValue(value))
-      text += `,${member(propertyName(name), value, isAnnotated)}`;
+      text += `,${member(propertyName(name), value, annotations)}`;
   }
   return text;
 }
@@ -36,6 +36,7 @@ export function entityMembers(entity: Entity, isAnnotated: boolean): string {
 export class ODataWriter {
   readonly #request: TableRequest;
   readonly #level: string;
+  readonly #annotations: Annotations;
   readonly #account: string;
   readonly #base: string;
   readonly #select: readonly string[] | undefined;
@@ -47,6 +48,9 @@ export class ODataWriter {
     const origin = `${outer.http.secure ? 'https' : 'http'}://${header(outer.http, 'host') ?? 'localhost'}`;
     this.#request = request;
     this.#level = /odata=(no|full)metadata/.exec(format)?.[1] ?? 'minimal';
+    const agent = header(outer.http, 'x-ms-useragent') ?? header(outer.http, 'user-agent') ?? '';
+    const annotations = agent.includes('azsdk-js-') ? 'strings and whole doubles' : 'strings';
+    this.#annotations = this.#level === 'no' ? 'none' : annotations;
     this.#account = account;
     this.#base = outer.account === undefined ? origin : `${origin}/${outer.account}`;
     this.#select = readSelect(request.query.get('$select'));
@@ -54,12 +58,12 @@ export class ODataWriter {
 
   /** The members of an entity, for `element` or `feed`. */
   entity(entity: Entity): string {
-    const isAnnotated = this.#level !== 'no';
+    const annotations = this.#annotations;
     const selected = this.#select?.map((name) =>
-      member(name, entity.get(name), isAnnotated && name !== 'Timestamp'),
+      member(name, entity.get(name), name === 'Timestamp' ? 'none' : annotations),
     );
-    const members = selected?.join(',') ?? entityMembers(entity, isAnnotated);
-    if (!isAnnotated) return members;
+    const members = selected?.join(',') ?? entityMembers(entity, annotations);
+    if (this.#level === 'no') return members;
     const etag = `"odata.etag":${quote(entity.etag)},`;
     if (this.#level === 'minimal') return etag + members;
     const { table } = this.#request;

@@ -70,7 +70,7 @@ export async function runFilter(engine: Engine, statement: Statement): Promise<S
       condition: parseFilter(statement.text),
       top: STATEMENT_PAGE_SIZE,
       from: keyOfTokens(partition, row),
-      render: (entity) => `{${entityMembers(entity, false)}}`,
+      render: (entity) => `{${entityMembers(entity, 'none')}}`,
     });
     const continuation = next && `${encodeToken(next.partitionKey)} ${encodeToken(next.rowKey)}`;
     return { rows: rows.map((text) => JSON.parse(text) as Json), charge, continuation };

@@ -156,3 +156,12 @@ test('fuzz: damaged paths, filters, entities and batches cause no server error',
     expect(responses.filter(({ status }) => status >= 500)).toEqual([]);
   }
 });
+
+test('a whole double is annotated only for the JavaScript client', async () => {
+  await send('PUT', ONE, '{"v":2.0}');
+  for (const target of [ONE, `${ONE}?$select=v`]) {
+    const read = async (agent) => (await send('GET', target, '', { 'user-agent': agent })).text;
+    expect(await read('azsdk-net-Data.Tables/12.13.0')).not.toContain('Edm.Double');
+    expect(await read('azsdk-js-data-tables/13.3.2')).toContain('"v@odata.type":"Edm.Double","v":2.0');
+  }
+});
