@@ -63,6 +63,7 @@ export interface PolicyContext {
 /** The optional policies by name, in the order in which they are shown, each with its check. */
 const CHECKS: Readonly<Record<string, (value: Json, context: PolicyContext) => void>> = {
   uniqueKeyPolicy: checkUniqueKeys,
+  ttlPropertyPath: (value) => plainPath(value, "'ttlPropertyPath'"),
   analyticalStorageTtl: (value) => {
     if (value !== 0) checkTtl(value, 'analyticalStorageTtl');
   },
@@ -105,6 +106,11 @@ export function historyMinutes({ others }: Pick<ContainerDefinition, 'others'>):
   const { changeFeedPolicy } = others;
   const minutes = isJsonObject(changeFeedPolicy) ? changeFeedPolicy.retentionDuration : 0;
   return typeof minutes === 'number' ? minutes : 0;
+}
+
+/** The property from which the time to live of items counts; undefined for their last write. */
+export function ttlPathOf({ others }: Pick<ContainerDefinition, 'others'>): string | undefined {
+  return typeof others.ttlPropertyPath === 'string' ? others.ttlPropertyPath : undefined;
 }
 
 function checkChangeFeed(value: Json): void {

@@ -33,7 +33,7 @@ export {
   containerBody,
   normalizeContainer,
 } from './container-definition.ts';
-export { historyMinutes } from './container-policies.ts';
+export { historyMinutes, ttlPathOf } from './container-policies.ts';
 export {
   effectivePartitionKey,
   initialRangeCount,

@@ -15,6 +15,8 @@ export function checkContainerStrictly(body: JsonObject): void {
     if (!language)
       throw refuse("The Full Text Policy contains invalid syntax: each path needs a 'language'.");
   }
+  if (body.ttlPropertyPath && body.defaultTtl === undefined)
+    throw refuse("'ttlPropertyPath' needs a 'defaultTtl'.");
   // A replacement does not inherit the embeddings that its vector indexes need.
   for (const index of parseVectorIndexes(objectAt(body, 'indexingPolicy') ?? {}, vectorDimensions(body)) ??
     []) {

@@ -7,7 +7,7 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader, PartitionWriter } from '../../partition/index.ts';
-import { historyMinutes } from '../../resource/index.ts';
+import { historyMinutes, ttlPathOf } from '../../resource/index.ts';
 import type { ContainerPath } from '../engine.ts';
 import { type ContainerHandle, prepareContainer } from './container-handle.ts';
 import { ownerNotFound, type PartitionPolicies, type RegionPartitions } from './region-partitions.ts';
@@ -83,7 +83,12 @@ export class Containers {
     const now = this.#directory.state.containers[record.rid] ?? record;
     const { definition } = now;
     const keepsHistory = historyMinutes(definition) > 0;
-    return { indexer: this.handle(now).indexer, defaultTtl: definition.defaultTtl, keepsHistory };
+    return {
+      indexer: this.handle(now).indexer,
+      defaultTtl: definition.defaultTtl,
+      ttlPath: ttlPathOf(definition),
+      keepsHistory,
+    };
   }
 
   forget(record: ContainerRecord): void {

@@ -20,13 +20,14 @@ import type {
   PartitionWriter,
   SplitChild,
 } from '../../partition/index.ts';
-import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
+import { historyMinutes, ttlPathOf, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
 
 /** What a partition follows of its container's policies. */
 export interface PartitionPolicies {
   readonly indexer: Indexer;
   readonly defaultTtl: number | undefined;
+  readonly ttlPath: string | undefined;
   /** See PartitionRules. */
   readonly keepsHistory: boolean;
 }
@@ -189,7 +190,8 @@ export class RegionPartitions {
         if (isWanted() !== true) continue;
         this.#host.setIndexer(partition, policiesNow().indexer);
         partition.keepsHistory = policiesNow().keepsHistory;
-        await this.#host.setDefaultTtl(partition, policiesNow().defaultTtl);
+        const { defaultTtl, ttlPath } = policiesNow();
+        await this.#host.setDefaultTtl(partition, defaultTtl, ttlPath);
         await partition.modelKeys.declare(this.#now(container)?.definition.model?.uniqueKeys);
       } catch (error) {
         if (isWanted() === true) throw error;
@@ -240,6 +242,7 @@ function rulesOf({ definition }: ContainerRecord, record: PartitionRecord): Part
   const keepsHistory = historyMinutes(definition) > 0;
   return {
     defaultTtl: definition.defaultTtl,
+    ttlPath: ttlPathOf(definition),
     uniqueKeys: uniqueKeysOf(definition),
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,

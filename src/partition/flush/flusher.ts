@@ -335,12 +335,12 @@ export class Flusher {
     const added: IndexRun[] = [];
     const rules = await this.#convert(partition, indexer, added, batch, turn);
     const indexerOf = indexersByNumber(rules, indexer);
-    const { isIndexed: keepsExpiry } = partition.expiry;
+    const expiry = partition.expiry.isIndexed ? partition.expiry.basis : undefined;
     const postings = this.#postings;
     let [itemsBefore, postingsBefore] = [0, 0];
     for (let place = 0; place < changes.length; place++) {
       const change = changes[place] as DirtyItem;
-      const indexing = { indexerOf, recent: this.#recentTerms, keepsExpiry, postings };
+      const indexing = { indexerOf, recent: this.#recentTerms, expiry, postings };
       writeViews(number, { before: change.stored, after: change.view() }, indexing, batch);
       if (postings.size >= RUN_POSTINGS) {
         added.push(await this.#writeRun(partition, postings, batch, turn));

@@ -20,7 +20,7 @@ import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../cod
 import { encodeDocument } from '../codec/stored-document.ts';
 import { encodeLeftovers, leftoversOf } from '../gc/leftovers.ts';
 import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../indexing/index-runs.ts';
-import { writeExpiry } from '../ttl/expiry.ts';
+import { type ExpiryBasis, writeExpiry } from '../ttl/expiry.ts';
 
 /** Postings of a run, when a batch has more: sorting them must not hold up the event loop. */
 export const RUN_POSTINGS = 32_768;
@@ -40,8 +40,8 @@ export interface Indexing {
    * for each version, not twice.
    */
   readonly recent: WeightedCache<string, PackedTerms>;
-  /** Whether items are put in the order of their deadlines. */
-  readonly keepsExpiry: boolean;
+  /** Undefined unless the store keeps the items in the order of their deadlines. */
+  readonly expiry: ExpiryBasis | undefined;
   /** Where postings go. */
   readonly postings: PostingGatherer;
 }
@@ -58,7 +58,7 @@ export function writeViews(
   const old = before?.visible;
   const now = after.visible;
   // Also when it shows the same as before: buildExpiryIndex leaves every dirty item to the flusher.
-  if (indexing.keepsExpiry) writeExpiry(partition, old, now, batch);
+  if (indexing.expiry !== undefined) writeExpiry(partition, old, now, batch, indexing.expiry);
   if (old === now) return;
   const { postings } = indexing;
   const moved = old !== undefined && now !== undefined && old.incarnation !== now.incarnation;

@@ -57,6 +57,8 @@ export interface PartitionHostOptions
 export interface PartitionRules {
   /** In seconds; -1 for items with one of their own only. */
   readonly defaultTtl?: number | undefined;
+  /** The property from which the time to live counts, in place of the last write. */
+  readonly ttlPath?: string | undefined;
   readonly uniqueKeys?: UniqueKeys | undefined;
   /** The unique keys of the container's model. */
   readonly modelKeys?: readonly ModelUniqueKey[] | undefined;

@@ -23,7 +23,7 @@ import type { FlushablePartition, PartitionReader } from '../partition-interface
 import { type KeyedText, type KeyScan, scanKeys } from '../read/key-scan.ts';
 import { openSource, type SourceDependencies, type SourceView } from '../read/partition-source.ts';
 import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
-import { buildExpiryIndex, hasExpiryIndex } from '../ttl/expiry-index.ts';
+import { buildExpiryIndex, hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
 import { PartitionLog } from '../write/partition-log.ts';
 import { rollBackAll } from '../write/rollback.ts';
 import { catchUp, type Growing } from './growing.ts';
@@ -117,7 +117,7 @@ export class PartitionHost implements PartitionTable {
     await partition.modelKeys.declare(rules.modelKeys);
     while (partition.rollback.isDue) await partition.rollback.run();
     this.#enter(partition);
-    await this.setDefaultTtl(partition, rules.defaultTtl);
+    await this.setDefaultTtl(partition, rules.defaultTtl, rules.ttlPath);
     return partition;
   }
 
@@ -162,6 +162,7 @@ export class PartitionHost implements PartitionTable {
     partition.keepsHistory = keepsHistory;
     // Whatever recovery feeds has to be in the order of deadlines too.
     partition.expiry.isIndexed = hasExpiryIndex(store, number);
+    partition.expiry.basis = storedExpiryBasis(store, number);
     await partition.load();
     return { partition, log, round: Promise.resolve() };
   }
@@ -197,7 +198,7 @@ export class PartitionHost implements PartitionTable {
     const { partition } = grown;
     this.setIndexer(partition, indexer);
     partition.keepsHistory = rules.keepsHistory ?? false;
-    await this.setDefaultTtl(partition, rules.defaultTtl);
+    await this.setDefaultTtl(partition, rules.defaultTtl, rules.ttlPath);
     const pause = async () => {
       await this.#dependencies.turn();
       await this.#flusher.backpressure(BACKGROUND_SHARE);
@@ -343,18 +344,22 @@ export class PartitionHost implements PartitionTable {
    * The container's time to live may have changed: readers follow it from here on. Resolves when queries can
    * tell, which takes a while when items are already there and the container had none.
    */
-  async setDefaultTtl(partition: Partition, defaultTtl: number | undefined): Promise<void> {
+  async setDefaultTtl(partition: Partition, defaultTtl: number | undefined, ttlPath?: string): Promise<void> {
     if (partition.isEnded) return;
     const { expiry } = partition;
     const { store } = this.#options;
     expiry.defaultTtl = defaultTtl;
+    expiry.ttlPath = ttlPath;
     // One build at a time, and it ends with the mark; the rule may have changed once more by then.
     while (expiry.building !== undefined) await expiry.building;
     if (partition.isEnded) return;
     if (expiry.defaultTtl === undefined && expiry.isIndexed) {
       expiry.isIndexed = false;
       await store.write([{ key: expiryMarkKey(partition.number), value: undefined }]);
-    } else if (expiry.defaultTtl !== undefined && !expiry.isIndexed) {
+    } else if (
+      expiry.defaultTtl !== undefined &&
+      (!expiry.isIndexed || expiry.basis.ttlPath !== expiry.ttlPath)
+    ) {
       const build = { partition, store, batchEnd: () => this.#flusher.batchEnd() };
       expiry.building = buildExpiryIndex(build)
         .catch(this.#failUnlessStopped)

@@ -55,10 +55,11 @@ export class DueItems {
   async #look(): Promise<void> {
     const { store, partition, expiry } = this.#options;
     await expiry.building;
-    const { defaultTtl } = expiry;
+    const { defaultTtl, basis } = expiry;
     if (defaultTtl === undefined) return;
-    const before = this.#asOf?.defaultTtl === defaultTtl ? this.#asOf : undefined;
-    const asOf = { defaultTtl, nowMs: Math.floor(expiry.nowMs()) };
+    const before =
+      this.#asOf?.defaultTtl === defaultTtl && this.#asOf.basis === basis ? this.#asOf : undefined;
+    const asOf = { defaultTtl, basis, nowMs: Math.floor(expiry.nowMs()) };
     if (before?.nowMs === asOf.nowMs) return;
     // Clocks go back too: then deadlines lie ahead again that had passed.
     const isBack = before !== undefined && asOf.nowMs < before.nowMs;

@@ -3,7 +3,7 @@ import type { Store } from '../../store/index.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey, expiryBounds, expiryMarkKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
-import { writeExpiry } from './expiry.ts';
+import { type ExpiryBasis, writeExpiry } from './expiry.ts';
 
 const CHUNK = 500;
 
@@ -19,17 +19,29 @@ export function hasExpiryIndex(store: Store, partition: number): boolean {
   return store.get(expiryMarkKey(partition)) !== undefined;
 }
 
+/** The mark of a complete index is a zero byte, followed by the path if there is one. */
+export function storedExpiryBasis(store: Store, partition: number): ExpiryBasis {
+  return { ttlPath: store.get(expiryMarkKey(partition))?.toString('utf16le', 1) || undefined };
+}
+
 /**
  * Puts the items that the store already has in order of their deadlines; those that are written meanwhile are
  * the flusher's. Resolves when all are there.
  */
 export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBuild): Promise<void> {
-  const { number } = partition;
+  const { number, expiry } = partition;
+  const basis = { ttlPath: expiry.ttlPath };
+  const mark = Buffer.concat([Buffer.alloc(1), Buffer.from(basis.ttlPath ?? '', 'utf16le')]);
+  if (expiry.isIndexed) {
+    await store.write([{ key: expiryMarkKey(number), value: undefined }]);
+    expiry.isIndexed = false;
+  }
   const { from, to } = expiryBounds(number);
   // A batch from the time of an earlier rule may still bring entries, which later ones would not move.
   await batchEnd();
   await store.clear(from, to);
-  partition.expiry.isIndexed = true;
+  expiry.basis = basis;
+  expiry.isIndexed = true;
   // A batch that began before may have left entries out.
   await batchEnd();
   for (let after = 0; !partition.isEnded; ) {
@@ -39,9 +51,9 @@ export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBui
       // What has changed since is the flusher's; what changes from here on it writes after this.
       const visible = partition.lookup(key)?.visible;
       const isSame = visible !== undefined && etagOf(visible) === etagOf(put) && !partition.dirty.has(key);
-      if (isSame) writeExpiry(number, undefined, put, batch);
+      if (isSame) writeExpiry(number, undefined, put, batch, basis);
     }
-    if (found.length < CHUNK) batch.set(expiryMarkKey(number), Buffer.alloc(1));
+    if (found.length < CHUNK) batch.set(expiryMarkKey(number), mark);
     await batch.commit();
     const last = found.at(-1);
     if (last === undefined || found.length < CHUNK) return;

@@ -225,3 +225,26 @@ describe('a container', () => {
     expect(await ids()).toEqual(['i1']);
   });
 });
+
+test('ttlPropertyPath makes expiry count from a property, also for stored items', async () => {
+  const setPath = (more) =>
+    a.engine.resources.replaceContainer(PATH, { id: 'c', partitionKey: KEY, defaultTtl: 1_000, ...more });
+  const now = Math.floor(deployment.runtime.nowMs() / 1000);
+  await setPath({});
+  await create('old', { o: { at: now - 2_000 } });
+  await create('own', { o: { at: now - 2_000 }, ttl: 2_500 });
+  await create('text', { o: { at: 'soon' } });
+  await a.host.drain();
+  expect(await ids()).toEqual(['old', 'own', 'text']);
+  expect(await setPath({ ttlPropertyPath: '/o/at' })).toMatchObject({ ttlPropertyPath: '/o/at' });
+  await create('far', { o: { at: 1e300 } });
+  await create('negative', { o: { at: -5.5 } });
+  expect(await ids()).toEqual(['far', 'own', 'text']);
+  expect(await codeOf(() => a.items.read(target('old')))).toBe('NotFound');
+  await a.host.drain();
+  pass(1_100);
+  expect(await ids()).toEqual(['far']);
+  await setPath({});
+  expect(await ids()).toEqual(['own']);
+  expect(await codeOf(() => setPath({ ttlPropertyPath: 7 }))).toBe('BadRequest');
+});
