@@ -187,6 +187,8 @@ export interface AccessRecord extends AccessDefinition {
   readonly rid: string;
   readonly etag: string;
   readonly ts: number;
+  /** Unix seconds of the creation; absent until the first replace. */
+  readonly createdTs?: number;
 }
 
 /** The metadata that all regions share. Plain data: it is stored and sent as JSON. */

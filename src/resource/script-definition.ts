@@ -6,7 +6,7 @@ import { checkResourceId } from './resource-id.ts';
 export type ScriptResourceKind = 'storedProcedure' | 'trigger' | 'userDefinedFunction';
 
 const TRIGGER_TYPES = ['Pre', 'Post'] as const;
-const TRIGGER_OPERATIONS = ['All', 'Create', 'Update', 'Delete', 'Replace'] as const;
+const TRIGGER_OPERATIONS = ['All', 'Create', 'Update', 'Delete', 'Replace', 'Upsert'] as const;
 
 export type TriggerType = (typeof TRIGGER_TYPES)[number];
 export type TriggerOperation = (typeof TRIGGER_OPERATIONS)[number];

@@ -63,7 +63,8 @@ export function putAccess(state: AccountState, command: PutAccess): Decision {
   }
   for (const sibling of siblings) if (sibling !== old) checkDistinct(sibling, definition);
   const rid = old?.rid ?? RID_MAKERS[definition.kind](ownerRid, state.revision + 1);
-  const record = { ...definition, databaseRid, ownerRid, rid, ...stamp(state, command) };
+  const created = old && { createdTs: old.createdTs ?? old.ts };
+  const record = { ...definition, databaseRid, ownerRid, rid, ...created, ...stamp(state, command) };
   return {
     change: { ...step(state), access: { put: [record] } },
     result: { record, isNew: old === undefined },

@@ -135,6 +135,7 @@ export class AccessResources {
     const { kind, id, properties, ownerRid, rid, etag, ts } = record;
     const self = `${selfLink(ownerRid)}${kind}/${rid}/`;
     const resource: JsonObject = { id, ...properties, _rid: rid, _self: self, _etag: etag, _ts: ts };
+    if (kind === 'clientencryptionkeys') resource._cts = record.createdTs ?? ts;
     if (kind === 'users') resource._permissions = 'permissions/';
     if (kind === 'permissions' && tokenKey !== undefined) {
       const claims: TokenClaims = [rid, scopeDigest(record), runtime.nowMs() + tokenSeconds * 1000];

@@ -267,7 +267,7 @@ export class ScriptOperations {
 /** The operations that a trigger may be registered for to run at each kind of write. */
 const FIRES_ON: Readonly<Record<TriggeredWrite['op'], readonly string[]>> = {
   create: ['All', 'Create'],
-  upsert: ['All', 'Create', 'Update', 'Replace'],
+  upsert: ['All', 'Create', 'Update', 'Replace', 'Upsert'],
   replace: ['All', 'Update', 'Replace'],
   delete: ['All', 'Delete'],
 };

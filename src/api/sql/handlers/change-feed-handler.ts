@@ -20,7 +20,11 @@ export async function handleChangeFeed(exchange: Exchange): Promise<Awaited<Repl
   const answer = await service.engine.items.changes(changes);
   const etag = ['etag', answer.etag];
   if (answer.isModified) return feedResponse(exchange, answer, etag);
-  return { status: 304, headers: [...dataHeaders(exchange, answer), ...etag], body: undefined };
+  return {
+    status: 304,
+    headers: [...dataHeaders(exchange, answer), ...etag, 'x-ms-item-count', '0'],
+    body: undefined,
+  };
 }
 
 /** Clients go on sending the time at which they began: the etag knows better. */

@@ -26,7 +26,16 @@ export function checkStrictly(exchange: Exchange): void {
       : route.kind === 'container' && request.method === 'PUT'
   ) {
     checkContainerStrictly(objectBody(request));
+    if (route.kind === 'container') checkEncryptionKept(exchange);
   }
+}
+
+/** Without `--strict`, a replace that omits the policy inherits it. */
+function checkEncryptionKept({ request, route, service }: Exchange): void {
+  const { clientEncryptionPolicy } = service.engine.resources.readContainer(containerPath(route));
+  if (clientEncryptionPolicy === undefined || objectBody(request).clientEncryptionPolicy) return;
+  const message = "'clientEncryptionPolicy' cannot be changed as part of collection replace operation.";
+  throw new DatabaseError('BadRequest', message);
 }
 
 /** RFC 9112, sections 3.2 and 6.1. */
