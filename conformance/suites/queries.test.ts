@@ -226,9 +226,12 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
       return found;
     }
 
-    test('a page that fills up has a continuation, even when nothing is left', async () => {
+    test('a full last page has no continuation', async () => {
       const options = { partitionKey: 'p', maxItemCount: 2 };
-      expect(await pages('SELECT * FROM c', options)).toEqual([['a', 'b'], ['c', 'd'], []]);
+      expect(await pages('SELECT * FROM c', options)).toEqual([
+        ['a', 'b'],
+        ['c', 'd'],
+      ]);
       expect(await pages('SELECT * FROM c', { ...options, maxItemCount: 3 })).toEqual([
         ['a', 'b', 'c'],
         ['d'],

@@ -7,6 +7,8 @@ export {
   joinSessionTokens,
   parseSessionTokens,
   type SessionToken,
+  tokenVersion,
+  withoutEarlierGenerations,
 } from './session-token.ts';
 export { type Membership, type StabilityReport, StabilityTracker } from './stability-tracker.ts';
 export { compareDots, type Dot, ORIGIN_MAX, type Origin, sameDot, VersionVector } from './version-vector.ts';

@@ -8,9 +8,30 @@ import { ORIGIN_MAX, VersionVector } from './version-vector.ts';
  * LSNs as decimal text, so all origins are always listed, also those at 0, without leading zeros.
  */
 export interface SessionToken {
-  /** The membership epoch: rises whenever the set of origins changes. */
+  /** See `tokenVersion`. Rises whenever the set of origins changes. */
   readonly version: number;
   readonly vector: VersionVector;
+}
+
+/** Room for the epoch, and for what a merged range adds to it. */
+const VERSIONS_PER_GENERATION = 100_000_000;
+
+/**
+ * The version of a container's tokens. Clients keep tokens by the container's name, so the version also
+ * holds a `generation`: a positive number that is higher for a container that was created later.
+ */
+export function tokenVersion(generation: number, epoch: number): number {
+  return generation * VERSIONS_PER_GENERATION + epoch;
+}
+
+/** The header without the tokens of earlier containers. A token without a generation stays. */
+export function withoutEarlierGenerations(header: string, generation: number): string {
+  const isCurrent = (token: string) => {
+    const version = Number.parseInt(token.slice(token.indexOf(':') + 1), 10);
+    return !(version >= VERSIONS_PER_GENERATION && version < tokenVersion(generation, 0));
+  };
+  if (header.includes(',')) return header.split(',').filter(isCurrent).join(',');
+  return isCurrent(header) ? header : '';
 }
 
 /** `origins`: every origin of this membership epoch. */
@@ -76,7 +97,7 @@ function partsOf(token: string): { rangeId: string; version: number; positions: 
 
 function parseVector(text: string, header: string): VersionVector {
   const [version, global, ...locals] = text.trim().split('#');
-  if (!/^-?\d{1,15}$/.test(version ?? '')) throw malformed(header);
+  if (!/^-?\d{1,18}$/.test(version ?? '')) throw malformed(header);
   if (global !== undefined && !/^-?\d{1,16}$/.test(global)) throw malformed(header);
   const vector = new VersionVector();
   for (const local of locals) {

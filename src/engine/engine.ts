@@ -64,6 +64,8 @@ export interface ResultHead {
   readonly basedOn: number;
   /** Request units. */
   readonly charge: number;
+  /** What the partition holds. */
+  readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;
 }
 
 export interface ItemResult extends ResultHead {
@@ -160,6 +162,8 @@ export interface FeedScope extends RequestContext {
   /** -1 or undefined: the engine decides. */
   readonly itemCountMax?: number;
   readonly continuation?: string;
+  /** After a split the client sends the parent's continuation to each child, for that child's rows. */
+  readonly resumesEachChild?: boolean;
 }
 
 export interface QueryRequest extends FeedScope {

@@ -240,7 +240,12 @@ let faults: unknown[];
 beforeEach(() => {
   items = new OneContainer();
   faults = [];
-  const engine = { account: ACCOUNT, region: 'West US', items, resources: resources() } as unknown as Engine;
+  const engine = {
+    account: { ...ACCOUNT, offers: {} },
+    region: 'West US',
+    items,
+    resources: resources(),
+  } as unknown as Engine;
   const keys = { primary: KEY, primaryReadOnly: READ_KEY };
   let ticks = 0;
   api = createSqlApi({
@@ -563,7 +568,7 @@ describe('metadata', () => {
       ids.push(...rows.map(({ id }) => id));
       continuation = page.headers['x-ms-continuation'];
     } while (continuation !== undefined);
-    expect(sizes).toEqual([125, 125, 0]);
+    expect(sizes).toEqual([125, 125]);
     expect(ids).toEqual(Array.from({ length: 250 }, (_, n) => `d${n}`));
     expect((await ask('GET', '/dbs', { headers: { 'x-ms-continuation': 'junk' } })).json.message).toContain(
       'Invalid Continuation Token',

@@ -25,6 +25,7 @@ import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts'
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
 import { routeOf } from './http/route.ts';
+import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
 
 export interface SqlApiOptions {
@@ -109,6 +110,7 @@ function screen(request: HttpRequest, access: AccessControl): string | undefined
 }
 
 function dispatch(exchange: Exchange): Reply {
+  checkSpecialHeaders(exchange);
   switch (exchange.route.kind) {
     case 'item':
       return handleItem(exchange);

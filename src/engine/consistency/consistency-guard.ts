@@ -177,15 +177,16 @@ export class ConsistencyGuard {
     if ('rows' in answer) return undefined;
     const { state } = this.#options.directory;
     const { rangeId } = answer;
-    const parts =
-      state.containers[answer.containerRid]?.partitions.filter((one) => isFrom(one, rangeId)) ?? [];
+    const container = state.containers[answer.containerRid];
+    if (container === undefined) return undefined;
+    const parts = container.partitions.filter((one) => isFrom(one, rangeId));
     const [record] = parts;
     const vector = record?.id === rangeId ? this.#committedIn(record) : this.#committedOfWhole(answer, parts);
     if (record === undefined || vector === undefined) return undefined;
     // Others may know sooner what is committed, and a session never goes back.
     const demand = sessionDemand(record, context);
     if (demand !== undefined) vector.join(demand);
-    return sessionTokenOf(state, rangeId, vector);
+    return sessionTokenOf(state, container, rangeId, vector);
   }
 
   #committedIn(record: PartitionRecord): VersionVector | undefined {

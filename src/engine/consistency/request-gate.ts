@@ -4,13 +4,17 @@
 import {
   type AccountState,
   type ConsistencyLevel,
+  type ContainerRecord,
+  familyOf,
   isStronger,
   type PartitionRecord,
 } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
 import {
   formatSessionToken,
   type Origin,
   parseSessionTokens,
+  tokenVersion,
   type VersionVector,
 } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -89,18 +93,35 @@ export function originsOf(state: AccountState): readonly Origin[] {
   return origins;
 }
 
-export function sessionTokenOf(state: AccountState, rangeId: string, vector: VersionVector): string {
-  return formatSessionToken(rangeId, { version: state.epoch, vector }, originsOf(state));
+/** Tells a container from earlier ones of its name: partition numbers only rise. */
+export function generationOf({ partitions: [first] }: ContainerRecord): number {
+  assert(first !== undefined, 'a container has a partition');
+  return familyOf(first) + 1;
+}
+
+export function sessionTokenOf(
+  state: AccountState,
+  container: ContainerRecord,
+  rangeId: string,
+  vector: VersionVector,
+): string {
+  const version = tokenVersion(generationOf(container), state.epoch);
+  return formatSessionToken(rangeId, { version, vector }, originsOf(state));
 }
 
 /** The writes of a group are answered with one token, and so are all reads until the next group. */
 const lastTokens = new WeakMap<PartitionReader, { epoch: number; lsn: number; token: string }>();
 
-function presentToken(state: AccountState, record: PartitionRecord, partition: PartitionReader): string {
+function presentToken(
+  state: AccountState,
+  container: ContainerRecord,
+  record: PartitionRecord,
+  partition: PartitionReader,
+): string {
   const lsn = partition.durableLsn;
   const last = lastTokens.get(partition);
   if (last?.lsn === lsn && last.epoch === state.epoch) return last.token;
-  const token = sessionTokenOf(state, record.id, partition.vector);
+  const token = sessionTokenOf(state, container, record.id, partition.vector);
   lastTokens.set(partition, { epoch: state.epoch, lsn, token });
   return token;
 }
@@ -117,9 +138,10 @@ export function headOf(
     containerRid: handle.record.rid,
     containerPath: handle.path,
     rangeId: record.id,
-    sessionToken: presentToken(state, record, partition),
+    sessionToken: presentToken(state, handle.record, record, partition),
     lsn: partition.durableLsn,
     basedOn,
     charge,
+    usage: { itemCount: partition.applied.itemCount, itemBytes: partition.applied.itemBytes },
   };
 }

@@ -1,4 +1,4 @@
-import { formerRangesOf, type PartitionRecord, rangeById } from '../../account/index.ts';
+import { familyOf, formerRangesOf, type PartitionRecord, rangeById } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type EpkRange, partitionKeyRange } from '../../resource/index.ts';
 import { type ContainerHandle, partitionsOverlapping } from '../catalog/container-handle.ts';
@@ -38,7 +38,7 @@ export function scopeOf(
 }
 
 function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undefined {
-  if (scope.partitionKey === undefined || isWholeLegacyContainer(handle, scope)) return undefined;
+  if (scope.partitionKey === undefined) return undefined;
   return partitionKeyRange(handle.record.definition.partitionKey, scope.partitionKey);
 }
 
@@ -90,11 +90,6 @@ function covers(outer: EpkRange | undefined, inner: EpkRange | undefined): boole
   return inner === undefined || (outer !== undefined && outer.min <= inner.min && outer.max >= inner.max);
 }
 
-/** In a legacy container `[]` on a feed means all of it. */
-function isWholeLegacyContainer(handle: ContainerHandle, scope: FeedScope): boolean {
-  return handle.record.definition.partitionKey.systemKey === true && scope.partitionKey?.length === 0;
-}
-
 /** The part of its partitions that a step is confined to; undefined when it may read all of them. */
 export function narrower(
   { records, range }: FeedStep<PartitionRecord>,
@@ -104,4 +99,20 @@ export function narrower(
   return confine === undefined
     ? range
     : (intersectRanges(range, confine) ?? { min: range.min, max: range.min });
+}
+
+/**
+ * A continuation from before a split, narrowed to the partitions that a request names. The descendants of one
+ * partition keep its item numbers, so a position among items holds in each of them.
+ */
+export function shareOf(
+  token: FeedToken,
+  { records, all }: Pick<RequestScope, 'records' | 'all'>,
+): FeedToken {
+  const segments = token.segments.map((segment) => {
+    const holders = all.filter(({ range }) => intersectRanges(range, segment.range));
+    const range = intersectRanges(segment.range, spanOf(records));
+    return range !== undefined && new Set(holders.map(familyOf)).size === 1 ? { ...segment, range } : segment;
+  });
+  return { ...token, segments };
 }

@@ -88,12 +88,12 @@ describe('a list', () => {
     for (const page of found.slice(0, -1)) expect(page.rows).toHaveLength(itemCountMax);
   });
 
-  test('a page that fills up has a continuation, even when nothing is left', async () => {
+  test('a full last page has no continuation', async () => {
     await fill(a, 4);
     const scope = { itemCountMax: 2 };
-    expect((await pages(listing(a, scope))).map((page) => page.rows.length)).toEqual([2, 2, 0]);
+    expect((await pages(listing(a, scope))).map((page) => page.rows.length)).toEqual([2, 2]);
     const inOne = { itemCountMax: 1, partitionKey: ['i0'] as const };
-    expect((await pages(listing(a, inOne))).map((page) => page.rows.length)).toEqual([1, 0]);
+    expect((await pages(listing(a, inOne))).map((page) => page.rows.length)).toEqual([1]);
   });
 
   test('an answer has at most 4 MiB, also where it goes on with the next range', async () => {
@@ -136,7 +136,10 @@ describe('a list', () => {
       const stranger = other.region(0);
       await fill(stranger, 3);
       await fill(a, 3);
-      for (const query of ['SELECT TOP 2 * FROM c WHERE c.pk = "i1"', 'SELECT * FROM c']) {
+      for (const query of [
+        'SELECT TOP 2 n FROM c JOIN n IN (SELECT VALUE [1, 2]) WHERE c.pk = "i1"',
+        'SELECT * FROM c',
+      ]) {
         const ask = (region: EngineRegion) => querying(region, query, { itemCountMax: 1 });
         const { continuation: foreign } = await ask(stranger)();
         const { continuation: own } = await ask(a)();

@@ -51,7 +51,7 @@ import { ResultError } from '../requests/result-error.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { compiledFor } from './compile-query.ts';
-import { checkResumption, narrower, type RequestScope, scopeOf } from './feed-scope.ts';
+import { checkResumption, narrower, type RequestScope, scopeOf, shareOf } from './feed-scope.ts';
 import { openParts, ownRecords, type Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
@@ -121,7 +121,7 @@ export class Feeds {
   }
 
   query(request: QueryRequest): Promise<FeedResult> {
-    const { rangeId, ...everywhere } = request;
+    const { rangeId, epkRange: _, ...everywhere } = request;
     const asked = rangeId !== undefined && isPlannedAsOne(request.spec) ? everywhere : request;
     return this.#begin(asked, { kind: 'query', request: asked });
   }
@@ -161,7 +161,7 @@ export class Feeds {
     const steps =
       isWhole && token === undefined && records.length <= RANGES_MAX
         ? stepOver(records, asked)
-        : stepsAfter(records, token, all, asked);
+        : stepsAfter(records, token && resumedPart(token, request, compiled, { records, all }), all, asked);
     // Ranks rest on all rows: those of a range mean nothing, while nobody but us knows those of a key.
     const isPart = steps.length > 1 || (compiled.tree.isRanked && partitionKey === undefined && !isMerged);
     if (isPart && !isServableAcrossPartitions(compiled))
@@ -209,8 +209,8 @@ export class Feeds {
         continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
         metrics: request.metrics === undefined ? undefined : measure(page, times),
       };
-      const isFull = page.rows.length >= wanted || bytesLeft(page) <= 0;
-      if (next !== undefined || isFull || pace.isOverdue()) break;
+      // A page with all its rows goes on until it finds one more, so that the last page has no continuation.
+      if (next !== undefined || bytesLeft(page) <= 0 || pace.isOverdue()) break;
     }
     assert(answer !== undefined, 'a request touches at least one range');
     return answer;
@@ -359,9 +359,7 @@ export class Feeds {
         itemCountMax: wanted - page.rows.length,
         bytesMax: bytesLeft(page),
         isBegun: page.rows.length > 0,
-        // Who asks range by range merges them. The official client keeps the token of a full page when the
-        // next one is empty, and reads the range again from there when another process goes on.
-        looksAhead: request.rangeId !== undefined,
+        looksAhead: true,
         // A long scan lets other requests have their turns.
         pause: pace.turn,
         isOverdue: pace.isOverdue,
@@ -390,6 +388,17 @@ export class Feeds {
       await source.close();
     }
   }
+}
+
+/** Groups and ranks are positions in the result of the whole parent, so one child returns all the rest. */
+function resumedPart(
+  token: FeedToken,
+  request: QueryRequest,
+  { isGathering, ranking, tree }: CompiledQuery,
+  scope: Pick<RequestScope, 'records' | 'all'>,
+): FeedToken {
+  const isDivisible = !isGathering && ranking === undefined && !tree.isRanked;
+  return request.resumesEachChild === true && isDivisible ? shareOf(token, scope) : token;
 }
 
 function emptyPage(): Page {

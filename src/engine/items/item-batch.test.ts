@@ -65,7 +65,7 @@ describe('a batch', () => {
       { kind: 'read', id: 'old', ifNoneMatch: '*' },
     );
     expect(statuses(answer)).toEqual([201, 200, 200, 201, 200, 204, 201, 304]);
-    expect(answer).toMatchObject({ isCommitted: true, lsn: 2, sessionToken: '0:1#2#1=2#2=0' });
+    expect(answer).toMatchObject({ isCommitted: true, lsn: 2, sessionToken: '0:300000001#2#1=2#2=0' });
     expect(answer.charge).toBeGreaterThan(30);
     const seen = answer.results[2];
     expect(typeof seen === 'object' && 'body' in seen && JSON.parse(String(seen.body))).toMatchObject({

@@ -51,7 +51,7 @@ describe('an item', () => {
   test('is created, read, replaced, deleted', async () => {
     const made = await a.items.create(writing({ id: 'i', pk: 'p', v: 1 }));
     expect(made).toMatchObject({ status: 201, containerPath: 'dbs/d/colls/c', rangeId: '0', charge: 4.95 });
-    expect(made.sessionToken).toBe('0:1#1#1=1#2=0');
+    expect(made.sessionToken).toBe('0:300000001#1#1=1#2=0');
     const item = json(made);
     expect(Object.keys(item)).toEqual(['id', 'pk', 'v', '_rid', '_self', '_etag', '_attachments', '_ts']);
     expect(item._etag).toBe(made.etag);
@@ -306,7 +306,7 @@ describe('session tokens', () => {
     expect(await refusal(b.items.deletePartitionKey(scope))).toBe('ReadSessionNotAvailable*');
     const deleting = b.items.deletePartitionKey(scope);
     await b.pull(a);
-    expect((await deleting).sessionToken).toBe('0:1#2#1=1#2=1');
+    expect((await deleting).sessionToken).toBe('0:300000001#2#1=1#2=1');
     expect(await refusal(read(b, 'i'))).toBe('NotFound*');
   });
 
@@ -317,7 +317,7 @@ describe('session tokens', () => {
     );
     await b.pull(a);
     const made = await b.items.create(writing({ id: 'j', pk: 'p' }, { sessionToken }));
-    expect(made.sessionToken).toBe('0:1#2#1=1#2=1');
+    expect(made.sessionToken).toBe('0:300000001#2#1=1#2=1');
   });
 });
 

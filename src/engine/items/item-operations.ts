@@ -428,8 +428,20 @@ export function answerOf(
   etag: string | undefined,
   body: Buffer | undefined,
 ): ItemResult {
-  const { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge } = head;
-  return { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge, status, etag, body };
+  const { containerRid, containerPath, rangeId, sessionToken, lsn, basedOn, charge, usage } = head;
+  return {
+    containerRid,
+    containerPath,
+    rangeId,
+    sessionToken,
+    lsn,
+    basedOn,
+    charge,
+    usage,
+    status,
+    etag,
+    body,
+  };
 }
 
 /** Only `modify` and `transact` may write rows: any other write would lack the cells' timestamps. */

@@ -296,8 +296,8 @@ describe('session tokens', () => {
       const { sessionToken } = await write(n);
       forms.push(sessionToken.replace(/#\d+#/, '#').replaceAll(/=\d+/g, ''));
     }
-    const both = '3001#1#2#10001#10002#20001#20002';
-    expect(forms).toEqual([`0:${both}`, `1:${both}`, '2:1#1#2']);
+    const both = '300003001#1#2#10001#10002#20001#20002';
+    expect(forms).toEqual([`0:${both}`, `1:${both}`, '2:300000001#1#2']);
   });
 
   test('of a partition that only another region has heard of are passed on', async () => {
@@ -327,6 +327,6 @@ describe('session tokens', () => {
     const waiting = read(lower, 1, (await write(lower)).sessionToken);
     await beginMerge(0);
     await deployment.region(1).pull(deployment.region(0));
-    expect((await waiting).sessionToken).toMatch(/^0:3001#/);
+    expect((await waiting).sessionToken).toMatch(/^0:300003001#/);
   });
 });

@@ -7,17 +7,23 @@ import {
   rangeById,
   rangeIdOf,
 } from '../../account/index.ts';
-import { formatMergedToken, VersionVector, withoutLanes } from '../../causality/index.ts';
+import {
+  formatMergedToken,
+  tokenVersion,
+  VersionVector,
+  withoutEarlierGenerations,
+  withoutLanes,
+} from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
-import { originsOf, sessionDemand } from '../consistency/request-gate.ts';
-import type { RequestContext, ResultHead } from '../engine.ts';
+import { generationOf, originsOf, sessionDemand } from '../consistency/request-gate.ts';
+import type { ContainerPath, RequestContext, ResultHead } from '../engine.ts';
 import { ResultError } from './result-error.ts';
 
 export interface MergedRangesOptions {
-  readonly directory: Pick<Directory, 'state'>;
+  readonly directory: Pick<Directory, 'state' | 'findContainer'>;
   readonly host: Pick<PartitionHost, 'get'>;
   readonly gate: Pick<LevelGate, 'kind' | 'committedHere'>;
 }
@@ -45,10 +51,12 @@ export class MergedRanges {
     this.#options = options;
   }
 
-  /** The request with a session token that speaks of partitions. */
-  inward<R extends RequestContext>(request: R): R {
+  /** The request with a session token that speaks of partitions, and not of a dropped container's. */
+  inward<R extends RequestContext & { readonly path: ContainerPath }>(request: R): R {
     if (request.sessionToken === undefined) return request;
-    const sessionToken = withoutLanes(request.sessionToken);
+    const container = this.#options.directory.findContainer(request.path.database, request.path.container);
+    const generation = container === undefined ? 0 : generationOf(container);
+    const sessionToken = withoutLanes(withoutEarlierGenerations(request.sessionToken, generation));
     return sessionToken === request.sessionToken ? request : { ...request, sessionToken };
   }
 
@@ -98,7 +106,8 @@ export class MergedRanges {
     const lanes = new Map(parts.map((one) => [one.id, this.#positionOf(one, answering)]));
     // Only a range that was never merged has the id of a partition.
     const own = lanes.get(range.id) ?? new VersionVector();
-    const token = { epoch: state.epoch, lanesOf: merge?.id ?? range.id, own, lanes };
+    const epoch = tokenVersion(generationOf(container), state.epoch);
+    const token = { epoch, lanesOf: merge?.id ?? range.id, own, lanes };
     return formatMergedToken(range.id, token, originsOf(state));
   }
 

@@ -389,8 +389,8 @@ test.each([
 ])('what only the server can put together is asked of one range, in the name of all: %s', (query) => {
   const { queryInfo, queryRanges } = plan(query);
   const { rewrittenQuery, ...rest } = queryInfo;
-  expect({ rewrittenQuery: '', ...rest }).toEqual({ ...NOTHING_TO_DO, hasSelectValue: true });
-  expect(queryRanges).toEqual([{ min: '', max: '', isMinInclusive: true, isMaxInclusive: true }]);
+  expect({ rewrittenQuery: '', ...rest }).toEqual({ ...NOTHING_TO_DO, hasSelectValue: true, offset: 0 });
+  expect(queryRanges).toEqual([{ min: '', max: '00', isMinInclusive: true, isMaxInclusive: false }]);
   const spec = (text: string) => ({ query: text, parameters: [] });
   expect([isPlannedAsOne(spec(String(rewrittenQuery))), isPlannedAsOne(spec(query))]).toEqual([true, false]);
   expect(compileQuery(String(rewrittenQuery)).tree).toEqual(compileQuery(query).tree);

@@ -120,8 +120,9 @@ function planAsOne(compiled: CompiledQuery, text: string): ClientPlan {
   const queryInfo = { ...NOTHING_TO_DO, hasSelectValue: compiled.tree.selection.kind === 'value' };
   return {
     partitionedQueryExecutionInfoVersion: 2,
-    queryInfo: { ...queryInfo, rewrittenQuery: text + AS_ONE },
-    queryRanges: [{ ...FIRST_RANGE }],
+    // The .NET client ignores the rewritten text if the range is a point or the plan has no clause to apply.
+    queryInfo: { ...queryInfo, offset: 0, rewrittenQuery: text + AS_ONE },
+    queryRanges: [{ ...FIRST_RANGE, max: '00', isMaxInclusive: false }],
   };
 }
 

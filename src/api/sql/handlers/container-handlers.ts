@@ -6,6 +6,7 @@ import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
+import { ITEM_QUOTA, itemUsage } from '../http/quota.ts';
 import { containerPath, headerOf, isSet, objectBody, throughputOf } from '../http/request-headers.ts';
 import { emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
@@ -21,7 +22,7 @@ export function handleContainers(exchange: Exchange): Reply {
   if (request.method !== 'POST') throw methodNotAllowed(request);
   return resources
     .createContainer(route.database, containerToCreate(request), throughputOf(request))
-    .then((container) => resourceResponse(exchange, 201, container, ownerHeaders(exchange)));
+    .then((container) => resourceResponse(exchange, 201, container, ownerHeaders(exchange, container)));
 }
 
 export function handleContainer(exchange: Exchange): Reply {
@@ -35,7 +36,7 @@ export function handleContainer(exchange: Exchange): Reply {
     case 'PUT':
       return resources
         .replaceContainer(path, objectBody(request), headerOf(request, 'if-match'))
-        .then((container) => resourceResponse(exchange, 200, container, ownerHeaders(exchange)));
+        .then((container) => resourceResponse(exchange, 200, container, ownerHeaders(exchange, container)));
     case 'DELETE':
       return resources
         .deleteContainer(path, headerOf(request, 'if-match'))
@@ -52,7 +53,7 @@ async function readContainer(exchange: Exchange, path: ContainerPath) {
     container.statistics = await Promise.all(statistics(exchange, path));
   const wantsQuota = isSet(request, 'x-ms-documentdb-populatequotainfo');
   const quota = wantsQuota ? await quotaHeaders(exchange, path, indexingModeOf(container)) : [];
-  return readResponse(exchange, container, [...ownerHeaders(exchange), ...quota]);
+  return readResponse(exchange, container, [...ownerHeaders(exchange, container), ...quota]);
 }
 
 /** From this protocol version on, a container needs a partition key. */
@@ -73,28 +74,24 @@ function statistics({ service }: Exchange, path: ContainerPath): Promise<JsonObj
   });
 }
 
-function ownerHeaders({ route, service }: Exchange): string[] {
+function ownerHeaders({ route, service }: Exchange, container: JsonObject): string[] {
   const database = service.engine.resources.readDatabase(route.database);
   const path = pathText(`dbs/${String(database.id)}`);
-  return ['x-ms-content-path', String(database._rid), 'x-ms-alt-content-path', path];
+  const headers = ['x-ms-content-path', String(database._rid), 'x-ms-alt-content-path', path];
+  const hasOffer = Object.values(service.engine.account.offers).some(
+    ({ resourceRid }) => resourceRid === container._rid,
+  );
+  return hasOffer ? headers : [...headers, 'x-ms-share-throughput', 'true'];
 }
-
-/** What a container may hold, as the hosted service tells it, in KB: 10 GB, whatever is provisioned. */
-const COLLECTION_KB = 10_485_760;
 
 async function quotaHeaders(
   { service }: Exchange,
   path: ContainerPath,
   indexingMode: string,
 ): Promise<string[]> {
-  const { itemCount, itemBytes, indexPercent } = await service.engine.resources.usage(path);
-  const usedKb = Math.ceil(itemBytes / 1024);
-  const fixed = 'functions=25;storedProcedures=100;triggers=25;';
-  const room = `documentsSize=${COLLECTION_KB};documentsCount=-1;collectionSize=${COLLECTION_KB};`;
-  const quota = `${fixed}documentSize=10240;${room}`;
-  const none = 'functions=0;storedProcedures=0;triggers=0;';
-  const used = `documentsSize=${usedKb};documentsCount=${itemCount};collectionSize=${usedKb};`;
-  const usage = `${none}documentSize=0;${used}`;
+  const { indexPercent, ...items } = await service.engine.resources.usage(path);
+  const quota = `functions=25;storedProcedures=100;triggers=25;${ITEM_QUOTA}`;
+  const usage = `functions=0;storedProcedures=0;triggers=0;${itemUsage(items)}`;
   const headers = ['x-ms-resource-quota', quota, 'x-ms-resource-usage', usage];
   const progress = String(indexPercent);
   headers.push('x-ms-documentdb-collection-index-transformation-progress', progress);

@@ -6,6 +6,7 @@ import type { Exchange, Reply } from '../http/exchange.ts';
 import { headerText } from '../http/header-text.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
+import { scriptQuotaHeaders } from '../http/quota.ts';
 import {
   addContext,
   containerPath,
@@ -53,11 +54,15 @@ export function handleScripts(exchange: Exchange): Reply {
   if (request.method !== 'POST') throw methodNotAllowed(request);
   const body = objectBody(request);
   if (!isSet(request, 'x-ms-documentdb-is-upsert')) {
-    return scripts.create(path, body).then((script) => resourceResponse(exchange, 201, script));
+    return scripts
+      .create(path, body)
+      .then((script) => resourceResponse(exchange, 201, script, quotaHeaders(exchange)));
   }
   return scripts
     .upsert(path, body, headerOf(request, 'if-match'))
-    .then(({ isNew, script }) => resourceResponse(exchange, isNew ? 201 : 200, script));
+    .then(({ isNew, script }) =>
+      resourceResponse(exchange, isNew ? 201 : 200, script, quotaHeaders(exchange)),
+    );
 }
 
 export function handleScript(exchange: Exchange): Reply {
@@ -67,11 +72,11 @@ export function handleScript(exchange: Exchange): Reply {
   switch (request.method) {
     case 'GET':
     case 'HEAD':
-      return readResponse(exchange, scripts.read(path, route.id));
+      return readResponse(exchange, scripts.read(path, route.id), quotaHeaders(exchange));
     case 'PUT':
       return scripts
         .replace(path, route.id, objectBody(request), headerOf(request, 'if-match'))
-        .then((script) => resourceResponse(exchange, 200, script));
+        .then((script) => resourceResponse(exchange, 200, script, quotaHeaders(exchange)));
     case 'DELETE':
       return scripts
         .delete(path, route.id, headerOf(request, 'if-match'))
@@ -82,6 +87,11 @@ export function handleScript(exchange: Exchange): Reply {
     default:
       throw methodNotAllowed(request);
   }
+}
+
+function quotaHeaders(exchange: Exchange): string[] {
+  const path = scriptPath(exchange);
+  return scriptQuotaHeaders(path.kind, exchange.service.engine.scripts.list(path).length);
 }
 
 function execute(exchange: Exchange): Reply {

@@ -133,8 +133,7 @@ export function resourcePage(resources: readonly JsonObject[], request: PageRequ
     rows.push(row);
   }
   const end = start + rows.length;
-  const isFull = rows.length === pageSize(request) || end < sorted.length;
-  return { rows, continuation: isFull ? tokenOf(sorted[end - 1], sorted[end]) : undefined };
+  return { rows, continuation: end < sorted.length ? tokenOf(sorted[end - 1], sorted[end]) : undefined };
 }
 
 interface Placed {
@@ -170,8 +169,8 @@ export function resultPage(results: readonly string[], request: PageRequest): Pa
   const start =
     request.continuation === undefined ? 0 : Number(tokenValue(request.continuation, /^\+N:(\d{1,9})$/));
   const rows = results.slice(start, start + pageSize(request));
-  const isFull = rows.length === pageSize(request);
-  return { rows, continuation: isFull ? `+N:${start + rows.length}` : undefined };
+  const end = start + rows.length;
+  return { rows, continuation: end < results.length ? `+N:${end}` : undefined };
 }
 
 function pageSize({ itemCountMax }: PageRequest): number {

@@ -52,10 +52,32 @@ export function addContext(request: HttpRequest, context: Mutable<RequestContext
   if (typeof token === 'string' && token !== '') context.sessionToken = token;
   const consistency = headers['x-ms-consistency-level'];
   if (typeof consistency === 'string') context.consistency = consistencyLevel(consistency);
+  const strategy = headers[STRATEGY_HEADER];
+  if (typeof strategy === 'string') applyStrategy(strategy, context);
   const priority = headers['x-ms-cosmos-priority-level'];
   if (typeof priority === 'string' && priority.toLowerCase() === 'low') context.priority = 'Low';
   const intended = headers['x-ms-cosmos-intended-collection-rid'];
   if (typeof intended === 'string' && intended !== '') context.intendedContainerRid = intended;
+}
+
+const STRATEGY_HEADER = 'x-ms-cosmos-read-consistency-strategy';
+
+/** A region always reads its latest committed state, so the account's level serves the last three. */
+const STRATEGIES: ReadonlyMap<string, ConsistencyLevel | undefined> = new Map([
+  ['eventual', 'Eventual'],
+  ['session', 'Session'],
+  ['globalstrong', 'Strong'],
+  ['default', undefined],
+  ['latestcommitted', undefined],
+  ['lastcommittedsinglewriteregion', undefined],
+]);
+
+/** A read consistency strategy overrides the consistency level. */
+function applyStrategy(text: string, context: Mutable<RequestContext>): void {
+  if (!STRATEGIES.has(text.toLowerCase())) throw invalidHeader(STRATEGY_HEADER, text);
+  const level = STRATEGIES.get(text.toLowerCase());
+  if (level === undefined) delete context.consistency;
+  else context.consistency = level;
 }
 
 function consistencyLevel(text: string): ConsistencyLevel {
@@ -105,6 +127,11 @@ export function itemCountMaxOf(request: HttpRequest): number | undefined {
   throw invalidHeader('x-ms-max-item-count', text);
 }
 
+/** The .NET and Java clients expect a response to come from one range, and parse only one session token. */
+export function readsOneRange(request: HttpRequest): boolean {
+  return /cosmos-netstandard-sdk\/|azsdk-java-cosmos\//.test(headerOf(request, 'user-agent') ?? '');
+}
+
 export function feedScope(request: HttpRequest, route: Route): FeedScope {
   const scope: Mutable<FeedScope> = { path: containerPath(route) };
   addContext(request, scope);
@@ -112,6 +139,7 @@ export function feedScope(request: HttpRequest, route: Route): FeedScope {
   if (partitionKey !== undefined) scope.partitionKey = partitionKey;
   const rangeId = rangeIdOf(request);
   if (rangeId !== undefined) scope.rangeId = rangeId;
+  if (rangeId !== undefined && readsOneRange(request)) scope.resumesEachChild = true;
   const min = effectiveKeyOf(request, 'x-ms-start-epk');
   const max = effectiveKeyOf(request, 'x-ms-end-epk');
   // The lowest key is the empty string, and some HTTP stacks drop an empty header.

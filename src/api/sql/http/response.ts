@@ -4,6 +4,8 @@ import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.
 import type { PooledBody } from './body-pool.ts';
 import type { Exchange, Reply } from './exchange.ts';
 import { feedBody, isLongBody } from './feed.ts';
+import { ITEM_QUOTA, itemUsage } from './quota.ts';
+import { readsOneRange } from './request-headers.ts';
 
 /**
  * Answers in the protocol's form. Headers are built as the one flat list that goes to the socket: on the
@@ -38,7 +40,7 @@ export function commonHeaders(exchange: Pick<Exchange, 'activityId'>, charge: nu
 /** The headers of every answer that came from a partition. */
 export function dataHeaders(exchange: Exchange, head: ResultHead): string[] {
   const lsn = String(head.lsn);
-  return [
+  const headers = [
     'content-type',
     'application/json',
     'x-ms-activity-id',
@@ -52,7 +54,7 @@ export function dataHeaders(exchange: Exchange, head: ResultHead): string[] {
     'x-ms-schemaversion',
     SCHEMA_VERSION,
     'x-ms-session-token',
-    head.sessionToken,
+    sessionTokenFor(exchange, head),
     // Clients keep session tokens under these two.
     'x-ms-content-path',
     head.containerRid,
@@ -69,6 +71,15 @@ export function dataHeaders(exchange: Exchange, head: ResultHead): string[] {
     'x-ms-request-duration-ms',
     durationText(exchange),
   ];
+  if (head.usage !== undefined)
+    headers.push('x-ms-resource-quota', ITEM_QUOTA, 'x-ms-resource-usage', itemUsage(head.usage));
+  return headers;
+}
+
+function sessionTokenFor({ request }: Exchange, { sessionToken, rangeId }: ResultHead): string {
+  if (!sessionToken.includes(',') || !readsOneRange(request)) return sessionToken;
+  const tokens = sessionToken.split(',');
+  return tokens.findLast((token) => token.startsWith(`${rangeId}:`)) ?? (tokens[0] as string);
 }
 
 /** `isMinimal`: the client does not want the item back. */
