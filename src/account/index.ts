@@ -8,6 +8,7 @@ export type { Command, CommandResult, RangePosition } from './commands/command.t
 export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
+export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {
   checkConsistencyPolicy,
   isStronger,
@@ -74,6 +75,7 @@ export {
 export type {
   AccessRecord,
   AccountState,
+  AnnouncedTrim,
   ConsistencyLevel,
   ContainerRecord,
   DatabaseRecord,

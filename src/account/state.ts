@@ -110,6 +110,17 @@ export interface PartitionRecord {
     /** The ranges that the partition previously belonged to, oldest first. */
     readonly parents: readonly string[];
   };
+  /** At most one for each region; undefined if empty. See commands/trims.ts. */
+  readonly trims?: readonly AnnouncedTrim[];
+}
+
+/** A region's log may begin after the writes of `base`, although another region lacks some of them. */
+export interface AnnouncedTrim {
+  /** By name, because a restored region keeps its log under a new origin. */
+  readonly region: string;
+  readonly base: readonly (readonly [Origin, number])[];
+  /** Of the account; identifies the announcement. */
+  readonly revision: number;
 }
 
 /** Version vector entries, keyed by partition id. */
@@ -236,6 +247,8 @@ export interface AccountState {
   readonly shards?: readonly ShardRecord[];
   /** Only in a shard's view of the account, which has no `shards`: that shard's number. */
   readonly shard?: number;
+  /** Only in a shard's view: how many shards the account has. */
+  readonly shardCount?: number;
   readonly move?: MoveRecord | null;
   /** Whether partitions move by themselves to even out the shards; true if undefined. */
   readonly balancing?: boolean;

@@ -8,6 +8,8 @@ export interface Settings {
   readonly probeSeconds?: number | undefined;
   /** The least growth of a region's log between two rounds of checkpoints, if not the default. */
   readonly checkpointBytes?: number | undefined;
+  /** The most log that a region keeps for absent regions and backups, if not the default. */
+  readonly logKeepBytes?: number | undefined;
   /** The cache budget that the regions and shards of a server or node share, if not the default. */
   readonly cacheBytes?: number | undefined;
   /** False serves all HTTP through `node:http`. */

@@ -7,12 +7,21 @@ interface StorageRow {
   readonly region: string;
   readonly checkpointBytes?: number;
   readonly trimHeldBy?: readonly string[];
+  readonly logHolders?: readonly { readonly kind: string; readonly name: string }[];
   readonly hasBackup?: boolean;
   readonly isDiskFull?: boolean;
   readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
 }
 
 const POLL_MS = 250;
+/** By the kind of holder. Regions and backups have fields of their own. */
+const HOLDS = {
+  retention: 'log kept for the change feed retention of',
+  handover: 'log kept beyond --log-keep for a handover to',
+  split: 'log kept for a split of',
+  move: 'log kept for a move of',
+  failover: 'log kept for a failover of',
+};
 
 export function megabytes(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`;
@@ -26,11 +35,24 @@ export async function readStorage(base: string): Promise<StorageRow[]> {
 
 export function describeStorage(rows: readonly StorageRow[]): string[] {
   const width = Math.max(0, ...rows.map(({ region }) => region.length));
-  return rows.map(({ region, checkpointBytes = 0, trimHeldBy = [], hasBackup, isDiskFull, seeding }) => {
+  return rows.map((row) => {
+    const {
+      region,
+      checkpointBytes = 0,
+      trimHeldBy = [],
+      logHolders = [],
+      hasBackup,
+      isDiskFull,
+      seeding,
+    } = row;
     const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
     if (isDiskFull) parts.push('DISK FULL: writes are refused');
     if (trimHeldBy.length > 0) parts.push(`trimming held back by ${trimHeldBy.join(', ')}`);
     if (hasBackup) parts.push('log kept for a backup');
+    for (const [kind, text] of Object.entries(HOLDS)) {
+      const names = logHolders.filter((holder) => holder.kind === kind).map(({ name }) => name);
+      if (names.length > 0) parts.push(`${text} ${names.join(', ')}`);
+    }
     if (seeding !== undefined) parts.push(describeSeeding(seeding));
     return parts.join('  ');
   });

@@ -101,7 +101,7 @@ export const NODE_OPTIONS = {
   },
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
-  ...shared('checkpointBytes', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
+  ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
 } as const satisfies OptionTable;
 
 /** The flags of a cluster command. */

@@ -115,6 +115,12 @@ export const OPTIONS = {
     max: 2 ** 39,
     help: 'Least growth of the log between two checkpoints; 16 MiB unless given.',
   },
+  logKeep: {
+    type: 'text',
+    placeholder: 'SIZE',
+    default: undefined,
+    help: 'Most log kept for an absent region or backup; 1GB unless given, less on a small disk.',
+  },
   restored: {
     type: 'switch',
     default: false,

@@ -190,3 +190,8 @@ test('--cache-size takes bytes or a unit', () => {
   for (const size of ['512', '0GB', '2TB', 'large', '1e9'])
     expect(problems([], { ORRERY_CACHE_SIZE: size })).toEqual([expect.stringContaining('from 1MB to 1TB')]);
 });
+
+test('--log-keep takes a size', () => {
+  expect(options(['--log-keep', '64MB']).settings.logKeepBytes).toBe(64 << 20);
+  expect(options([]).settings.logKeepBytes).toBeUndefined();
+});

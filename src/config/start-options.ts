@@ -109,7 +109,8 @@ export function readOptions(
     probeSeconds: values.probeSeconds,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,
-    cacheBytes: readCacheSize(values.cacheSize, problems),
+    logKeepBytes: readSize('--log-keep', values.logKeep, problems),
+    cacheBytes: readSize('--cache-size', values.cacheSize, problems),
     cors: Object.freeze(readOrigins(values.cors, problems)),
   };
   const apis = readApiPorts(reading, problems);
@@ -157,17 +158,17 @@ export function readOptions(
   return { kind: 'options', options: Object.freeze(options) };
 }
 
-/** Origins as browsers send them: lower case, without a default port or a trailing slash. */
 /** Units are powers of 1,024, and a number alone counts bytes. */
-function readCacheSize(text: string | undefined, problems: string[]): number | undefined {
+function readSize(flag: string, text: string | undefined, problems: string[]): number | undefined {
   if (text === undefined) return undefined;
   const [, amount, unit = 'B'] = /^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$/.exec(text.toUpperCase()) ?? [];
   const bytes = Math.floor(Number(amount) * 1024 ** 'BKMGT'.indexOf(unit));
   if (bytes >= 2 ** 20 && bytes <= 2 ** 40) return bytes;
-  problems.push(`--cache-size must be from 1MB to 1TB, such as 256MB or 4GB, not '${text}'`);
+  problems.push(`${flag} must be from 1MB to 1TB, such as 256MB or 4GB, not '${text}'`);
   return undefined;
 }
 
+/** Origins as browsers send them: lower case, without a default port or a trailing slash. */
 function readOrigins(text: string | undefined, problems: string[]): string[] {
   return readList(text).map((origin) => {
     if (/^https?:\/\/[^/*]+\/?$/i.test(origin) && URL.canParse(origin)) return new URL(origin).origin;

@@ -192,12 +192,18 @@ class SegmentLog implements FileLog {
   }
 
   compact(): Promise<void> {
-    this.#compacting ??= this.#compaction.run().finally(() => {
-      this.#compacting = undefined;
-      // A trim passes over the segments that are being compacted.
-      return this.#collect();
-    });
+    this.#compacting ??= this.#compact();
     return this.#compacting;
+  }
+
+  async #compact(): Promise<void> {
+    try {
+      await this.#compaction.run();
+      // A trim passes over the segments that are being compacted.
+      await this.#collect();
+    } finally {
+      this.#compacting = undefined;
+    }
   }
 
   retention(): LogRetention {

@@ -53,6 +53,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
   const storage = {
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
     checkpointBytes,
+    logKeepBytes: settings?.logKeepBytes,
     initialLogBytes: log.retention().usedBytes,
     space,
   };

@@ -229,7 +229,9 @@ class RegionNode implements Region {
     try {
       const { runtime, origin } = this;
       const replication = () => this.#replication;
-      this.storage?.open({ runtime, origin, host: this.#host, stableIn: this.#stableIn, replication });
+      const committedIn = (number: number) => this.#levels.commits.committedVector(number);
+      const stableIn = this.#stableIn;
+      this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, replication });
       // First, so that no container is missed that comes or goes while the others are opened.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Until then others report their positions in it.
@@ -332,7 +334,7 @@ class RegionNode implements Region {
   #admitWrite(partition: number, head: number): void {
     demandWriteRole(this.#options.directory.state, this.name);
     if (partition === sealedPartition(this.#options.directory.state)) throw rangeGone();
-    this.#options.storage?.space?.demandRoom();
+    this.storage?.admitWrite(partition);
     this.#options.leases?.demandWrite();
     if (!this.#takeover.allowsWrites)
       throw new DatabaseError('WriteForbidden', `The region '${this.name}' is still taking over.`);

@@ -1,5 +1,5 @@
 import { type Directory, isInShard, mustTakeOver, type RangePosition } from '../account/index.ts';
-import type { Origin } from '../causality/index.ts';
+import { type Origin, VersionVector } from '../causality/index.ts';
 import { servingPartition } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
@@ -103,7 +103,12 @@ export class Takeover {
       if (partition === undefined) return undefined;
       const { family, vector, applied } = partition;
       if (applied.vector.get(origin) > vector.get(origin)) return undefined;
-      positions.push({ family, range: record.range, vector: [...vector.entries()] });
+      // A trimmed write cannot be rolled back. It was committed, or acknowledged at a weaker level.
+      const spared = new VersionVector([
+        ...vector.entries(),
+        ...(record.trims ?? []).flatMap(({ base }) => base),
+      ]);
+      positions.push({ family, range: record.range, vector: [...spared.entries()] });
     }
     return positions;
   }

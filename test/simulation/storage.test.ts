@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { makeProductDeployment } from './environment/product-deployment.ts';
 import { simulate } from './environment/simulation.ts';
-import { storageWorld } from './workloads/storage-worlds.ts';
+import { smallLogWorld, storageWorld } from './workloads/storage-worlds.ts';
 import { SCALES } from './workloads/swarm.ts';
 
 const SEEDS_MAX = 20;
@@ -13,10 +13,16 @@ test.each([
     adjust: storageWorld('wipe', 'split', 'powerLoss'),
   },
   { name: 'damaged checkpoints', events: ['checkpoints damaged'], adjust: storageWorld('storeLoss') },
-])('every promise holds through $name', async ({ events, adjust }) => {
+  ...[2, 3].map((regions) => ({
+    name: `trims past one of ${regions} regions`,
+    events: ['logs replaced by a seed', 'seeds that lack a local write'],
+    adjust: smallLogWorld('isolate', 'powerLoss'),
+    regions,
+  })),
+])('every promise holds through $name', async ({ events, adjust, regions = 2 }) => {
   let missing = events;
   // With two regions, a seed has writes that its source never replicated.
-  const excerpt = { regions: 2 };
+  const excerpt = { regions };
   for (let seed = 0; missing.length > 0 && seed < SEEDS_MAX; seed++) {
     const { violations, counts } = await simulate({
       seed,

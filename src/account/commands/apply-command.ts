@@ -42,6 +42,7 @@ import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
+import { decideTrim } from './trims.ts';
 
 /**
  * The rules of the account: which command is allowed in which state, and what it does. Pure: no clock, no
@@ -121,6 +122,9 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'beginMerge':
     case 'reportMerge':
       return decideMerge(view, command);
+    case 'announceTrim':
+    case 'retractTrim':
+      return decideTrim(view.state, command);
     default:
       return decideShards(view, command);
   }

@@ -26,6 +26,7 @@ import type { AccessCommand } from './access.ts';
 import type { FailoverReport } from './failover-reports.ts';
 import type { MergeReport } from './merges.ts';
 import type { PolicyCommand } from './policies.ts';
+import type { TrimCommand } from './trims.ts';
 
 /**
  * A directory command, as plain data. Commands carry their own timestamp (`timeMs`, Unix milliseconds), so
@@ -168,6 +169,7 @@ export type Command =
   | ({ readonly kind: 'reportMerge'; readonly containerRid: string } & MergeReport)
   | { readonly kind: 'changeBalancing'; readonly isOn: boolean }
   | MoveCommand
+  | TrimCommand
   | AccessCommand
   | PolicyCommand
   | RegionCommand;
@@ -276,6 +278,8 @@ export interface CommandResults {
   readonly finishSplit: ContainerRecord;
   readonly beginMerge: MergeRecord;
   readonly reportMerge: undefined;
+  readonly announceTrim: undefined;
+  readonly retractTrim: undefined;
   readonly beginMove: MoveRecord;
   readonly reportMove: MoveRecord;
   readonly extendMove: MoveRecord;

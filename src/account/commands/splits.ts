@@ -106,7 +106,11 @@ function withSplit(container: ContainerRecord, split: SplitRecord): ContainerRec
 export function finishSplit(container: ContainerRecord, rangeId: string): ContainerRecord {
   const split = splitOf(container, rangeId);
   const { splits = [], ...others } = container;
-  const partitions = container.partitions.flatMap((one) => (one.id === rangeId ? split.children : [one]));
+  const partitions = container.partitions.flatMap((one) =>
+    one.id === rangeId
+      ? split.children.map((child) => (one.trims ? { ...child, trims: one.trims } : child))
+      : [one],
+  );
   const left = splits.filter((one) => one !== split);
   return left.length === 0 ? { ...others, partitions } : { ...others, partitions, splits: left };
 }

@@ -48,7 +48,7 @@ export function isInShard(
 export function shardState(state: AccountState, shard: number): AccountState {
   const { shards, ...account } = state;
   const record = shards?.[shard];
-  if (record === undefined) return state;
+  if (shards === undefined || record === undefined) return state;
   const { writer, phases, ...own } = record;
   const regions = state.regions.map((region) => {
     const phase = region.phase ?? phases[region.origin];
@@ -59,7 +59,14 @@ export function shardState(state: AccountState, shard: number): AccountState {
   const containers = Object.entries(state.containers).filter(
     ([, container]) => container.placements !== undefined || shardsOf(container).includes(shard),
   );
-  return { ...account, ...own, shard, regions: inOrder(regions), containers: Object.fromEntries(containers) };
+  return {
+    ...account,
+    ...own,
+    shard,
+    shardCount: shards.length,
+    regions: inOrder(regions),
+    containers: Object.fromEntries(containers),
+  };
 }
 
 /** The inverse of `shardState`: how `seen` differs from the account's `regions`. */

@@ -32,6 +32,7 @@ export type {
   BackupQuery,
   BackupRequest,
   ListedCheckpoint,
+  LogHolder,
   RegionListing,
   SeedingProgress,
   StorageStatus,

@@ -8,10 +8,19 @@ export interface SeedingProgress {
   readonly totalBytes: number;
 }
 
+/** Something that keeps a log from being trimmed. */
+export interface LogHolder {
+  /** `handover`: a region that has trimmed past this one, and needs this one's log to merge its writes. */
+  readonly kind: 'region' | 'handover' | 'backup' | 'retention' | 'split' | 'move' | 'failover';
+  /** A region's name for the first two kinds, a backup's id, and DATABASE/CONTAINER for the rest. */
+  readonly name: string;
+}
+
 export interface StorageStatus {
   readonly checkpointBytes: number;
   /** The regions that lack entries which could otherwise be trimmed. */
   readonly trimHeldBy: readonly string[];
+  readonly logHolders: readonly LogHolder[];
   /** Whether entries are kept until a running backup has copied them. */
   readonly hasBackup: boolean;
   readonly isDiskFull: boolean;

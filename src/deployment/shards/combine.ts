@@ -93,6 +93,9 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
   return {
     checkpointBytes: a.checkpointBytes + b.checkpointBytes,
     trimHeldBy: [...new Set([...a.trimHeldBy, ...b.trimHeldBy])],
+    logHolders: [
+      ...new Map([...a.logHolders, ...b.logHolders].map((one) => [one.kind + one.name, one])).values(),
+    ],
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),

@@ -1,3 +1,4 @@
+import { SerialQueue } from '../../base/index.ts';
 import {
   BlobDamagedError,
   type BlobStore,
@@ -10,16 +11,17 @@ import { Checkpoint } from './checkpoint-file.ts';
 /**
  * The parts of a blob's name. A `checkpoint` equals a prefix of this region's log. A `seed` came from another
  * region and replaces the log when the partition opens. `writing` and `download` are their unfinished forms.
+ * A `carry` holds the log entries that the seed of the same name lacks; see install-seed.ts.
  */
 export interface CheckpointName {
   readonly partition: PartitionNumber;
   readonly lsn: Lsn;
   /** Identifies the content: copies keep it. */
   readonly id: string;
-  readonly stage: 'checkpoint' | 'seed' | 'writing' | 'download';
+  readonly stage: 'checkpoint' | 'seed' | 'writing' | 'download' | 'carry';
 }
 
-const NAME = /^(\d+)-(\d+)-(\w+)\.(checkpoint|seed|writing|download)$/;
+const NAME = /^(\d+)-(\d+)-(\w+)\.(checkpoint|seed|writing|download|carry)$/;
 
 export function checkpointName({ partition, lsn, id, stage }: CheckpointName): string {
   return `${partition}-${lsn}-${id}.${stage}`;
@@ -42,6 +44,8 @@ export function renamedCheckpoint(name: string, changes: Partial<CheckpointName>
 /** The finished checkpoints and seeds of one node. */
 export class CheckpointCatalog {
   readonly blobs: BlobStore;
+  /** Seeds are installed one at a time, because the children of a split share their parent's. */
+  readonly installations = new SerialQueue();
   readonly #onDamage: (damage: BlobDamagedError) => void;
   readonly #byPartition = new Map<PartitionNumber, Checkpoint[]>();
 
@@ -52,9 +56,11 @@ export class CheckpointCatalog {
 
   /** Reads all manifests, and deletes what a crash left half-written. */
   async load(): Promise<void> {
-    for (const name of await this.blobs.list()) {
+    const names = await this.blobs.list();
+    for (const name of names) {
       const stage = parseCheckpointName(name)?.stage;
-      if (stage === 'writing') await this.blobs.remove(name);
+      const isOrphan = stage === 'carry' && !names.includes(renamedCheckpoint(name, { stage: 'seed' }));
+      if (stage === 'writing' || isOrphan) await this.blobs.remove(name);
       else if (stage === 'checkpoint' || stage === 'seed') await this.#add(name);
     }
   }

@@ -1,11 +1,10 @@
-import type { VersionVector } from '../../causality/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import { indexedLsn } from '../changes/change-index.ts';
-import { peekDot } from '../codec/entry.ts';
 import { decodePosition, type Position, START } from '../codec/record.ts';
 import { positionKey } from '../codec/store-key.ts';
 import { clearViews } from '../host/stored-partitions.ts';
 import type { CheckpointCatalog } from './checkpoint-catalog.ts';
+import { installSeed } from './install-seed.ts';
 import { type LoadTarget, loadCheckpoint } from './load-checkpoint.ts';
 import type { PartitionHistory } from './partition-history.ts';
 
@@ -16,7 +15,7 @@ import type { PartitionHistory } from './partition-history.ts';
  */
 export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {
   const { log, catalog } = history;
-  if (catalog !== undefined) await reconcile(history, catalog, target);
+  if (catalog !== undefined) await reconcile(history, catalog);
   const { lsn } = storedPosition(target);
   // A store that is ahead of its log belongs to another log, or was being cleared or loaded.
   if (lsn > log.tail()) await clearViews(target.store, target.number);
@@ -50,35 +49,15 @@ async function loadNewest(history: PartitionHistory, target: LoadTarget): Promis
 }
 
 /** Installs or deletes seeds, and deletes checkpoints that are ahead of the log. Repeatable after a crash. */
-async function reconcile(
-  history: PartitionHistory,
-  catalog: CheckpointCatalog,
-  target: LoadTarget,
-): Promise<void> {
+async function reconcile(history: PartitionHistory, catalog: CheckpointCatalog): Promise<void> {
   for (const number of history.log.lineage) {
     const log = history.log.upTo(number);
     for (const checkpoint of catalog.of(number)) {
       if (checkpoint.position.lsn > log.tail()) await catalog.remove(checkpoint);
     }
-    for (const seed of catalog.of(number, 'seed')) {
-      const { lsn, vector } = seed.position;
-      // An ancestor's log must keep its length, on which the LSNs of its descendants rest.
-      const isAhead = number === target.number && lsn > log.tail();
-      if (isAhead && (await coversHistory(vector, history)) && (await catalog.verify(seed)))
-        await log.startAt(lsn);
-      if (log.head() === lsn + 1) await catalog.publish(seed.name);
-      else await catalog.remove(seed);
-    }
+    if (catalog.of(number, 'seed').length === 0) continue;
+    await catalog.installations.take(async () => {
+      for (const seed of catalog.of(number, 'seed')) await installSeed(seed, log, history, catalog);
+    });
   }
-}
-
-/** Whether `vector` has every write that this region has, so that replacing the log loses none. */
-async function coversHistory(vector: VersionVector, history: PartitionHistory): Promise<boolean> {
-  const { log } = history;
-  const start = history.checkpoints().at(-1)?.position ?? START;
-  if (start.lsn < log.head() - 1 || !vector.coversAll(start.vector)) return false;
-  for await (const entries of log.scan(start.lsn + 1, log.tail())) {
-    if (!entries.every((entry) => vector.covers(peekDot(entry)))) return false;
-  }
-  return true;
 }

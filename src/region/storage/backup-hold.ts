@@ -3,6 +3,8 @@ import type { Runtime } from '../../runtime/index.ts';
 
 /** A backup that is silent for this long no longer holds the log. */
 const LEASE_MS = 15 * 60_000;
+/** The same once the log has passed its limit. A running backup reports far more often. */
+const SILENCE_MS = 5_000;
 const SUFFIX = '.hold';
 
 interface Stored {
@@ -39,9 +41,24 @@ export class BackupHold {
 
   /** Whether every backup has a partition's own entries up to `lsn`, and the account up to `revision`. */
   allows(partition: PartitionNumber, lsn: Lsn, revision = 0): boolean {
-    return [...this.#leases.values()].every(
-      (lease) => (lease.tails[partition] ?? 0) >= lsn && lease.revision >= revision,
+    return this.lacking(partition, lsn, revision).length === 0;
+  }
+
+  /** The ids of the backups because of which `allows` is false. */
+  lacking(partition: PartitionNumber, lsn: Lsn, revision = 0): string[] {
+    return [...this.#leases]
+      .filter(([, lease]) => (lease.tails[partition] ?? 0) < lsn || lease.revision < revision)
+      .map(([id]) => id);
+  }
+
+  /** Ends the leases of the silent backups that lack entries up to `lsn`; whether there were any. */
+  async releaseSilent(partition: PartitionNumber, lsn: Lsn): Promise<boolean> {
+    const untilMsMin = this.#runtime.monotonicMs() - SILENCE_MS + LEASE_MS;
+    const silent = this.lacking(partition, lsn).filter(
+      (id) => (this.#leases.get(id)?.untilMs ?? 0) < untilMsMin,
     );
+    for (const id of silent) await this.release(id);
+    return silent.length > 0;
   }
 
   /** Begins or extends a lease. Without `stored`, it holds what it held before. */

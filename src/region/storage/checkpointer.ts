@@ -64,9 +64,13 @@ export class Checkpointer {
     const changed = partitions.filter((partition) => this.#hasChanged(partition));
     const cost = this.#cost(changed);
     if (this.#growth < cost) return;
+    // A disk that the log has filled gets its space back only through a round.
+    const freesSpace =
+      2 * changed.reduce((sum, partition) => sum + sizeOf(partition), 0) < this.#growth &&
+      Number.isFinite(this.#growth);
     for (const partition of changed) {
       if (isStopped()) return;
-      if (await this.write(partition)) await afterEach(partition);
+      if (await this.write(partition, freesSpace)) await afterEach(partition);
       else warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
     }
     // What remains of a long log pays for the second round, which it takes to trim that log.
@@ -88,13 +92,15 @@ export class Checkpointer {
   }
 
   /** Checkpoints what the partition has applied by now. False when the disk has no room for that. */
-  write(partition: FlushablePartition): Promise<boolean> {
+  write(partition: FlushablePartition, freesSpace = false): Promise<boolean> {
     const { host, space, stableIn, isStopped } = this.#context;
     return this.#queue.take(async () => {
       if (partition.isEnded || isStopped()) return true;
-      // Keys and indexes take about half as much again as the items.
-      const bytes = 1.5 * partition.applied.itemBytes;
-      if ((this.#shrunkAt.has(partition) ? space?.fits(bytes) : space?.hasRoomFor(bytes)) === false)
+      const bytes = sizeOf(partition);
+      if (
+        (freesSpace || this.#shrunkAt.has(partition) ? space?.fits(bytes) : space?.hasRoomFor(bytes)) ===
+        false
+      )
         return false;
       try {
         const stable = stableIn(partition);
@@ -111,4 +117,9 @@ export class Checkpointer {
   settled(): Promise<void> {
     return this.#queue.take(async () => undefined);
   }
+}
+
+/** Keys and indexes take about half as much again as the items. */
+function sizeOf({ applied }: FlushablePartition): number {
+  return 1.5 * applied.itemBytes;
 }

@@ -15,16 +15,19 @@ import { Checkpointer } from './checkpointer.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import type { StorageContext, StorageOptions } from './storage-options.ts';
+import { listed, TrimAnnouncer } from './trim-announcer.ts';
 import { Trimmer } from './trimmer.ts';
 
 const TICK_MS = 1000;
+/** With less room than this on the disk, a few seconds of writes could fill it, so ticks come sooner. */
+const TIGHT = { roomBytes: 512 << 20, tickMs: 250 };
 /** Time for the other partitions that need a seed to become known. */
 const GATHER_MS = 100;
 /** After this many ticks without seeding, unfinished copies will not be resumed. */
 const DOWNLOAD_TICKS = 3600;
 
 /** The parts of a region that exist only after its storage does. */
-type RegionParts = Pick<StorageContext, 'runtime' | 'origin' | 'host' | 'stableIn'> & {
+type RegionParts = Pick<StorageContext, 'runtime' | 'origin' | 'host' | 'stableIn' | 'committedIn'> & {
   readonly replication: () => Replication | undefined;
 };
 
@@ -92,14 +95,15 @@ export class RegionStorage {
       isStopped: () => this.#isStopped,
     };
     const checkpointer = new Checkpointer(context);
-    const trimmer = new Trimmer(context, this.#hold);
-    const source = new SeedSource(context, checkpointer, trimmer);
+    const announcer = new TrimAnnouncer(context);
+    const trimmer = new Trimmer(context, this.#hold, announcer);
+    const source = new SeedSource(context, checkpointer, trimmer, announcer);
     this.#openJobs = {
       context,
       checkpointer,
       trimmer,
       source,
-      seeder: new Seeder(context, this.#options.network),
+      seeder: new Seeder(context, this.#options.network, announcer),
     };
     this.#schedule(TICK_MS);
   }
@@ -112,6 +116,12 @@ export class RegionStorage {
       { ...this.#jobs.context, ...moves, directory, onFailed, growCopy, retire },
       cleared,
     );
+  }
+
+  /** @throws DatabaseError `ServiceUnavailable` while the disk is full, and as `Seeder.admitWrite`. */
+  admitWrite(partition: PartitionNumber): void {
+    this.#storage.space?.demandRoom();
+    this.#jobs.seeder.admitWrite(partition);
   }
 
   /** Answers the shard to which a partition is moving. */
@@ -127,7 +137,7 @@ export class RegionStorage {
         .catch((error: unknown) => this.#jobFailed(error))
         .finally(() => {
           this.#running = undefined;
-          this.#schedule(TICK_MS);
+          this.#schedule(this.#storage.space?.hasRoomFor(TIGHT.roomBytes) === false ? TIGHT.tickMs : TICK_MS);
         });
     });
   }
@@ -144,9 +154,10 @@ export class RegionStorage {
     this.#hasLostCheckpoint = false;
     await trimmer.tick();
     await checkpointer.tick(async (partition) => {
-      const container = trimmer.containerOf(partition);
-      if (container !== undefined) await trimmer.trim(container, partition);
+      const of = listed(context, partition);
+      if (of !== undefined) await trimmer.trim(of);
     });
+    if (!this.#isStopped) await context.log.compact?.();
   }
 
   async #seed(): Promise<void> {
@@ -235,7 +246,8 @@ export class RegionStorage {
     const checkpoints = this.#catalog.partitions().flatMap((number) => this.#catalog.of(number));
     return {
       checkpointBytes: checkpoints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-      trimHeldBy: trimmer.heldBy,
+      trimHeldBy: trimmer.holders.reported.flatMap(({ kind, name }) => (kind === 'region' ? name : [])),
+      logHolders: trimmer.holders.reported,
       hasBackup: this.#hold.isActive,
       isDiskFull: this.#storage.space?.isFull ?? false,
       seeding: seeder.progress,

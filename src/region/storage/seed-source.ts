@@ -6,6 +6,7 @@ import { sleep } from '../../runtime/index.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
 import type { StorageContext } from './storage-options.ts';
+import { isFenced, listed, type TrimAnnouncer } from './trim-announcer.ts';
 import type { Trimmer } from './trimmer.ts';
 
 /** A region asks for a checkpoint that has every write that it has itself. */
@@ -24,7 +25,13 @@ export type SeedRequest =
   | { readonly kind: 'read'; readonly name: string; readonly offset: number };
 
 export type Offer =
-  | { readonly kind: 'checkpoint'; readonly name: string; readonly sizeBytes: number }
+  | {
+      readonly kind: 'checkpoint';
+      readonly name: string;
+      readonly sizeBytes: number;
+      /** Another region may lack its writes, so the receiver announces the seed like a trim. */
+      readonly mustAnnounce?: boolean;
+    }
   /** A checkpoint is being prepared: ask again. */
   | { readonly kind: 'wait' }
   /** The log will do, or this region cannot help now. */
@@ -33,7 +40,7 @@ export type Offer =
 /** Replaying an entry costs about as much as copying this many items. */
 const REPLAY_COST = 8;
 const POLL_MS = 50;
-/** How often to look whether the other regions have caught up with a fresh checkpoint. */
+/** How often to look whether replication has caught up. */
 const POLLS_MAX = 40;
 
 /** Offers and serves checkpoints to regions for which the log no longer reaches back far enough. */
@@ -41,9 +48,16 @@ export class SeedSource {
   readonly #context: StorageContext;
   readonly #checkpointer: Checkpointer;
   readonly #trimmer: Trimmer;
+  readonly #announcer: TrimAnnouncer;
   readonly #offers = new Map<string, Offer>();
 
-  constructor(context: StorageContext, checkpointer: Checkpointer, trimmer: Trimmer) {
+  constructor(
+    context: StorageContext,
+    checkpointer: Checkpointer,
+    trimmer: Trimmer,
+    announcer: TrimAnnouncer,
+  ) {
+    this.#announcer = announcer;
     this.#context = context;
     this.#checkpointer = checkpointer;
     this.#trimmer = trimmer;
@@ -69,42 +83,43 @@ export class SeedSource {
     this.#offers.set(key, { kind: 'wait' });
     void this.#prepare(request)
       .catch(onFailed)
-      .then((found) => {
-        this.#offers.set(
-          key,
-          found ? { kind: 'checkpoint', name: found.name, sizeBytes: found.sizeBytes } : { kind: 'none' },
-        );
-      });
+      .then((offer) => this.#offers.set(key, offer ?? { kind: 'none' }));
     return { kind: 'wait' };
   }
 
-  async #prepare(request: OfferRequest): Promise<Checkpoint | undefined> {
+  async #prepare(request: OfferRequest): Promise<Offer | undefined> {
     const { host, directory, catalog } = this.#context;
     const partition = host.get(request.partition);
     if (partition === undefined || request.epoch !== directory.state.epoch) return undefined;
     const has = new VersionVector(request.vector);
     // A region that lacks writes of its own runs on an outdated disk, which replication will tell it.
     const isOutdated = partition.vector.get(request.origin) > has.get(request.origin);
-    if (isOutdated || has.coversAll(partition.history.base.vector) || !partition.vector.coversAll(has))
-      return undefined;
+    if (isOutdated || has.coversAll(partition.history.base.vector)) return undefined;
+    // A returning region first hands over its own writes, which this one pulls as usual.
+    await this.#poll(partition, () => partition.vector.coversAll(has));
+    if (partition.isEnded || !partition.vector.coversAll(has)) return undefined;
+    const isSafe = (checkpoint: Checkpoint): boolean =>
+      this.#hasAnnounced(partition)
+        ? this.#isAnnounceable(partition, checkpoint, request.origin)
+        : this.#isSafe(partition, checkpoint, request.origin);
     const fitting = () =>
-      partition.history
-        .checkpoints()
-        .filter((one) => one.position.vector.coversAll(has) && this.#isSafe(partition, one, request.origin));
+      partition.history.checkpoints().filter((one) => one.position.vector.coversAll(has) && isSafe(one));
     let chosen = fitting().find(({ name }) => name.includes(`-${request.resumes}.`));
     if (chosen === undefined) {
       await this.#refresh(partition, fitting);
-      chosen = fitting().at(-1);
+      chosen = fitting().findLast((one) => this.#isPastRetention(partition, one)) ?? fitting()[0];
     }
     if (chosen === undefined || partition.isEnded) return undefined;
     this.#trimmer.pin(chosen);
     this.#context.onSent(partition.number, chosen.position.vector);
-    return (await catalog.verify(chosen)) ? chosen : undefined;
+    const { name, sizeBytes } = chosen;
+    const mustAnnounce = this.#hasAnnounced(partition);
+    return (await catalog.verify(chosen)) ? { kind: 'checkpoint', name, sizeBytes, mustAnnounce } : undefined;
   }
 
   /** Writes a fresh checkpoint where that is quicker than replaying the log since the last. */
   async #refresh(partition: FlushablePartition, fitting: () => readonly Checkpoint[]): Promise<void> {
-    const container = this.#trimmer.containerOf(partition);
+    const container = listed(this.#context, partition)?.container;
     if (container === undefined) return;
     const newest = () => partition.history.checkpoints().at(-1);
     const behind = partition.durableLsn - (newest()?.position.lsn ?? 0);
@@ -112,9 +127,34 @@ export class SeedSource {
     const hasFit = fitting().length > 0;
     if (hasFit && historyMinutes(container.definition) > 0) return;
     if (isStale || (!hasFit && behind > 0)) await this.#checkpointer.write(partition);
-    for (let poll = 0; poll < POLLS_MAX && !partition.isEnded && fitting().at(-1) !== newest(); poll++) {
+    await this.#poll(partition, () => fitting().at(-1) === newest());
+  }
+
+  async #poll(partition: FlushablePartition, isDone: () => boolean): Promise<void> {
+    for (let poll = 0; poll < POLLS_MAX && !partition.isEnded && !isDone(); poll++)
       await sleep(this.#context.runtime, POLL_MS);
-    }
+  }
+
+  /** Also true for a partition that the account no longer lists, whose announcement is unknown. */
+  #hasAnnounced(partition: FlushablePartition): boolean {
+    const record = listed(this.#context, partition)?.record;
+    return record === undefined || this.#announcer.own(record) !== undefined;
+  }
+
+  #isPastRetention(partition: FlushablePartition, checkpoint: Checkpoint): boolean {
+    const container = listed(this.#context, partition)?.container;
+    return container !== undefined && this.#trimmer.isPastRetention(container, partition, checkpoint);
+  }
+
+  /** Whether the receiver's log may begin at the checkpoint although other regions lack its writes. */
+  #isAnnounceable(partition: FlushablePartition, checkpoint: Checkpoint, receiver: Origin): boolean {
+    const { lsn, vector } = checkpoint.position;
+    const record = listed(this.#context, partition)?.record;
+    if (record === undefined || this.#announcer.blockers(record, receiver, vector).length > 0) return false;
+    if (lsn === partition.history.base.lsn || this.#announcer.isFinal(partition, checkpoint)) return true;
+    // Nothing commits until a new write region has caught up, and its fences will spare what it has by then.
+    const { fencing, regions } = this.#context.directory.state;
+    return fencing.isDue && regions[0]?.origin === receiver && !isFenced(partition, checkpoint);
   }
 
   /**
@@ -126,9 +166,7 @@ export class SeedSource {
     const { base } = partition.history;
     const { lsn, vector } = checkpoint.position;
     if (lsn === base.lsn) return true;
-    const container = this.#trimmer.containerOf(partition);
-    if (container === undefined || !this.#trimmer.isPastRetention(container, partition, checkpoint))
-      return false;
+    if (!this.#isPastRetention(partition, checkpoint)) return false;
     return directory.state.regions.every(({ origin }) => {
       if (origin === self || origin === receiver) return true;
       const reported = reports(partition.number)?.get(origin);

@@ -1,11 +1,13 @@
 import type { SeedingProgress } from '../../api/management/index.ts';
-import type { PartitionNumber } from '../../log/index.ts';
-import { parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
+import { Checkpoint, parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
 import { TransferClient, TransferError } from '../../replication/index.ts';
 import { type Network, sleep } from '../../runtime/index.ts';
 import { copyBlob } from './copy-blob.ts';
 import type { Offer, SeedRequest } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
+import { listed, type TrimAnnouncer } from './trim-announcer.ts';
 
 /** Not a failure: the region has copied checkpoints, and installs them when it is opened again. */
 export class SeedsReadyError extends Error {
@@ -24,14 +26,34 @@ export class Seeder {
   readonly #progress = new Map<PartitionNumber, SeedingProgress>();
   readonly #clients = new Set<TransferClient>();
   readonly #seeded = new Set<PartitionNumber>();
+  readonly #announcer: TrimAnnouncer;
+  /** By partition: the LSN of the seed that is being copied. A log that has reached it cannot skip to it. */
+  readonly #ceilings = new Map<PartitionNumber, Lsn>();
+  /** The partitions whose log grew past their last seed. They take no write during the next attempt. */
+  readonly #overtaken = new Set<PartitionNumber>();
 
-  constructor(context: StorageContext, network: Network) {
+  constructor(context: StorageContext, network: Network, announcer: TrimAnnouncer) {
+    this.#announcer = announcer;
     this.#context = context;
     this.#network = network;
   }
 
   want(partition: PartitionNumber, address: string): void {
     this.#wanted.set(partition, (this.#wanted.get(partition) ?? new Set<string>()).add(address));
+  }
+
+  /** @throws DatabaseError `ServiceUnavailable` if another write would make the partition's seed useless. */
+  admitWrite(partition: PartitionNumber): void {
+    const ceiling = this.#ceilings.get(partition);
+    if (ceiling === undefined || this.#appliedLsn(partition) + 1 < ceiling) return;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `The region '${this.#context.region}' accepts writes to this partition again once it has caught up.`,
+    );
+  }
+
+  #appliedLsn(partition: PartitionNumber): Lsn {
+    return this.#context.host.get(partition)?.applied.lsn ?? 0;
   }
 
   get isDue(): boolean {
@@ -87,6 +109,7 @@ export class Seeder {
     const client = new TransferClient<SeedRequest>(this.#context.runtime, this.#network, address);
     this.#clients.add(client);
     this.#progress.set(partition, { copiedBytes: 0, totalBytes: 0 });
+    if (this.#overtaken.delete(partition)) this.#ceilings.set(partition, 0);
     try {
       const offer = await this.#negotiate(client, partition);
       if (offer.kind === 'checkpoint') await this.#download(client, partition, offer);
@@ -94,6 +117,7 @@ export class Seeder {
       // The next attempt resumes the copy.
       if (!(error instanceof TransferError)) throw error;
     } finally {
+      if (!this.#seeded.has(partition)) this.#ceilings.delete(partition);
       client.close();
       this.#clients.delete(client);
     }
@@ -124,10 +148,13 @@ export class Seeder {
   async #download(
     client: TransferClient<SeedRequest>,
     partition: PartitionNumber,
-    { name, sizeBytes }: Extract<Offer, { kind: 'checkpoint' }>,
+    { name, sizeBytes, mustAnnounce }: Extract<Offer, { kind: 'checkpoint' }>,
   ): Promise<void> {
     const { blobs } = this.#context;
     const download = renamedCheckpoint(name, { partition, stage: 'download' });
+    const lsn = parseCheckpointName(name)?.lsn ?? 0;
+    if (this.#isOvertaken(partition, lsn)) return;
+    if (!this.#ceilings.has(partition)) this.#ceilings.set(partition, lsn);
     await this.removeDownloads(partition, download);
     const isCopied = await copyBlob({
       blobs,
@@ -136,8 +163,21 @@ export class Seeder {
       read: (offset) => client.ask({ kind: 'read', name, offset }),
       onProgress: (copiedBytes) => this.#progress.set(partition, { copiedBytes, totalBytes: sizeBytes }),
     });
-    if (!isCopied) return;
+    if (!isCopied || this.#isOvertaken(partition, lsn)) return;
+    if (mustAnnounce && !(await this.#announce(partition, download))) return;
     await blobs.rename(download, renamedCheckpoint(download, { stage: 'seed' }));
     this.#seeded.add(partition);
+  }
+
+  #isOvertaken(partition: PartitionNumber, seedLsn: Lsn): boolean {
+    if (this.#appliedLsn(partition) >= seedLsn) this.#overtaken.add(partition);
+    return this.#overtaken.has(partition);
+  }
+
+  async #announce(number: PartitionNumber, download: string): Promise<boolean> {
+    const { position } = await Checkpoint.open(this.#context.blobs, download);
+    const partition = this.#context.host.get(number);
+    const of = partition && listed(this.#context, partition);
+    return of !== undefined && this.#announcer.announce(of, position.vector);
   }
 }

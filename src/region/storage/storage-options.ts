@@ -11,6 +11,8 @@ export interface StorageOptions {
   readonly blobs: BlobStore;
   /** The least growth of the log between two rounds of checkpoints. */
   readonly checkpointBytes: number;
+  /** The most log that all shards together keep for absent regions and backups, if not the default. */
+  readonly logKeepBytes?: number | undefined;
   /** The size of the log that earlier processes left. */
   readonly initialLogBytes?: number;
   readonly space?: DiskSpace;
@@ -19,7 +21,8 @@ export interface StorageOptions {
 /** The parts of an open region that its storage jobs share. */
 export interface StorageContext extends StorageOptions {
   readonly runtime: Runtime;
-  readonly directory: Pick<Directory, 'state'>;
+  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  readonly region: string;
   readonly origin: Origin;
   readonly log: Log;
   readonly store: Store;
@@ -27,6 +30,8 @@ export interface StorageContext extends StorageOptions {
   readonly catalog: CheckpointCatalog;
   /** The causally stable writes: every region has them. */
   readonly stableIn: (partition: PartitionReader) => VersionVector;
+  /** At Strong, the writes that no failover cancels; undefined at the other levels. */
+  readonly committedIn: (partition: PartitionNumber) => VersionVector | undefined;
   /** What the other regions have reported to hold. */
   readonly reports: (partition: PartitionNumber) => ReadonlyMap<Origin, VersionVector> | undefined;
   /** Another region is about to get these writes by another way than replication. */

@@ -1,44 +1,54 @@
 import type { ContainerRecord } from '../../account/index.ts';
-import type { PartitionNumber } from '../../log/index.ts';
-import { type Checkpoint, crossedFences, indexedLsn, type PartitionReader } from '../../partition/index.ts';
+import type { LogHolder } from '../../api/management/index.ts';
+import { VersionVector } from '../../causality/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
+import { type Checkpoint, indexedLsn, type PartitionReader } from '../../partition/index.ts';
 import { historyMinutes } from '../../resource/index.ts';
 import type { BackupHold } from './backup-hold.ts';
+import { LogHolders } from './log-holders.ts';
+import { LogLimit } from './log-limit.ts';
 import type { StorageContext } from './storage-options.ts';
+import { isFenced, type ListedPartition, mayRollBack, type TrimAnnouncer } from './trim-announcer.ts';
 
-/** A region that lags for less than this is not reported. */
-const REPORT_AFTER_MS = 5_000;
 /** A checkpoint that is being copied is kept for this long after the last read. */
 const PIN_MS = 60_000;
 
-/** Trims each log to the newest checkpoint below which no region, change feed, rollback or backup reads. */
+/**
+ * Trims each log to the newest checkpoint below which no region, change feed, rollback or backup reads.
+ * Regions and silent backups hold a log only up to `--log-keep`.
+ */
 export class Trimmer {
   readonly #context: StorageContext;
   readonly #backups: BackupHold;
+  readonly #announcer: TrimAnnouncer;
+  readonly #limit: LogLimit;
   /** Not always the base yet: a sibling may still need the log of an ancestor. */
   readonly #trimmedTo = new WeakSet<Checkpoint>();
   readonly #pinnedUntilMs = new WeakMap<Checkpoint, number>();
-  /** By region: since when it has kept a log from being trimmed. */
-  #holdingSinceMs = new Map<string, number>();
-  #holding = new Set<string>();
+  /** Checkpoints that may become the base although a region lacks their writes. */
+  readonly #announced = new WeakSet<Checkpoint>();
   /** The logs that are kept only for a backup, each with a revision of the account that no longer has it. */
   readonly deleted = new Map<PartitionNumber, number>();
-  /** The regions that have held back trimming for a while. */
-  heldBy: readonly string[] = [];
+  readonly holders: LogHolders;
 
-  constructor(context: StorageContext, backups: BackupHold) {
+  constructor(context: StorageContext, backups: BackupHold, announcer: TrimAnnouncer) {
     this.#context = context;
     this.#backups = backups;
+    this.#announcer = announcer;
+    this.#limit = new LogLimit(context);
+    this.holders = new LogHolders(context);
   }
 
   async tick(): Promise<void> {
     const { directory, isStopped } = this.#context;
-    this.#holding = new Set();
     for (const container of Object.values(directory.state.containers)) {
       if (isStopped()) return;
-      if (container.partitions.some(({ number }) => this.#context.catalog.of(number).length > 0))
+      if (
+        container.partitions.some(({ number, trims }) => trims || this.#context.catalog.of(number).length > 0)
+      )
         await this.#trimContainer(container);
     }
-    this.#report();
+    this.holders.report();
     for (const number of [...this.deleted.keys()]) if (!isStopped()) await this.drop(number);
   }
 
@@ -47,21 +57,14 @@ export class Trimmer {
     this.#pinnedUntilMs.set(checkpoint, this.#context.runtime.monotonicMs() + PIN_MS);
   }
 
-  /** The container of a partition that the account lists. */
-  containerOf({ number }: PartitionReader): ContainerRecord | undefined {
-    const containers = Object.values(this.#context.directory.state.containers);
-    return containers.find(({ partitions }) => partitions.some((record) => record.number === number));
-  }
-
   /** Whether rollbacks and the all-versions change feed can do without the log before the checkpoint. */
   isPastRetention(
     { definition }: ContainerRecord,
     partition: PartitionReader,
     checkpoint: Checkpoint,
   ): boolean {
-    const { directory, runtime } = this.#context;
-    if (directory.state.fencing.isDue || partition.rollback.isDue || isFenced(partition, checkpoint))
-      return false;
+    const { runtime } = this.#context;
+    if (mayRollBack(this.#context, partition, checkpoint)) return false;
     const retentionMs = historyMinutes(definition) * 60_000;
     return retentionMs === 0 || runtime.nowMs() - checkpoint.createdMs > retentionMs;
   }
@@ -72,7 +75,8 @@ export class Trimmer {
     const ancestors = new Set<PartitionNumber>();
     for (const record of container.partitions) {
       const partition = host.get(record.number);
-      const isIndependent = partition !== undefined && (await this.trim(container, partition));
+      const isIndependent = partition !== undefined && (await this.trim({ container, record, partition }));
+      if (partition !== undefined) this.#noteHolders({ container, record, partition });
       for (const ancestor of record.ancestors ?? []) (isIndependent ? ancestors : needed).add(ancestor);
     }
     // Youngest first, so that every log begins at a checkpoint at every moment.
@@ -85,17 +89,29 @@ export class Trimmer {
   }
 
   /** The children of a split in progress read their parent's log and checkpoints, and so does a move. */
+  #reshaping({ rid, splits }: ContainerRecord): 'split' | 'move' | undefined {
+    const { move, shard } = this.#context.directory.state;
+    if (move?.containerRid === rid && move.from === shard) return 'move';
+    return splits?.length ? 'split' : undefined;
+  }
+
+  /** Whether the container is at rest, with the partitions and the retention of this record. */
   #isUnchanged(container: ContainerRecord): boolean {
     const { directory, isStopped } = this.#context;
-    const { move, shard } = directory.state;
-    if (move?.containerRid === container.rid && move.from === shard) return false;
+    const present = directory.state.containers[container.rid];
+    if (isStopped() || present === undefined || this.#reshaping(present) !== undefined) return false;
     return (
-      !isStopped() && directory.state.containers[container.rid] === container && !container.splits?.length
+      present === container ||
+      (historyMinutes(present.definition) === historyMinutes(container.definition) &&
+        present.partitions.every(({ number }, place) => number === container.partitions[place]?.number))
     );
   }
 
   /** Trims the partition's own log. True when the partition needs nothing of its ancestors any more. */
-  async trim(container: ContainerRecord, partition: PartitionReader): Promise<boolean> {
+  async trim(of: ListedPartition): Promise<boolean> {
+    const { container, partition } = of;
+    await this.#announcer.retract(of);
+    await this.#enforceLimit(of);
     const { catalog, store } = this.#context;
     const { history, number, positions } = partition;
     const target = this.#target(container, partition);
@@ -113,22 +129,61 @@ export class Trimmer {
     return target !== undefined;
   }
 
-  /** Never the newest checkpoint: if one is damaged, the other and the log must still lead to the present. */
-  #target(container: ContainerRecord, partition: PartitionReader): Checkpoint | undefined {
-    const { catalog, log, store, stableIn } = this.#context;
+  /**
+   * The checkpoints that only a region or a backup can keep from being the base. Never the newest: if one is
+   * damaged, the other and the log must still lead to the present.
+   */
+  #candidates(container: ContainerRecord, partition: PartitionReader): Checkpoint[] {
+    const { catalog, store } = this.#context;
     const { number, history } = partition;
-    if (!this.#isUnchanged(container) || partition.isEnded) return undefined;
-    const inherited = history.log.tail() - log.tail(number);
-    const candidates = catalog.of(number).slice(0, -1);
-    return candidates.findLast((checkpoint) => {
-      const { lsn, vector } = checkpoint.position;
-      if (lsn <= history.base.lsn) return lsn === history.base.lsn;
-      if (!this.isPastRetention(container, partition, checkpoint)) return false;
-      if (!this.#backups.allows(number, lsn - inherited) || indexedLsn(store, number) < lsn) return false;
-      if (stableIn(partition).coversAll(vector)) return true;
-      this.#noteHolders(partition, checkpoint);
-      return false;
-    });
+    if (!this.#isUnchanged(container) || partition.isEnded) return [];
+    return catalog
+      .of(number)
+      .slice(0, -1)
+      .filter((checkpoint) => {
+        const { lsn } = checkpoint.position;
+        if (lsn <= history.base.lsn) return lsn === history.base.lsn;
+        return this.isPastRetention(container, partition, checkpoint) && indexedLsn(store, number) >= lsn;
+      });
+  }
+
+  #target(container: ContainerRecord, partition: PartitionReader): Checkpoint | undefined {
+    return this.#candidates(container, partition).findLast((one) => !this.#isHeld(partition, one));
+  }
+
+  #isHeld(partition: PartitionReader, checkpoint: Checkpoint): boolean {
+    if (checkpoint.position.lsn === partition.history.base.lsn) return false;
+    const isBackedUp = this.#backups.allows(partition.number, this.#ownLsn(partition, checkpoint));
+    return !isBackedUp || this.#awaitsRegions(partition, checkpoint);
+  }
+
+  #awaitsRegions(partition: PartitionReader, checkpoint: Checkpoint): boolean {
+    return (
+      !this.#announced.has(checkpoint) &&
+      !this.#context.stableIn(partition).coversAll(checkpoint.position.vector)
+    );
+  }
+
+  /** Backups count a partition's entries without those of its ancestors. */
+  #ownLsn({ number, history }: PartitionReader, { position }: Checkpoint): Lsn {
+    return position.lsn - history.log.tail() + this.#context.log.tail(number);
+  }
+
+  /** Beyond `--log-keep`, stops keeping the log for silent backups and for regions. See decision 142. */
+  async #enforceLimit(of: ListedPartition): Promise<void> {
+    const { container, record, partition } = of;
+    const { origin, warn } = this.#context;
+    const wanted = this.#candidates(container, partition).at(-1);
+    if (wanted === undefined || !this.#isHeld(partition, wanted)) return this.#limit.release(partition);
+    if (!(await this.#limit.isExceededBy(partition)) || partition.isEnded) return;
+    if (await this.#backups.releaseSilent(partition.number, this.#ownLsn(partition, wanted)))
+      warn('the log has passed --log-keep, and is no longer kept for a backup that has stopped reporting');
+    if (!this.#awaitsRegions(partition, wanted) || !this.#announcer.isFinal(partition, wanted)) return;
+    const blockers = this.#announcer.blockers(record, origin, partition.vector);
+    for (const name of blockers) this.holders.note({ kind: 'handover', name });
+    if (blockers.length > 0 || !(await this.#announcer.announce(of, wanted.position.vector))) return;
+    this.#announced.add(wanted);
+    this.#limit.release(partition);
   }
 
   /** Keeps the base, the next checkpoint to trim to, and the newest; at least two where there are two. */
@@ -148,25 +203,34 @@ export class Trimmer {
     }
   }
 
-  #noteHolders({ number }: PartitionReader, { position }: Checkpoint): void {
-    const { directory, origin, reports } = this.#context;
+  #noteHolders({ container, record, partition }: ListedPartition): void {
+    const { directory, catalog, origin, reports } = this.#context;
+    if (partition.isEnded) return;
+    const { number, history } = partition;
+    const wanted = catalog.of(number).at(-2);
+    const awaited = new VersionVector(this.#announcer.own(record)?.base ?? []);
+    if (wanted !== undefined && wanted.position.lsn > history.base.lsn) {
+      awaited.join(wanted.position.vector);
+      const name = `${directory.state.databases[container.databaseRid]?.id}/${container.definition.id}`;
+      const kind = this.#containerHold(container, partition, wanted);
+      if (kind !== undefined) this.holders.note({ kind, name });
+      for (const id of this.#backups.lacking(number, this.#ownLsn(partition, wanted)))
+        this.holders.note({ kind: 'backup', name: id });
+    }
+    if (awaited.total() === 0) return;
     for (const region of directory.state.regions) {
-      const hasAll =
-        region.origin === origin || reports(number)?.get(region.origin)?.coversAll(position.vector);
-      if (!hasAll) this.#holding.add(region.name);
+      const hasAll = region.origin === origin || reports(number)?.get(region.origin)?.coversAll(awaited);
+      if (!hasAll) this.holders.note({ kind: 'region', name: region.name });
     }
   }
 
-  #report(): void {
-    const { runtime, warn } = this.#context;
-    const nowMs = runtime.monotonicMs();
-    const since = [...this.#holding].map((name) => [name, this.#holdingSinceMs.get(name) ?? nowMs] as const);
-    this.#holdingSinceMs = new Map(since);
-    const heldBy = since.filter(([, sinceMs]) => nowMs - sinceMs >= REPORT_AFTER_MS).map(([name]) => name);
-    for (const name of heldBy.filter((one) => !this.heldBy.includes(one))) {
-      warn(`trimming is held back by ${name}; the log grows until that region catches up or is removed`);
-    }
-    this.heldBy = heldBy;
+  #containerHold(
+    container: ContainerRecord,
+    partition: PartitionReader,
+    wanted: Checkpoint,
+  ): LogHolder['kind'] | undefined {
+    if (this.isPastRetention(container, partition, wanted)) return this.#reshaping(container);
+    return mayRollBack(this.#context, partition, wanted) ? 'failover' : 'retention';
   }
 
   /** Drops the log and the checkpoints of a deleted container, once every running backup has copied it. */
@@ -180,9 +244,4 @@ export class Trimmer {
     for (const checkpoint of [...catalog.of(number), ...catalog.of(number, 'seed')])
       await catalog.remove(checkpoint);
   }
-}
-
-/** A checkpoint that shows writes which a later failover cancelled is no base for rolling them back. */
-function isFenced({ rollback }: PartitionReader, { position }: Checkpoint): boolean {
-  return crossedFences(position, rollback.fences).length > 0;
 }

@@ -118,7 +118,7 @@ function judgeSessionRefusal(record: OperationRecord, { ledger, violations }: Hi
   const { outcome, request } = record;
   if (outcome?.kind !== 'refused' || outcome.code !== 'ReadSessionNotAvailable') return;
   const demand = demandOf(request.sessionToken ?? '', record.rangeId) ?? new VersionVector();
-  const covering = ledger.log(record.region, record.partition).firstCovering(demand);
+  const covering = ledger.logOf(record)?.firstCovering(demand);
   if (covering === undefined) return;
   const waitedMs = record.completedAtMs - record.invokedAtMs;
   if (covering > record.tailAfter && waitedMs >= SESSION_WAIT_MS_MIN) return;
@@ -244,7 +244,8 @@ function judgeDeletes(records: readonly OperationRecord[], judgement: HistoryJud
   const acknowledged = deletes.filter((record) => record.outcome?.kind === 'ok');
   for (const record of acknowledged.sort((a, b) => a.tailAfter - b.tailAfter)) {
     if (!isPromise(record, judgement)) continue;
-    const { entries } = ledger.log(record.region, record.partition);
+    const entries = ledger.logOf(record)?.entries;
+    if (entries === undefined) continue;
     const match = entries
       .slice(record.tailBefore, record.tailAfter)
       .flatMap((entry) => entry.changes)
@@ -335,8 +336,8 @@ function wasShown(
   const earlier = record.request.level === undefined ? [] : ledger.earlierFences;
   const wasEverShown = (log: RegionLog, from: Lsn, to: Lsn) =>
     isShown(log, from, to) || earlier.some((fences) => isShown(log.under(fences), from, to));
-  if (wasEverShown(ledger.log(record.region, record.partition), record.tailBefore, record.tailAfter))
-    return true;
+  const own = ledger.logOf(record);
+  if (own === undefined || wasEverShown(own, record.tailBefore, record.tailAfter)) return true;
   const isAnywhere = (log: RegionLog) => wasEverShown(log, 0, Number.POSITIVE_INFINITY);
   return isForwarded && ledger.everyLog(record.partition).some(isAnywhere);
 }

@@ -40,8 +40,9 @@ export interface LedgerOptions {
   readonly isUnique?: boolean;
 }
 
-/** A log that was lost with its disk. */
+/** A log that was lost with its disk, or replaced by a seed. */
 interface FormerLog {
+  readonly region: string;
   readonly partition: PartitionNumber;
   readonly log: RegionLog;
   readonly lostAtMs: number;
@@ -64,6 +65,8 @@ export class Ledger {
   readonly #universe = new Map<PartitionNumber, Map<string, LoggedEntry>>();
   /** By hash of their bytes: the same entry comes from every region, and is decoded once. */
   readonly #decoded = new Map<number, DecodedEntry>();
+  /** By origin: up to this n, a seed may have moved its writes to other places in its own logs. */
+  readonly #reordered = new Map<Origin, number>();
   #fences: readonly Fence[] = [];
   /** The sets of fences that stood before the present one. */
   readonly earlierFences: (readonly Fence[])[] = [];
@@ -100,11 +103,33 @@ export class Ledger {
    */
   forget(region: string): void {
     const lostAtMs = this.#options.nowMs();
+    for (const partition of this.partitions()) this.log(region, partition);
     for (const [partition, log] of this.#logs.get(region) ?? [])
-      this.#former.push({ partition, log, lostAtMs });
+      this.#former.push({ region, partition, log, lostAtMs });
     this.#logs.delete(region);
     // What comes next is untold until it is read.
     for (const partition of this.partitions()) this.log(region, partition).followedAtMs = lostAtMs;
+  }
+
+  /** The log from which a region answered; undefined if a seed replaced it before it was read that far. */
+  logOf(answer: {
+    region: string;
+    partition: PartitionNumber;
+    completedAtMs: number;
+    tailAfter: number;
+  }): RegionLog | undefined {
+    const { region, partition, completedAtMs, tailAfter } = answer;
+    const former = this.#former.find(
+      (one) => one.region === region && one.partition === partition && one.lostAtMs >= completedAtMs,
+    );
+    if (former === undefined) return this.log(region, partition);
+    return former.log.entries.length >= tailAfter ? former.log : undefined;
+  }
+
+  /** A seed replaces a log of the region. `lastWrite` is its highest own dot in any partition. */
+  noteSeed(region: string, lastWrite: Dot | undefined): void {
+    this.forget(region);
+    if (lastWrite !== undefined) this.#reordered.set(lastWrite.origin, lastWrite.n);
   }
 
   /**
@@ -220,8 +245,10 @@ export class Ledger {
         .map(({ itemKey, operation }) => ({ lsn, key: itemKey, operation })),
       hash,
     };
-    this.#judge(followed, partition, log, entry);
-    const isOwnClaim = this.#options.isUnique === true && dot.origin === followed.origin;
+    const isMoved = dot.n <= (this.#reordered.get(dot.origin) ?? 0) && !context.equals(log.vector);
+    const isWrittenHere = dot.origin === followed.origin && !isMoved;
+    this.#judge(followed, partition, log, entry, isWrittenHere);
+    const isOwnClaim = this.#options.isUnique === true && isWrittenHere;
     const hidden = isOwnClaim ? log.hiddenKeys() : [];
     log.append(entry);
     for (const key of hidden) this.#judgeReturn(`${followed.region} partition ${partition}`, log, entry, key);
@@ -238,7 +265,13 @@ export class Ledger {
     return decoded;
   }
 
-  #judge(followed: Followed, partition: PartitionNumber, log: RegionLog, entry: LoggedEntry): void {
+  #judge(
+    followed: Followed,
+    partition: PartitionNumber,
+    log: RegionLog,
+    entry: LoggedEntry,
+    isWrittenHere: boolean,
+  ): void {
     const { violations } = this.#options;
     const { dot, context } = entry;
     const where = `${followed.region} partition ${partition} LSN ${entry.lsn}: ${nameOf(dot)}`;
@@ -252,7 +285,7 @@ export class Ledger {
     if (!log.vector.coversAll(context)) {
       violations.report('I6 causal order', `${where} saw [${context}], the region had [${log.vector}]`);
     }
-    if (dot.origin === followed.origin) this.#judgeOwn(where, log, entry);
+    if (isWrittenHere) this.#judgeOwn(where, log, entry);
   }
 
   /** A region's own write must follow from what its log says it had then. */

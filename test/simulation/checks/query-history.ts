@@ -53,10 +53,19 @@ export function judgeQueries(
       violations.report('a read shows what the region had', message);
       continue;
     }
-    const left = [...record.values];
-    for (const [partition, from] of record.tailsBefore) {
-      const log = ledger.log(record.region, partition);
+    const logs = [...record.tailsBefore].flatMap(([partition, from]) => {
       const to = record.tailsAfter.get(partition) ?? from;
+      const log = ledger.logOf({
+        region: record.region,
+        partition,
+        completedAtMs: record.atMs,
+        tailAfter: to,
+      });
+      return log === undefined ? [] : [{ partition, from, to, log }];
+    });
+    if (logs.length < record.tailsBefore.size) continue;
+    const left = [...record.values];
+    for (const { partition, from, to, log } of logs) {
       for (const key of log.items.keys()) {
         const problem = judgeKey(log, key, { from, to, left, record, lifetimes: ledger.lifetimes });
         if (problem === undefined) continue;

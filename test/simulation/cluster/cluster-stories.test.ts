@@ -146,3 +146,22 @@ story("a destroyed directory is refilled from a node's copy, but only on request
   await cluster.until(async () => (await cluster.request('B1', 'POST', '/dbs', { id: 'e' })).status === 201);
   expect((await cluster.request('C1', 'GET', '/dbs')).body.Databases).toHaveLength(2);
 });
+
+test('the log is purged past a region that is down, and that region is seeded', () => {
+  const cluster = new SimulatedCluster(1, 'Session', {});
+  cluster.settings.logKeepBytes = 10_000;
+  return cluster.play(async () => {
+    const heal = cluster.isolate(['B1', 'B2']);
+    expect(await writes(cluster, cluster.leader('B'), 'own')).toBe(true);
+    for (const node of ['B1', 'B2']) cluster.crash(node);
+    heal();
+    for (let count = 0; count < 200; count++) {
+      await writes(cluster, 'A1', `item-${count % 10}`);
+      await cluster.sleep(50);
+    }
+    await cluster.until(() => cluster.logs.A.counts.purged > 100);
+    for (const node of ['B1', 'B2']) await cluster.start(node);
+    await cluster.until(() => has(cluster, 'B1', 'item-9'));
+    for (const node of ['A1', 'B1']) expect(await cluster.items(node)).toHaveLength(11);
+  });
+});

@@ -127,7 +127,7 @@ export interface DeploymentUnderTest {
     share: number | undefined,
   ): Promise<{ region: RegionUnderTest; before: number; fences: readonly Fence[] } | undefined>;
   /** Tells when a checkpoint of another region replaces a region's log, whose order may differ. */
-  onSeeded?(listener: (region: string) => void): void;
+  onSeeded?(listener: (region: string, lastWrite?: { origin: number; n: number }) => void): void;
   /** All that there are now; where only one writes it is the first. */
   readonly regions: readonly string[];
   /** Whether clients are told of the region; they are of all unless given. */

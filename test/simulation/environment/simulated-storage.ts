@@ -1,4 +1,5 @@
 import { assert } from '../../../src/base/index.ts';
+import type { Dot } from '../../../src/causality/index.ts';
 import type { Log } from '../../../src/log/index.ts';
 import { type Partition, parseCheckpointName } from '../../../src/partition/index.ts';
 import type { Region, RegionOptions } from '../../../src/region/index.ts';
@@ -18,14 +19,16 @@ export class SimulatedStorage {
   /** By checkpoint id. */
   readonly #entries = new Map<string | undefined, Uint8Array[]>();
   readonly #damaged = new Set<string>();
-  #onSeeded: (region: string) => void = () => undefined;
+  /** By region: its highest own dot when its last life ended. */
+  readonly #lastWrites = new Map<string, Dot>();
+  #onSeeded: (region: string, lastWrite?: Dot) => void = () => undefined;
 
   constructor(media: Media, swarm: Swarm) {
     this.#media = media;
     this.#swarm = swarm;
   }
 
-  onSeeded(listener: (region: string) => void): void {
+  onSeeded(listener: (region: string, lastWrite?: Dot) => void): void {
     this.#onSeeded = listener;
   }
 
@@ -34,6 +37,13 @@ export class SimulatedStorage {
   }
 
   leave(name: string): void {
+    const region = this.#regions.get(name);
+    if (region === undefined) return;
+    const { origin, partitions } = region;
+    const counts = [...partitions.numbers()].map((number) =>
+      (partitions.get(number) as Partition).applied.vector.get(origin),
+    );
+    this.#lastWrites.set(name, { origin, n: Math.max(0, ...counts) });
     this.#regions.delete(name);
   }
 
@@ -42,12 +52,16 @@ export class SimulatedStorage {
   }
 
   mount(region: string, machine: SimulatedMachine, log: Log): Pick<RegionOptions, 'log' | 'storage'> {
-    const { checkpointBytes } = this.#swarm;
+    const { checkpointBytes, logKeepBytes } = this.#swarm;
     if (checkpointBytes === 0) return { log };
     const blobs = this.#media.blobs(region, machine);
     const rename = async (from: string, to: string) => {
       if (from.endsWith('.writing')) await this.#record(region, from);
       await blobs.rename(from, to);
+    };
+    const sync = (name: string) => {
+      if (name.endsWith('.carry')) this.count('seeds that lack a local write');
+      return blobs.sync(name);
     };
     const trim: Log['trim'] = (partition, lsn) => {
       if (lsn >= log.head(partition)) this.count('logs trimmed');
@@ -55,12 +69,13 @@ export class SimulatedStorage {
     };
     const startAt: Log['startAt'] = (partition, lsn) => {
       this.count('partitions seeded');
-      this.#onSeeded(region);
+      if (log.tail(partition) > 0) this.count('logs replaced by a seed');
+      this.#onSeeded(region, this.#lastWrites.get(region));
       return log.startAt(partition, lsn);
     };
     return {
       log: wrapped(log, { trim, startAt }),
-      storage: { blobs: { ...blobs, rename }, checkpointBytes },
+      storage: { blobs: { ...blobs, rename, sync }, checkpointBytes, logKeepBytes },
     };
   }
 

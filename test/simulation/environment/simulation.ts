@@ -125,7 +125,7 @@ async function live(world: World, makeDeployment: MakeDeployment): Promise<void>
   });
   deployment.onChange?.(() => ledger.fence(deployment.fences?.() ?? []));
   const onWiped = (region: string) => ledger.forget(region);
-  deployment.onSeeded?.(onWiped);
+  deployment.onSeeded?.((region, lastWrite) => ledger.noteSeed(region, lastWrite));
   // What it promised is judged by what it wrote.
   const onRemoved = (life: RegionLife) => observer.follow(life);
   const driver = new DeploymentDriver({ ...world, deployment, skewMs: swarm.skewMs, onWiped, onRemoved });

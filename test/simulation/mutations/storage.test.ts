@@ -16,17 +16,17 @@ describe('in checkpoints and trimming', () => {
     mix: { ...swarm.mix, delete: 0.4, upsert: 0.4 },
   });
 
-  test('a log is trimmed before every region has its entries', async () => {
+  test('a log is trimmed past a region without an announcement', async () => {
     plant(TRIMMER, async (original) => {
-      const { Trimmer } = await original<{ Trimmer: new (context: object, backups: object) => object }>();
+      const { Trimmer } = await original<{ Trimmer: new (context: object, ...rest: object[]) => object }>();
       class HastyTrimmer extends Trimmer {
-        constructor(context: object, backups: object) {
-          super({ ...context, stableIn: ({ vector }: { vector: unknown }) => vector }, backups);
+        constructor(context: object, ...rest: object[]) {
+          super({ ...context, stableIn: ({ vector }: { vector: unknown }) => vector }, ...rest);
         }
       }
       return { Trimmer: HastyTrimmer };
     });
-    await expectFound('I6 causal order', {}, isolated);
+    await expectFound('I2 quiet regions have equal vectors', {}, isolated);
   });
 
   test('a checkpoint has no tombstones', async () => {

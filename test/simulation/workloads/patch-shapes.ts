@@ -78,8 +78,9 @@ export function judgeFilters(records: readonly OperationRecord[], judgement: Fil
     const isRefused = outcome?.kind === 'refused' && outcome.code === 'PreconditionFailed';
     const isAnswered = outcome?.kind === 'ok' || isRefused;
     if (request.shape !== 'filtered' || !isAnswered || record.wipes !== wipes(region)) continue;
+    const log = ledger.logOf(record);
+    if (log === undefined) continue;
     judged += 1;
-    const log = ledger.log(region, record.partition);
     const shown = log.shown(record.key, record.tailBefore, record.tailAfter);
     // What it made, and all after that, it cannot have seen.
     const own = shown.findIndex((put) => put !== undefined && itemValue(put.body) === request.value);

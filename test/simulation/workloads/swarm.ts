@@ -142,6 +142,8 @@ export interface Swarm {
   readonly hasFileLogs: boolean;
   /** Growth of a log between two checkpoints; 0: regions keep their whole logs. */
   readonly checkpointBytes: number;
+  /** The most log that is kept for an absent region; undefined for a limit that no world reaches. */
+  readonly logKeepBytes: number | undefined;
   /** Of the container: decides how many physical partitions it has. */
   readonly throughput: number;
   /** Clients in each region. */
@@ -295,6 +297,7 @@ function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
     conflictPath: random.pick(['/_ts', '/priority']),
     hasFileLogs,
     checkpointBytes: keepsHistory ? random.split('checkpoints').pick([0, 0, 50_000]) : 10 * requests,
+    logKeepBytes: !keepsHistory && random.split('log limit').chance(0.3) ? 1_000 : undefined,
     throughput: random.pick([400, 400, 15_000, 25_000]),
     clients,
     requests,

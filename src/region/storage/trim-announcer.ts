@@ -1,0 +1,106 @@
+import {
+  type AnnouncedTrim,
+  type ContainerRecord,
+  type PartitionRecord,
+  regionsTrimmedPast,
+  type TrimCommand,
+} from '../../account/index.ts';
+import { type Origin, VersionVector } from '../../causality/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { type Checkpoint, crossedFences, type PartitionReader } from '../../partition/index.ts';
+import type { StorageContext } from './storage-options.ts';
+
+/** A partition with its records in the account. */
+export interface ListedPartition {
+  readonly container: ContainerRecord;
+  readonly record: PartitionRecord;
+  readonly partition: PartitionReader;
+}
+
+/** Undefined once the partition is split, moved or deleted. */
+export function listed(
+  { directory }: StorageContext,
+  partition: PartitionReader,
+): ListedPartition | undefined {
+  for (const container of Object.values(directory.state.containers)) {
+    const record = container.partitions.find(({ number }) => number === partition.number);
+    if (record !== undefined) return { container, record, partition };
+  }
+  return undefined;
+}
+
+/** A checkpoint that shows writes which a later failover cancelled is no base for rolling them back. */
+export function isFenced({ rollback }: PartitionReader, { position }: Checkpoint): boolean {
+  return crossedFences(position, rollback.fences).length > 0;
+}
+
+/** Whether a failover, past or under way, may need the log before the checkpoint. */
+export function mayRollBack(
+  { directory }: StorageContext,
+  partition: PartitionReader,
+  checkpoint: Checkpoint,
+): boolean {
+  return directory.state.fencing.isDue || partition.rollback.isDue || isFenced(partition, checkpoint);
+}
+
+/** Keeps the account directory informed where this region's logs begin after writes that others lack. */
+export class TrimAnnouncer {
+  readonly #context: StorageContext;
+
+  constructor(context: StorageContext) {
+    this.#context = context;
+  }
+
+  own({ trims }: PartitionRecord): AnnouncedTrim | undefined {
+    return trims?.find(({ region }) => region === this.#context.region);
+  }
+
+  /** The regions that keep `origin` from announcing a trim while it has only `holds`. */
+  blockers(record: PartitionRecord, origin: Origin, holds: VersionVector): string[] {
+    return regionsTrimmedPast(this.#context.directory.state, record, origin, holds);
+  }
+
+  /** Whether no failover can make a region roll back writes of the checkpoint. */
+  isFinal(partition: PartitionReader, checkpoint: Checkpoint): boolean {
+    if (mayRollBack(this.#context, partition, checkpoint)) return false;
+    return this.#context.committedIn(partition.number)?.coversAll(checkpoint.position.vector) ?? true;
+  }
+
+  /** Whether the log may begin after `base`. */
+  announce(of: ListedPartition, base: VersionVector): Promise<boolean> {
+    const holds = of.partition.vector.clone();
+    holds.join(base);
+    return this.#execute({ ...this.#fields(of, base), kind: 'announceTrim', holds: [...holds.entries()] });
+  }
+
+  /**
+   * Deletes the announcement once every region has its writes. Lowers one that names writes which this region
+   * does not have, after a wipe, a restore or a seed that was not installed.
+   */
+  async retract(of: ListedPartition): Promise<void> {
+    const own = this.own(of.record);
+    if (own === undefined) return;
+    const announced = new VersionVector(own.base);
+    const isStable = this.#context.stableIn(of.partition).coversAll(announced);
+    const base = isStable ? new VersionVector() : announced.meet(of.partition.vector);
+    if (!base.coversAll(announced))
+      await this.#execute({ ...this.#fields(of, base), kind: 'retractTrim', revision: own.revision });
+  }
+
+  #fields({ container, record }: ListedPartition, base: VersionVector): Omit<TrimCommand, 'kind'> {
+    const { origin } = this.#context;
+    return { containerRid: container.rid, partition: record.number, origin, base: [...base.entries()] };
+  }
+
+  /** False after a refusal or an unknown outcome. */
+  async #execute(command: TrimCommand): Promise<boolean> {
+    if (this.#context.isStopped()) return false;
+    try {
+      await this.#context.directory.execute(command);
+      return true;
+    } catch (error) {
+      if (error instanceof DatabaseError) return false;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,249 @@
+import { afterEach, expect, test } from 'vitest';
+import { createFileBlobStore } from '../../../src/log/index.ts';
+import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
+import { wrapped } from '../../kit/wrapped.ts';
+import { SimulatedDisk } from '../../simulation/environment/simulated-disk.ts';
+
+const KEY = { path: PATH, partitionKey: ['p'] };
+const STRONG = { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 };
+/** Writes of `churn` in each second. The limit is reached in the third. */
+const BURST = 8;
+let deployment: RegionDeployment;
+/** Regions that have copied a seed, and must be opened again. */
+let seeded: string[];
+
+async function open({ wrapLog = (log) => log, storage = { logKeepBytes: 25_000 }, ...options } = {}) {
+  const disks = {};
+  seeded = [];
+  deployment = await RegionDeployment.open({
+    regions: ['A', 'B'],
+    multipleWriteRegions: options.consistency === undefined,
+    ...options,
+    interpose: ({ log, directory }, region, machine) => {
+      const { origin } = directory.state.regions.find(({ name }) => name === region);
+      disks[origin] ??= new SimulatedDisk({ random: () => 0.5 });
+      disks[origin].powerLoss();
+      const blobs = createFileBlobStore(disks[origin].mount(machine), 'checkpoints');
+      const rename = async (from, to) => {
+        await blobs.rename(from, to);
+        if (to.endsWith('.seed')) seeded.push(region);
+      };
+      return {
+        directory,
+        log: wrapLog(log),
+        storage: { blobs: { ...blobs, rename }, checkpointBytes: 1, ...storage },
+      };
+    },
+  });
+}
+
+afterEach(async () => {
+  await deployment.close();
+  expect(deployment.failures.filter(({ name }) => name !== 'SeedsReadyError')).toEqual([]);
+});
+
+const write = (region, id, value) => deployment.until(deployment.write(region, id, value));
+const read = (region, id) => deployment.until(deployment.read(region, id, { consistency: 'Eventual' }));
+const position = (region) => deployment.region(region).status().partitions[0];
+const kept = (region) => position(region).lsn - position(region).trimmed;
+const holders = (region) => deployment.region(region).storage.status().logHolders;
+const container = () => Object.values(deployment.directory.state.containers)[0];
+
+/** Lets time pass, and reopens regions for their seeds as a server does. */
+async function run(ms) {
+  for (let left = ms; left > 0; left -= 250) {
+    await deployment.run(Math.min(left, 250));
+    for (const region of new Set(seeded.splice(0))) {
+      deployment.crash(region);
+      await deployment.start(region);
+    }
+  }
+}
+
+async function churn(regions, seconds = 10) {
+  for (let left = seconds; left > 0; left--) {
+    for (const region of regions)
+      for (let n = 0; n < BURST; n++) await write(region, 'filler', 'x'.repeat(1000));
+    await run(1_000);
+  }
+}
+
+async function expectEverywhere(items) {
+  await run(20_000);
+  for (const region of deployment.names) {
+    expect(position(region).vector).toEqual(position(deployment.names[0]).vector);
+    for (const [id, value] of Object.entries(items))
+      expect(await read(region, id), `${id} in ${region}`).toEqual(value);
+  }
+  expect(container().partitions.flatMap(({ trims }) => trims ?? [])).toEqual([]);
+}
+
+test.each([
+  ['A', 'B'],
+  ['B', 'A'],
+])('%s trims past %s, which returns with a write of its own', async (up, down) => {
+  await open();
+  await write(up, 'deleted', 1);
+  await run(1_000);
+  deployment.isolate(down);
+  await write(down, 'own', 1);
+  deployment.crash(down);
+  await deployment.until(deployment.items(up).delete({ ...KEY, id: 'deleted' }));
+  await write(up, 'missed', 2);
+  await churn([up]);
+  expect(kept(up)).toBeLessThanOrEqual(4 * BURST);
+  expect(holders(up)).toEqual([{ kind: 'region', name: down }]);
+  deployment.heal();
+  await deployment.start(down);
+  await expectEverywhere({ own: 1, missed: 2, deleted: undefined });
+  expect(holders(up)).toEqual([]);
+});
+
+test('by default the log is kept until the disk runs short', async () => {
+  let roomBytes = 1 << 30;
+  const space = {
+    hasRoomFor: (bytes) => bytes < roomBytes,
+    fits: () => true,
+    demandRoom() {},
+    awaitRoom() {},
+  };
+  await open({ storage: { space } });
+  deployment.crash('B');
+  await churn(['A']);
+  expect(kept('A')).toBe(10 * BURST);
+  roomBytes = 0;
+  await churn(['A'], 2);
+  expect(kept('A')).toBeLessThanOrEqual(4 * BURST);
+});
+
+test.each([[['A', 'B']], [['A', 'B', 'C']]])(
+  '%j all pass the limit apart, and every increment counts',
+  async (regions) => {
+    await open({ regions });
+    await write('A', 'counter', 0);
+    await run(1_000);
+    for (const region of regions) deployment.isolate(region);
+    const patch = Buffer.from('{"operations":[{"op":"incr","path":"/value","value":1}]}');
+    for (const region of regions)
+      await deployment.until(deployment.items(region).patch({ ...KEY, id: 'counter' }, patch));
+    await churn(regions);
+    const [{ region: first }, ...more] = container().partitions[0].trims;
+    expect(more).toEqual([]);
+    for (const region of regions.filter((name) => name !== first))
+      expect(holders(region)).toContainEqual({ kind: 'handover', name: first });
+    deployment.heal();
+    await expectEverywhere({ counter: regions.length });
+  },
+);
+
+test('two connected regions both trim past a third, through a split and the loss of one of them', async () => {
+  await open({ regions: ['A', 'B', 'C'] });
+  deployment.isolate('C');
+  for (const region of deployment.names) await write(region, region, 1);
+  await churn(['A', 'B']);
+  for (const region of ['A', 'B']) expect(kept(region)).toBeLessThanOrEqual(6 * BURST);
+  await deployment.until(
+    deployment.directory.execute({ kind: 'beginSplit', containerRid: container().rid, rangeId: '0' }),
+  );
+  await churn(['C']);
+  expect(container().partitions).toHaveLength(2);
+  deployment.crash('A');
+  await deployment.wipe('A');
+  deployment.heal();
+  await deployment.start('A');
+  await expectEverywhere({ A: 1, B: 1, C: 1 });
+});
+
+test.each([
+  { pauseMs: 100, refusals: [] },
+  { pauseMs: 2, refusals: ['ServiceUnavailable'] },
+])('a region that writes every $pauseMs ms is seeded meanwhile', async ({ pauseMs, refusals }) => {
+  await open();
+  deployment.isolate('B');
+  await churn(['A'], 5);
+  deployment.heal();
+  const [acknowledged, codes] = [{}, new Set()];
+  for (let n = 0; position('B').trimmed === 0; n++) {
+    expect(n).toBeLessThan(5_000);
+    const code = await deployment.refusal(deployment.write('B', `i${n % 20}`, n));
+    if (code === undefined) acknowledged[`i${n % 20}`] = n;
+    else codes.add(code);
+    await run(pauseMs);
+  }
+  expect([...codes]).toEqual(refusals);
+  await expectEverywhere(acknowledged);
+});
+
+test.each(['startAt', 'append'])('a write that the seed lacks survives a crash after %s', async (step) => {
+  let isFailing = false;
+  const wrapLog = (log) =>
+    wrapped(log, {
+      async [step](...args) {
+        const result = await log[step](...args);
+        if (isFailing) throw new Error('crashed');
+        return result;
+      },
+    });
+  await open({ wrapLog });
+  deployment.isolate('B');
+  await churn(['A'], 5);
+  deployment.heal();
+  await deployment.run(5_000);
+  expect(seeded.splice(0)).toEqual(['B']);
+  deployment.isolate('B');
+  await write('B', 'late', 1);
+  deployment.crash('B');
+  isFailing = true;
+  await expect(deployment.start('B')).rejects.toThrow('crashed');
+  isFailing = false;
+  await deployment.start('B');
+  expect(kept('B')).toBe(1);
+  deployment.heal();
+  await expectEverywhere({ late: 1 });
+});
+
+test('at Strong, committed writes are trimmed past a region, and uncommitted ones are not', async () => {
+  await open({ regions: ['A', 'B', 'C'], consistency: STRONG });
+  deployment.isolate('C');
+  await run(10_000);
+  await write('A', 'x', 1);
+  await churn(['A']);
+  for (const region of ['A', 'B']) expect(kept(region)).toBeLessThanOrEqual(4 * BURST);
+  const committed = position('A').lsn;
+  deployment.isolate('A');
+  for (let n = 0; n < 4; n++) await deployment.refusal(deployment.write('A', 'x', 'x'.repeat(30_000)));
+  expect(position('A').lsn).toBeGreaterThan(committed);
+  expect(position('A').trimmed).toBeLessThanOrEqual(committed);
+  await deployment.until(deployment.changes.takeOffline('A'));
+  await run(1_000);
+  deployment.heal();
+  await expectEverywhere({ x: 1 });
+});
+
+test('a backup holds the log beyond the limit only while it reports', async () => {
+  await open({ regions: ['A'] });
+  const request = { kind: 'list', id: 'b', origin: 1, tails: {}, revision: -1 };
+  for (let n = 0; n < 10; n++) {
+    await deployment.until(deployment.region('A').storage.backup(request));
+    await churn(['A'], 1);
+  }
+  expect(kept('A')).toBe(10 * BURST);
+  expect(holders('A')).toEqual([{ kind: 'backup', name: 'b' }]);
+  await churn(['A']);
+  expect(kept('A')).toBeLessThanOrEqual(4 * BURST);
+  expect(holders('A')).toEqual([]);
+});
+
+test('the limit does not shorten a retention, and a retention does not delay a seed', async () => {
+  await open({ container: { changeFeedPolicy: { retentionDuration: 1 } } });
+  deployment.isolate('B');
+  await write('B', 'own', 1);
+  await write('A', 'missed', 1);
+  await churn(['A']);
+  expect(position('A').trimmed).toBe(0);
+  expect(holders('A')).toContainEqual({ kind: 'retention', name: 'd/c' });
+  await run(60_000);
+  expect(position('A').trimmed).toBeGreaterThan(0);
+  deployment.heal();
+  await expectEverywhere({ own: 1, missed: 1 });
+});
