@@ -24,6 +24,7 @@ const SLOW: Record<string, string[]> = {
     'test/integration/server/compound-faults.test.ts',
     'test/integration/server/conflict-hub.test.ts',
     'test/integration/server/hub-under-load.test.ts',
+    'test/integration/server/log-keep.test.ts',
     'test/integration/server/strong-expiry.test.ts',
     'test/integration/sql/gathering.test.ts',
     'test/integration/sql/kept-pieces.test.ts',
@@ -47,6 +48,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/workloads/transfers.test.ts',
   ],
   e2e: [
+    'test/e2e/log-keep.test.ts',
     'test/e2e/backup.test.ts',
     'test/e2e/cluster-nodes.test.ts',
     'test/e2e/log-crash.test.ts',
