@@ -51,8 +51,8 @@ export interface TenantPlan {
 }
 
 export interface TenantHost {
-  /** Creates the account if its folder is empty. */
-  open(plan: TenantPlan): Promise<HostedAccount>;
+  /** Creates the account if `isNew`. Otherwise it rejects if the account's data is gone. */
+  open(plan: TenantPlan, isNew: boolean): Promise<HostedAccount>;
   /** Deletes the data of a closed account. */
   destroy(plan: TenantPlan): Promise<void>;
 }

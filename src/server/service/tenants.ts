@@ -2,7 +2,7 @@
 import type { HostedAccount, TenantHost, TenantPlan } from '../../api/provider/index.ts';
 import { type Logger, loggerOf } from '../../base/index.ts';
 import type { StartOptions } from '../../config/index.ts';
-import type { AccountAccess } from '../../region/index.ts';
+import { type AccountAccess, DataDirectoryError } from '../../region/index.ts';
 import type { Disk } from '../../runtime/index.ts';
 
 /** Blocks of ports begin this far above `--port`. */
@@ -23,9 +23,23 @@ export interface TenantHostOptions {
 export function createTenantHost(host: TenantHostOptions): TenantHost {
   const folderOf = ({ instanceId }: TenantPlan) => `${host.folder}/${instanceId}`;
   return {
-    open: (plan) => host.open({ ...optionsOf(plan, host), data: folderOf(plan) }, plan.name),
+    async open(plan, isNew) {
+      if (!isNew) await demandLog(host.disk, `${folderOf(plan)}/regions`);
+      return host.open({ ...optionsOf(plan, host), data: folderOf(plan) }, plan.name);
+    },
     destroy: (plan) => host.disk.removeTree(folderOf(plan)),
   };
+}
+
+/** Without the log of any region, the account would start empty and look healthy. */
+async function demandLog(disk: Disk, regions: string): Promise<void> {
+  for (const name of await disk.list(regions)) {
+    const entries = await disk.list(`${regions}/${name}`).catch((): string[] => []);
+    if (entries.includes('log')) return;
+  }
+  throw new DataDirectoryError(
+    `no region in ${regions} has a log folder; put it back, or delete the account`,
+  );
 }
 
 /** Names the account in every line, since tenants share the server's log and the names of regions. */

@@ -168,9 +168,9 @@ export class Accounts {
     await Promise.all([...this.#tenants.values()].map((hosted) => hosted.close()));
   }
 
-  #start({ plan }: AccountRecord): Promise<HostedAccount> {
+  #start({ plan, phase }: AccountRecord): Promise<HostedAccount> {
     const { tenants } = this.#options;
     assert(tenants !== undefined && plan !== undefined, 'only a server with tenants reserves one');
-    return tenants.open(plan);
+    return tenants.open(plan, phase === 'Creating');
   }
 }
