@@ -91,3 +91,24 @@ test('a handler that throws loses only its connection; a new target drops the ot
   await dial();
   expect(region.state.seen).toBe('a');
 });
+
+test('closing waits for a handler that asks for it, but input ends its connection at once', async () => {
+  let endDelay: () => void;
+  const delay = new Promise((resolve) => {
+    endDelay = resolve;
+  });
+  const accept = (_api, connection) => ({
+    onData: (data) => connection.write(data),
+    onShutdown: () => delay,
+    onClose: () => undefined,
+  });
+  const region = { accept };
+  const { dial, close } = await listen(() => region);
+  const [busy, idle] = await Promise.all([dial(), dial()]);
+  const closed = close();
+  busy.write('b');
+  await once(busy, 'close');
+  expect(idle.destroyed).toBe(false);
+  endDelay();
+  await Promise.all([closed, once(idle, 'close')]);
+});

@@ -57,6 +57,7 @@ export async function listenApis(
     Connection,
     { region: ApiTarget | undefined; handler: ConnectionHandler | undefined }
   >();
+  let isClosing = false;
   const accept = (api: ApiName, connection: Connection): ConnectionHandler => {
     const region = target();
     const handler = region?.accept(api, connection);
@@ -64,7 +65,7 @@ export async function listenApis(
     if (region === undefined) onUnserved?.('connection');
     return {
       onData(data, isText) {
-        if (handler !== undefined && target() === region) handler.onData(data, isText);
+        if (handler !== undefined && target() === region && !isClosing) handler.onData(data, isText);
         else connection.close();
       },
       onClose() {
@@ -98,14 +99,14 @@ export async function listenApis(
       refuse,
     });
   });
-  const dropStale = () => {
-    const stale = [...bound].filter(([, { region }]) => region !== target());
-    for (const [, { handler }] of stale) handler?.onShutdown?.();
-    for (const [connection] of stale) connection.close();
+  const dropStale = (): void => {
+    for (const [connection, { region, handler }] of bound)
+      if (region !== target()) void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
   };
-  const close = (): Promise<void> => {
-    for (const { handler } of bound.values()) handler?.onShutdown?.();
-    return listeners.close();
+  const close = async (): Promise<void> => {
+    isClosing = true;
+    await Promise.all([...bound.values()].map(({ handler }) => handler?.onShutdown?.()));
+    await listeners.close();
   };
   return { ports: listeners.ports, dropStale, close };
 }

@@ -43,8 +43,8 @@ export class GatedConnection implements ConnectionHandler {
     }
   }
 
-  onShutdown(): void {
-    this.#handler?.onShutdown?.();
+  onShutdown(): Promise<void> | undefined {
+    return this.#handler?.onShutdown?.();
   }
 
   onClose(): void {

@@ -127,7 +127,7 @@ export class RegionApis {
   close(): void {
     this.#isClosed = true;
     this.#cancelTtlCheck?.();
-    for (const connection of this.#connections) connection.onShutdown();
+    for (const connection of this.#connections) void connection.onShutdown();
     for (const connection of this.#connections) connection.close();
     for (const respond of this.#requests.drain()) respond(UNAVAILABLE);
     for (const api of this.#apis.values()) if (!(api instanceof Promise)) api.close();

@@ -29,8 +29,11 @@ export interface Connection {
 export interface ConnectionHandler {
   /** Any chunk of a byte stream, or one whole WebSocket message. The handler may keep `data`. */
   onData(data: Buffer, isText: boolean): void;
-  /** The server is about to close all connections to this region. The handler may still write. */
-  onShutdown?(): void;
+  /**
+   * The server is about to close all connections to this region. The handler may still write, and may ask
+   * for a short delay by returning a promise. Further input closes the connection at once.
+   */
+  onShutdown?(): Promise<void> | undefined;
   /** Called once, whichever side closed the connection. */
   onClose(): void;
 }

@@ -1,4 +1,4 @@
-import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import { type Connection, type ConnectionHandler, sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import { dispatch } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
@@ -16,6 +16,7 @@ import { isStateChangeError } from './topology.ts';
 
 /** Input beyond this size pauses the connection while a command runs. */
 const BACKLOG_BYTES_MAX = 64 << 10;
+const SHUTDOWN_DELAY_MS = 100;
 
 /** Splits a byte stream into messages and runs their commands one at a time. */
 export class WireConnection implements ConnectionHandler {
@@ -28,6 +29,7 @@ export class WireConnection implements ConnectionHandler {
   #neededBytes = 4;
   #isBusy = false;
   #isPaused = false;
+  #isShuttingDown = false;
   /** The retryable write, or the statement of a transaction, that awaits its reply. */
   #unanswered: { readonly frame: Frame; readonly command: Doc } | undefined;
 
@@ -49,15 +51,21 @@ export class WireConnection implements ConnectionHandler {
     }
   }
 
-  /** After a bare close, the Node.js driver retries only on the first of its connections that fails. */
-  onShutdown(): void {
-    if (this.#unanswered === undefined) return;
+  /**
+   * After a bare close, the Node.js driver retries a write only if its connection is the first to fail. So a
+   * write under way gets an error to retry, and the monitor stays for the sake of a write still in transit.
+   */
+  onShutdown(): Promise<void> | undefined {
+    this.#isShuttingDown = true;
+    if (this.#unanswered === undefined) return sleep(this.#services.runtime, SHUTDOWN_DELAY_MS);
     const { frame, command } = this.#unanswered;
     this.#unanswered = undefined;
     // This code gets the labels of a command that may have taken effect.
     const error = new MongoError('HostUnreachable', 'The region no longer serves this connection');
     const reply = this.#services.topology.asShutdown(errorReply(error, this.#services, command));
     this.#connection.write(writeReply(frame, reply, false));
+    this.#connection.close();
+    return undefined;
   }
 
   /** Commands that arrived in full still run: a client may close right after an unacknowledged write. */
@@ -98,7 +106,7 @@ export class WireConnection implements ConnectionHandler {
       // This also waits while the region is paused, so that the monitor notices the silence.
       await this.#connection.drained();
       if (version === undefined || this.#client.isClosed) break;
-      this.#connection.write(writeReply(frame, reply, true));
+      if (!this.#isShuttingDown) this.#connection.write(writeReply(frame, reply, true));
       reply = await dispatch(this.#services, this.#client, command.set('topologyVersion', version));
     }
     return reply;
