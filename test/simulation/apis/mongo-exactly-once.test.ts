@@ -1,6 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { RetryTable } from '../../../src/partition/write/retry-table.ts';
-import { Transaction } from '../../../src/partition/write/transaction.ts';
+import { Partition, Transaction } from '../../../src/partition/index.ts';
 import { hasSeed } from '../../../src/resource/index.ts';
 import { runApiWorkload } from '../../kit/api-deployment.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
@@ -50,8 +49,11 @@ async function count(seed: number) {
 
 test.each(seeds(12))('retried upserts count exactly once under cuts and crashes, seed %i', count);
 
-test('finds retry records that a crash loses', async () => {
-  vi.spyOn(RetryTable.prototype, 'add').mockReturnValue(undefined);
+test('finds writes that log no retry record', async () => {
+  const { commitDrafts } = Partition.prototype;
+  vi.spyOn(Partition.prototype, 'commitDrafts').mockImplementation(function (drafts, commitPoint) {
+    return commitDrafts.call(this, drafts, commitPoint);
+  });
   await expect(count(1)).rejects.toThrow('I4');
 });
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { FEATURES } from '../../../src/account/index.ts';
-import { Members } from '../../../src/cluster/members.ts';
+import { ClusterNode } from '../../../src/cluster/index.ts';
 import { API_LOADERS } from '../../../src/region/index.ts';
 import { MemoryConnection } from '../../kit/memory-connection.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
@@ -47,15 +47,19 @@ test.each([1, 2])('a standby recognizes retries after a takeover (shards: %i)', 
 
 test('an older account gets new formats only when every node can read them', async () => {
   const cluster = new SimulatedCluster(1, 'Session', { features: [] });
-  const { all } = Members.prototype;
-  const oldNode = vi.spyOn(Members.prototype, 'all').mockImplementation(function () {
-    return all.call(this).map((one) => (one.address === 'C2:1' ? { ...one, features: undefined } : one));
+  let oldNode = 'C2:1';
+  const { open } = ClusterNode;
+  vi.spyOn(ClusterNode, 'open').mockImplementation(async (options) => {
+    const node = await open(options);
+    const all = node.members.all.bind(node.members);
+    node.members.all = () => all().map((one) => (one.address === oldNode ? { ...one, features: [] } : one));
+    return node;
   });
   const features = () => cluster.running.get('A1').node.account.features;
   await cluster.play(async () => {
     await cluster.sleep(10_000);
     expect(features()).toEqual([]);
-    oldNode.mockRestore();
+    oldNode = undefined;
     await cluster.sleep(3_000);
     expect(features()).toEqual(FEATURES);
   });
