@@ -8,6 +8,7 @@ export type { Command, CommandResult, RangePosition } from './commands/command.t
 export type { FailoverReport } from './commands/failover-reports.ts';
 export { mustTakeOver } from './commands/fencing.ts';
 export { dueReport, MERGED_PARTITIONS_MAX } from './commands/merges.ts';
+export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {
   checkConsistencyPolicy,

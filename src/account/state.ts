@@ -260,6 +260,8 @@ export interface AccountState {
   readonly rateLimit?: boolean;
   /** Whether a range may spend throughput that it left unused. */
   readonly burstCapacity?: boolean;
+  /** The most RU/s of all offers in all regions together; -1 or undefined for no limit. */
+  readonly totalThroughputLimit?: number;
   /** Origins no longer in use. Their writes remain in the logs of other regions. */
   readonly retiredOrigins: readonly Origin[];
   /** The next unused database, partition, offer, origin and script numbers. */

@@ -42,6 +42,7 @@ import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
+import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
 
 /**
@@ -56,6 +57,7 @@ const SHARED_CONTAINERS_MAX = 25;
 export function decide<C extends Command>(view: AccountView, command: C): Decision<CommandResult<C>> {
   const decision =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
+  checkThroughputLimit(view.state, decision.change);
   return abortingOvertakenMove(view.state, decision) as Decision<CommandResult<C>>;
 }
 
@@ -98,6 +100,7 @@ function decideAny(view: AccountView, command: Command): Decision {
       return deleteAccess(view.state, command);
     case 'changeSecurity':
     case 'changeGeoFences':
+    case 'changeThroughputLimit':
     case 'beginWriteModeChange':
     case 'changeWriteMode':
       return decidePolicy(view.state, command);

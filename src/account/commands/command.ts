@@ -264,6 +264,7 @@ export interface CommandResults {
   readonly deleteAccess: undefined;
   readonly changeSecurity: undefined;
   readonly changeGeoFences: undefined;
+  readonly changeThroughputLimit: undefined;
   readonly beginWriteModeChange: undefined;
   readonly changeWriteMode: undefined;
   readonly renewOrigin: RegionRecord;

@@ -1,4 +1,4 @@
-/** Commands that change an account's access settings, geo-fences and write mode. */
+/** Commands that change an account's access settings, geo-fences, throughput limit and write mode. */
 import { DatabaseError } from '../../errors/index.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
@@ -12,6 +12,7 @@ export type PolicyCommand =
   | { readonly kind: 'changeSecurity'; readonly security: Partial<Security> }
   /** Existing regions stay, whatever the new fences allow. */
   | { readonly kind: 'changeGeoFences'; readonly geoFences: readonly GeoFence[] }
+  | { readonly kind: 'changeThroughputLimit'; readonly limit: number }
   /** Pauses writes by a handover from the first region to itself. `cancelHandover` resumes them. */
   | { readonly kind: 'beginWriteModeChange'; readonly isMultiple: boolean }
   | { readonly kind: 'changeWriteMode'; readonly isMultiple: boolean };
@@ -22,6 +23,7 @@ export function decidePolicy(state: AccountState, command: PolicyCommand): Decis
 
 function fieldsOf(state: AccountState, command: PolicyCommand): NonNullable<AccountChange['fields']> {
   if (command.kind === 'changeGeoFences') return { geoFences: command.geoFences };
+  if (command.kind === 'changeThroughputLimit') return { totalThroughputLimit: command.limit };
   if (command.kind === 'changeSecurity') {
     const old = securityOf(state);
     return { security: { ...old, ...command.security, keys: { ...old.keys, ...command.security.keys } } };

@@ -37,6 +37,7 @@ export interface AccountChange {
       | 'topology'
       | 'rateLimit'
       | 'burstCapacity'
+      | 'totalThroughputLimit'
       | 'handover'
       | 'writerTerms'
       | 'fencing'

@@ -5,6 +5,7 @@ import {
   type ConsistencyLevel,
   checkConsistencyPolicy,
   foldedRegionName,
+  NO_THROUGHPUT_LIMIT,
   REGION_NAMES,
   type Security,
   STALENESS_MIN,
@@ -22,6 +23,7 @@ export interface AccountRequest {
   readonly multipleWriteRegions: boolean;
   readonly automaticFailover: boolean;
   readonly burstCapacity: boolean | undefined;
+  readonly totalThroughputLimit: number | undefined;
   readonly consistency: AccountState['consistency'];
   readonly security: Partial<Security>;
   readonly labels: Partial<Pick<AccountRecord, 'tags' | 'capabilities'>>;
@@ -67,6 +69,7 @@ export function readAccountRequest(body: JsonObject, current = NEW_ACCOUNT): Acc
     multipleWriteRegions,
     automaticFailover: flag(properties, 'enableAutomaticFailover') ?? current.automaticFailover,
     burstCapacity: flag(properties, 'enableBurstCapacity'),
+    totalThroughputLimit: readThroughputLimit(properties),
     consistency: checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe }),
     security: readSecurity(properties),
     labels: { ...(tags && { tags }), ...(capabilities && { capabilities }) },
@@ -110,6 +113,12 @@ function readConsistency(
     stalenessOperations: integer(policy, 'maxStalenessPrefix') ?? old.stalenessOperations,
     stalenessSeconds: integer(policy, 'maxIntervalInSeconds') ?? old.stalenessSeconds,
   };
+}
+
+function readThroughputLimit(properties: JsonObject): number | undefined {
+  const limit = integer(object(properties, 'capacity'), 'totalThroughputLimit');
+  if (limit === undefined || limit >= NO_THROUGHPUT_LIMIT) return limit;
+  throw badRequest("'totalThroughputLimit' must be a number of RU/s, or -1 for no limit.");
 }
 
 function readSecurity(properties: JsonObject): Partial<Security> {

@@ -41,6 +41,7 @@ export function accountResource(call: Call, record: AccountRecord): JsonObject {
 
 function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
   const { id, regions, consistency, multipleWriteRegions, automaticFailover } = hosted.directory.state;
+  const { totalThroughputLimit } = hosted.directory.state;
   const endpoints = hosted.endpoints(url.hostname);
   const urlOf = (address: string | undefined) => (address ? `${url.protocol}//${address}/` : null);
   const failoverPolicies = regions.map(({ name }, failoverPriority) => ({
@@ -65,6 +66,7 @@ function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
     enableMultipleWriteLocations: multipleWriteRegions,
     enableAutomaticFailover: automaticFailover,
     enableBurstCapacity: hosted.directory.state.burstCapacity ?? false,
+    ...(totalThroughputLimit !== undefined && { capacity: { totalThroughputLimit } }),
     consistencyPolicy: {
       defaultConsistencyLevel: consistency.level,
       maxStalenessPrefix: consistency.stalenessOperations,

@@ -1,5 +1,11 @@
 /** Accounts and their regions. Each route validates its request before it starts an operation. */
-import { applyCommand, fenceAgainst, findRegion, servingRegions } from '../../../account/index.ts';
+import {
+  applyCommand,
+  demandWithinThroughputLimit,
+  fenceAgainst,
+  findRegion,
+  servingRegions,
+} from '../../../account/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { badRequest, found } from '../http/errors.ts';
 import { object, objects, required, text } from '../http/fields.ts';
@@ -108,7 +114,9 @@ async function update(call: Call): Promise<HttpResponse> {
   if ((text(body, 'kind') ?? record.kind) !== record.kind)
     throw badRequest("An account's kind cannot change.");
   const wanted = readAccountRequest(body, state);
-  const { regions } = wanted;
+  const { regions, totalThroughputLimit } = wanted;
+  const limited = totalThroughputLimit === undefined ? state : { ...state, totalThroughputLimit };
+  demandWithinThroughputLimit(limited, (regions ?? state.regions).length);
   const writer = state.regions[0]?.name ?? '';
   demandAllowed(
     record.name,

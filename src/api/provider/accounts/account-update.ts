@@ -19,6 +19,10 @@ export async function updateAccount(
       setting: 'burstCapacity',
       isOn: wanted.burstCapacity,
     });
+  const limit = wanted.totalThroughputLimit;
+  // A lower limit may fit only once a region is gone, and a new region only under a higher one.
+  const shrinks = regions !== undefined && regions.length < directory.state.regions.length;
+  if (limit !== undefined && !shrinks) await directory.execute({ kind: 'changeThroughputLimit', limit });
   // A planned failover needs automatic failover off, and Strong needs a single write region.
   if (!automaticFailover) await setAutomaticFailover(hosted, false);
   if (!multipleWriteRegions) await changes.changeWriteMode(false);
@@ -35,6 +39,7 @@ export async function updateAccount(
     for (const { name } of unwanted) await changes.remove(name, { isForced: false });
     await applyPriorities(hosted, regions);
   }
+  if (limit !== undefined && shrinks) await directory.execute({ kind: 'changeThroughputLimit', limit });
   if (automaticFailover) await setAutomaticFailover(hosted, true);
 }
 
