@@ -10,7 +10,7 @@
  */
 import type { ListedCheckpoint } from '../api/management/index.ts';
 import { ByteReader } from '../base/index.ts';
-import type { HybridTime, Origin } from '../causality/index.ts';
+import type { ClockSkew, HybridTime, Origin } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock } from '../log/index.ts';
 
 export const BACKUP_FORMAT = 1;
@@ -67,6 +67,7 @@ export interface BackupCatalog {
   readonly fingerprint?: string;
   /** Times before this Unix millisecond were pruned. */
   readonly prunedMs?: number;
+  readonly clockSkews?: readonly ClockSkew[];
   /** Oldest first. */
   readonly chains: readonly Chain[];
 }

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { type AccountState, lineagesOf, readAccountHistory, servingRegions } from '../account/index.ts';
 import type { BackupListing, BackupRequest, Deployment, RegionListing } from '../api/management/index.ts';
+import { joinSkews } from '../causality/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Log } from '../log/index.ts';
 import { hasAllOf } from '../region/index.ts';
@@ -44,6 +45,7 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
   const logs = held.logs.filter(({ partition }) => partition !== unfinished);
   const bases = held.bases.filter((base) => Number.parseInt(base.name, 10) !== unfinished);
   const fingerprint = createHash('sha256').update(tokenSecret).digest('hex');
+  const statuses = await Promise.all(state.regions.map((region) => deployment.status(region.name)));
   const listing: BackupListing = {
     ...held,
     logs,
@@ -52,6 +54,8 @@ export async function serveBackup(options: BackupServiceOptions, request: Backup
     origin,
     atMs,
     unreached,
+    endMs: runtime.nowMs(),
+    clockSkews: joinSkews(statuses.flatMap((status) => status?.clockSkews ?? [])),
     account,
     ...(state.move !== undefined && { copiedFrom }),
   };

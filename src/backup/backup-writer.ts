@@ -1,5 +1,5 @@
 import type { BackupListing, BackupQuery, BackupRequest, ListedCheckpoint } from '../api/management/index.ts';
-import { unixMs } from '../causality/index.ts';
+import { type ClockSkew, type HybridTime, joinSkews, SKEW_MS_MIN, unixMs } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, verifyBlocks } from '../log/index.ts';
 import { Checkpoint, latestTimeIn, peekEntry } from '../partition/index.ts';
 import { copyBlob } from '../region/index.ts';
@@ -45,6 +45,8 @@ export class BackupWriter {
   #serverLogs: BackupListing['logs'] = [];
   #origin: number;
   #copiedBytes = 0;
+  /** The latest time of the entries that the pass has copied. */
+  #timeMax: HybridTime = 0;
 
   /** Continues the backup in `blobs`, or begins one named `uuid`. */
   static async open(options: BackupWriterOptions, uuid: string): Promise<BackupWriter> {
@@ -65,6 +67,7 @@ export class BackupWriter {
     // A commit that failed may have taken effect all the same.
     this.#catalog = await readCatalog(this.#options.blobs);
     this.#copiedBytes = 0;
+    this.#timeMax = 0;
     let chain = structuredClone(this.#catalog.chains.at(-1));
     let listing = await this.#list(chain);
     if (chain === undefined || !continues(chain, listing)) {
@@ -97,6 +100,7 @@ export class BackupWriter {
     const catalog = {
       ...this.#catalog,
       fingerprint,
+      clockSkews: this.#skewsAfter(listing),
       chains: [...this.#catalog.chains.filter(({ number }) => number !== chain.number), chain],
     };
     await this.#commit(catalog);
@@ -121,6 +125,16 @@ export class BackupWriter {
   async #commit(catalog: BackupCatalog): Promise<void> {
     await writeCatalog(this.#options.blobs, catalog);
     this.#catalog = catalog;
+  }
+
+  #skewsAfter({ clockSkews = [], endMs = Number.POSITIVE_INFINITY }: BackupListing): ClockSkew[] {
+    const known = [...(this.#catalog.clockSkews ?? []), ...clockSkews];
+    const untilMs = unixMs(this.#timeMax);
+    const differenceMs = untilMs - endMs;
+    // No region saw the clock of this write, which was made at some time since the previous pass.
+    if (differenceMs > SKEW_MS_MIN && known.every((skew) => skew.untilMs < untilMs))
+      known.push({ fromMs: this.#catalog.chains.at(-1)?.untilMs ?? 0, untilMs, differenceMs });
+    return joinSkews(known);
   }
 
   /** Lets the server trim without regard to this backup. If the server is not reached, its hold expires. */
@@ -203,7 +217,9 @@ export class BackupWriter {
       const block = await this.#ask({ kind: 'entries', partition, fromLsn: log.tail + 1, toLsn: tail });
       if (block.length === 0) throw new RangeError(`the log of partition ${partition} is gone on the server`);
       for (const entry of entriesIn(block)) {
-        file.timeMin = Math.min(file.timeMin, peekEntry(entry).time);
+        const { time } = peekEntry(entry);
+        file.timeMin = Math.min(file.timeMin, time);
+        this.#timeMax = Math.max(this.#timeMax, time);
         log.tail += 1;
       }
       await writer.appendBlock(block);

@@ -7,7 +7,7 @@ import {
   type PartitionRecord,
   userContainers,
 } from '../account/index.ts';
-import { type HybridTime, hybridTime, VersionVector } from '../causality/index.ts';
+import { type ClockSkew, type HybridTime, hybridTime, VersionVector } from '../causality/index.ts';
 import { type BlobStore, type Log, type Lsn, readBlocks, verifyBlocks } from '../log/index.ts';
 import {
   Checkpoint,
@@ -66,7 +66,7 @@ export async function planRestore(
   atMs: number | undefined,
   onProgress: OnProgress,
 ): Promise<RestorePlan> {
-  const { prunedMs = Number.NEGATIVE_INFINITY, chains } = await readCatalog(blobs);
+  const { prunedMs = Number.NEGATIVE_INFINITY, chains, clockSkews = [] } = await readCatalog(blobs);
   const chain = chooseChain(chains, atMs, prunedMs);
   const damages = await findDamage(blobs, chains, onProgress);
   const refusal = (reason: string) => new BackupError([reason, ...damages.values()].join('; '));
@@ -100,8 +100,20 @@ export async function planRestore(
     warnings.push(
       `the backup may lack the last writes of ${chain.unreached.join(', ')}, which it could not reach`,
     );
+  if (atMs !== undefined) warnings.push(...skewWarnings(clockSkews, atMs));
   const containerCount = userContainers(state).length;
   return { blobs, state, containerCount, atMs: momentMs, before, partitions, warnings };
+}
+
+/** A fast clock also moves the dates of other regions' writes, because their hybrid clocks follow it. */
+function skewWarnings(skews: readonly ClockSkew[], atMs: number): string[] {
+  return skews
+    .filter(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs)
+    .map(
+      ({ differenceMs }) =>
+        `clocks differed by at least ${(differenceMs / 1000).toFixed(1)} s around ${iso(atMs)}, so the ` +
+        'restore may lack earlier writes of any region, or have later ones; if so, move --at by that much',
+    );
 }
 
 function chooseChain(chains: readonly Chain[], atMs: number | undefined, prunedMs: number): Chain {

@@ -1,4 +1,5 @@
 import type { Runtime } from '../runtime/index.ts';
+import { type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
 import { SPREAD_MS_MAX } from './peer-clocks.ts';
 
 /**
@@ -24,18 +25,27 @@ export function hybridTime(ms: number): HybridTime {
 export class HybridClock {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly #driftMsMax: number;
+  readonly #onAhead: OnClockAhead | undefined;
   #last: HybridTime = 0;
   #refused = 0;
 
   /** `driftMsMax`: how far ahead of our wall clock another region's time may pull us. */
-  constructor(runtime: Pick<Runtime, 'nowMs'>, driftMsMax = SPREAD_MS_MAX) {
+  constructor(runtime: Pick<Runtime, 'nowMs'>, driftMsMax = SPREAD_MS_MAX, onAhead?: OnClockAhead) {
+    this.#onAhead = onAhead;
     this.#runtime = runtime;
     this.#driftMsMax = driftMsMax;
   }
 
   now(): HybridTime {
-    this.#last = Math.max(this.#last + 1, hybridTime(this.#runtime.nowMs()));
+    const nowMs = this.#runtime.nowMs();
+    this.#last = Math.max(this.#last + 1, hybridTime(nowMs));
+    this.#reportIfAhead(this.#last, nowMs);
     return this.#last;
+  }
+
+  #reportIfAhead(time: HybridTime, nowMs: number): void {
+    const aheadMs = unixMs(time) - nowMs;
+    if (aheadMs > SKEW_MS_MIN) this.#onAhead?.({ nowMs, aheadMs });
   }
 
   /**
@@ -44,7 +54,9 @@ export class HybridClock {
    * limit.
    */
   observe(time: HybridTime): boolean {
-    if (unixMs(time) > this.#runtime.nowMs() + this.#driftMsMax) {
+    const nowMs = this.#runtime.nowMs();
+    this.#reportIfAhead(time, nowMs);
+    if (unixMs(time) > nowMs + this.#driftMsMax) {
       this.#refused++;
       return false;
     }

@@ -1,4 +1,5 @@
 import type { Runtime } from '../runtime/index.ts';
+import { type OnClockAhead, SKEW_MS_MIN } from './clock-skews.ts';
 import type { Origin } from './version-vector.ts';
 
 /** How late a reading can be: one that took longer is not noted. */
@@ -73,13 +74,15 @@ export class PeerClocks {
   readonly #hearsay = new Map<Origin, ClockOffset>();
   readonly #late = new ClockOffset();
   readonly #onRead: (() => void) | undefined;
+  readonly #onAhead: OnClockAhead | undefined;
   #ceiling = Number.POSITIVE_INFINITY;
   #floor = Number.NEGATIVE_INFINITY;
   #lowestOther = Number.POSITIVE_INFINITY;
   #standing: ClockStatus = 'right';
 
   /** `onRead`: called after each reading that bears our clock out, or is enough to correct it. */
-  constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>, onRead?: () => void) {
+  constructor(runtime: Pick<Runtime, 'nowMs' | 'monotonicMs'>, onRead?: () => void, onAhead?: OnClockAhead) {
+    this.#onAhead = onAhead;
     this.#onRead = onRead;
     this.#runtime = runtime;
   }
@@ -92,6 +95,9 @@ export class PeerClocks {
     this.#read(this.#offsets, { origin, wallMs });
     for (const other of others) this.#hearOf(other);
     this.#refresh();
+    const nowMs = this.nowMs();
+    const aheadMs = wallMs - nowMs;
+    if (Number.isFinite(aheadMs) && aheadMs > SKEW_MS_MIN) this.#onAhead?.({ nowMs, aheadMs });
     const agrees = Math.abs(wallMs - this.#runtime.nowMs()) <= DEVIATION_MS_MAX;
     if (agrees || this.#knownCount > 1) this.#onRead?.();
   }

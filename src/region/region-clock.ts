@@ -1,4 +1,4 @@
-import { PeerClocks } from '../causality/index.ts';
+import { type OnClockAhead, PeerClocks } from '../causality/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
 /** Long enough to connect and ask round the globe; a region that is cut off writes all the same. */
@@ -12,8 +12,8 @@ export class RegionClock {
   #checking: Promise<void> | undefined;
   #endCheck: (() => void) | undefined;
 
-  constructor(base: Runtime) {
-    const peers = new PeerClocks(base, () => this.endCheck());
+  constructor(base: Runtime, onAhead?: OnClockAhead) {
+    const peers = new PeerClocks(base, () => this.endCheck(), onAhead);
     this.peers = peers;
     this.runtime = {
       nowMs: () => peers.nowMs(),

@@ -102,10 +102,10 @@ class RegionNode implements Region {
     const { log, directory, region, onFailed } = options;
     this.#options = options;
     this.#isAdmitted = options.awaitsAdmission !== true;
-    this.#clock = new RegionClock(options.runtime);
+    this.#clock = new RegionClock(options.runtime, storage?.skews.note);
     this.runtime = this.#clock.runtime;
     const { runtime } = this;
-    this.#hybridClock = new HybridClock(runtime);
+    this.#hybridClock = new HybridClock(runtime, undefined, storage?.skews.note);
     this.#exposure = new PeerExposure(runtime);
     this.name = region;
     this.origin = originOf(directory.state, region);
@@ -427,6 +427,7 @@ class RegionNode implements Region {
         this.#levels.leases.status(),
       ),
       storage: this.storage?.status(),
+      clockSkews: this.storage?.skews.all,
     };
   }
 
@@ -472,7 +473,7 @@ class RegionNode implements Region {
     await this.#stop();
     await this.#replication?.close();
     await this.#host.close();
-    await this.storage?.settled();
+    await this.storage?.close();
   }
 
   async abandon(): Promise<void> {

@@ -149,7 +149,8 @@ class Server {
     const accountLog = await data.openAccount(runtime, this.#space.disk);
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
-    if (this.#options.data !== undefined) this.#lifetime.onClose(new DiskReserve(disk, data.path).keep(runtime));
+    if (this.#options.data !== undefined)
+      this.#lifetime.onClose(new DiskReserve(disk, data.path).keep(runtime));
     const access = new AccountAccess({ ...this.#options, runtime, directory, keys: { primary: key } });
     const { logger, seed } = this.#around.terminal;
     const storage = { disk, directory: data.tls, nowMs: runtime.nowMs(), logger };

@@ -1,6 +1,6 @@
 import type { Directory } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
-import type { Origin } from '../../causality/index.ts';
+import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
@@ -96,6 +96,7 @@ export interface RegionStatus {
   readonly sources?: readonly string[];
   readonly partitions: readonly PartitionStatus[];
   readonly storage?: StorageStatus | undefined;
+  readonly clockSkews?: readonly ClockSkew[] | undefined;
 }
 
 export interface PartitionStatus {

@@ -1,6 +1,6 @@
 /** What the management listener tells about storage, and what a backup asks of it. */
 import type { AccountHistory } from '../../account/index.ts';
-import type { Origin } from '../../causality/index.ts';
+import type { ClockSkew, Origin } from '../../causality/index.ts';
 
 export interface SeedingProgress {
   readonly copiedBytes: number;
@@ -71,6 +71,10 @@ export interface BackupListing extends RegionListing {
   readonly atMs: number;
   /** The regions that may have acknowledged writes which the listed logs lack. */
   readonly unreached: readonly string[];
+  /** When the listing was complete. An entry with a later date comes from a faster clock. */
+  readonly endMs?: number;
+  /** What the running regions have recorded. */
+  readonly clockSkews?: readonly ClockSkew[];
   readonly account: AccountHistory;
   /** For the log of each moved partition: the logs that it was copied from, which have the same entries. */
   readonly copiedFrom?: Readonly<Record<number, readonly number[]>>;

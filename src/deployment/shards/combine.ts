@@ -17,6 +17,7 @@ function addStatus(a: RegionStatus, b: RegionStatus): RegionStatus {
     isSettled: a.isSettled && b.isSettled,
     isIdle: a.isIdle && b.isIdle,
     partitions: [...a.partitions, ...b.partitions],
+    clockSkews: [...(a.clockSkews ?? []), ...(b.clockSkews ?? [])],
     storage: either(a.storage, b.storage, addStorage),
   };
 }

@@ -14,6 +14,7 @@ import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
+import { SkewHistory } from './skew-history.ts';
 import type { StorageContext, StorageOptions } from './storage-options.ts';
 import { listed, TrimAnnouncer } from './trim-announcer.ts';
 import { Trimmer } from './trimmer.ts';
@@ -42,6 +43,7 @@ interface Jobs {
 /** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 140. */
 export class RegionStorage {
   readonly hostOptions: Pick<PartitionHostOptions, 'checkpoints' | 'dropLog' | 'awaitSpace'>;
+  readonly skews: SkewHistory;
   readonly #options: RegionOptions;
   readonly #storage: StorageOptions;
   readonly #catalog: CheckpointCatalog;
@@ -63,6 +65,7 @@ export class RegionStorage {
       this.#hasLostCheckpoint = true;
     });
     this.#hold = new BackupHold(options.runtime, storage.blobs);
+    this.skews = new SkewHistory(storage.blobs);
     this.hostOptions = {
       checkpoints: this.#catalog,
       dropLog: (number) => this.#jobs.trimmer.drop(number),
@@ -79,6 +82,7 @@ export class RegionStorage {
   async load(): Promise<this> {
     await this.#catalog.load();
     await this.#hold.load();
+    await this.skews.load();
     return this;
   }
 
@@ -158,6 +162,7 @@ export class RegionStorage {
       if (of !== undefined) await trimmer.trim(of);
     });
     if (!this.#isStopped) await context.log.compact?.();
+    if (!this.#isStopped) await this.skews.save();
   }
 
   async #seed(): Promise<void> {
@@ -265,5 +270,11 @@ export class RegionStorage {
   /** After `stop`: resolves when no job touches the disk any more. */
   async settled(): Promise<void> {
     await Promise.all([this.#running, this.#openJobs?.checkpointer.settled()]);
+  }
+
+  /** As `settled`, for a clean stop. */
+  async close(): Promise<void> {
+    await this.settled();
+    await this.skews.save().catch((error: unknown) => this.#warn(`clock skews are not saved: ${error}`));
   }
 }

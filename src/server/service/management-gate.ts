@@ -94,7 +94,7 @@ async function serveWithoutSignIn(
   if (access.isKeyPublic && access.security.hasHadOwnKey && !allowPublicKey && isForwarded(request)) {
     throw new DatabaseError(
       'Forbidden',
-      'This server has had its own key. To use it through a proxy, start it with --key or --allow-public-key.',
+      'This server has had its own key. Behind a proxy, start it with --key or --allow-public-key.',
     );
   }
   // A backup request carries a signature of its own.

@@ -3,14 +3,13 @@ import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { BackupWriter, planRestore, signBackupRequest } from '../../../src/backup/index.ts';
-import { whileRestoring } from '../../../src/backup/restore-locks.ts';
 import { backup, restore } from '../../../src/cli/backup-commands.ts';
 import { WELL_KNOWN_KEY } from '../../../src/config/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
 import { createNodeDisk } from '../../../src/runtime/index.ts';
 import { eventually, readFeed, Writer } from '../../e2e/kit/storage-server.ts';
 import { unpack } from '../../fixtures/recorded-data.ts';
-import { run, scratchFolders, serve } from './managed-server.ts';
+import { run, scratchFolders, serve } from '../server/managed-server.ts';
 
 const folder = scratchFolders();
 const disk = createNodeDisk();
@@ -79,7 +78,8 @@ test('the folder stays bounded under overwrites, and restores what it keeps', as
 
   const pruneAll = () => run(backup, '--to', to, '--keep', '0.001s', '--management', management);
   const names = readdirSync(to);
-  expect(await whileRestoring(disk, { folder: to, uuid: 'a' }, pruneAll)).toMatchObject({ code: 0 });
+  const endRestore = await disk.lock(`${to}/restore-a.lock`);
+  expect(await pruneAll().finally(endRestore)).toMatchObject({ code: 0 });
   expect(readdirSync(to)).toEqual(expect.arrayContaining(names));
   await eventually(async () => {
     await pruneAll();

@@ -6,7 +6,7 @@ import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { signBackupRequest } from '../../../src/backup/index.ts';
 import { backup } from '../../../src/cli/backup-commands.ts';
 import { readOptions } from '../../../src/config/index.ts';
-import { KEY, REMOTE, run, scratchFolders, serve } from './managed-server.ts';
+import { KEY, REMOTE, run, scratchFolders, serve } from '../server/managed-server.ts';
 
 const folder = scratchFolders();
 const A = accountResourceId('orrery');
