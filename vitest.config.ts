@@ -18,6 +18,7 @@ const SLOW: Record<string, string[]> = {
     'src/sql/execution/ranked-execution.test.ts',
     'src/sql/functions/function-table.test.ts',
     'test/integration/api/mongo/index-plans.test.ts',
+    'test/integration/cli/pruned-backups.test.ts',
     'test/integration/index/many-points.test.ts',
     'test/integration/merge/any-history.test.ts',
     'test/integration/partition/indexed-queries.test.ts',
