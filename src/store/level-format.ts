@@ -46,11 +46,10 @@ interface ManifestEdit {
 
 export class Decoder {
   readonly #bytes: Buffer;
-  #at: number;
+  #at = 0;
 
-  constructor(bytes: Buffer, at = 0) {
+  constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.#at = at;
   }
 
   get hasMore(): boolean {

@@ -103,11 +103,10 @@ export class ReadVerifier {
         for (let block = first, last = index.lastBlock(key, first); block <= last; block++) {
           // A compaction consults no filter, so it may have taken a damaged key for this one.
           if (!table.isReplaced && !index.mayHold(block, hash)) continue;
-          if (!sources.includes(table)) {
-            table.verifyIfChanged();
-            sources.push(table);
-          }
+          const isNew = !sources.includes(table);
+          if (isNew) sources.push(table);
           if (table.verifyBlock(block)) hasRead = true;
+          else if (isNew) table.verifyIfChanged();
         }
       }
     }

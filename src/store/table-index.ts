@@ -4,15 +4,28 @@ import { type BlockHandle, contentOf, Decoder, SEQUENCE_BYTES } from './level-fo
 export class TableIndex {
   readonly blockCount: number;
   readonly #entries: Buffer;
-  /** Every entry of an index block is a restart point, and so has its offset in this array. */
-  readonly #restartsAt: number;
+  /** Three numbers for each block: where its upper limit starts and ends in the entries, and its offset. */
+  readonly #blocks: Uint32Array;
   readonly #filters: Buffer | undefined;
 
   /** Takes intact blocks with their trailers. */
   constructor(index: Buffer, filters: Buffer | undefined) {
     this.#entries = contentOf(index);
     this.blockCount = this.#entries.readUInt32LE(this.#entries.length - 4);
-    this.#restartsAt = this.#entries.length - 4 * (this.blockCount + 1);
+    this.#blocks = new Uint32Array(3 * (this.blockCount + 1));
+    // Every entry of an index block is a restart point, and so shares no bytes with the entry before it.
+    const entries = new Decoder(this.#entries);
+    for (let at = 0; at < 3 * this.blockCount; at += 3) {
+      entries.varint(); // Shared bytes.
+      const keyBytes = entries.varint();
+      entries.varint(); // Length of the handle.
+      const start = entries.skip(keyBytes);
+      const { offset, length } = entries.handle();
+      this.#blocks[at] = start;
+      this.#blocks[at + 1] = start + keyBytes - SEQUENCE_BYTES;
+      // The next block starts where this one ends.
+      this.#blocks[at + 5] = offset + length;
+    }
     this.#filters = filters && contentOf(filters);
   }
 
@@ -29,10 +42,8 @@ export class TableIndex {
   }
 
   handle(block: number): BlockHandle {
-    const entry = this.#entry(block);
-    const keyBytes = entry.varint();
-    entry.skip(1 + keyBytes);
-    return entry.handle();
+    const offset = this.#blocks[3 * block + 2] as number;
+    return { offset, length: (this.#blocks[3 * block + 5] as number) - offset };
   }
 
   /** False if the block has no version of the key with this `filterHash`. */
@@ -51,16 +62,10 @@ export class TableIndex {
     return true;
   }
 
-  /** An entry after its first byte: the key's length, the handle's length in one byte, key, handle. */
-  #entry(block: number): Decoder {
-    return new Decoder(this.#entries, this.#entries.readUInt32LE(this.#restartsAt + 4 * block) + 1);
-  }
-
   /** Compares the block's upper limit with `key`, in place, since every read searches the index. */
   #compareLimit(block: number, key: Uint8Array): number {
-    const entry = this.#entry(block);
-    const length = entry.varint() - SEQUENCE_BYTES;
-    const start = entry.skip(1) + 1;
+    const start = this.#blocks[3 * block] as number;
+    const length = (this.#blocks[3 * block + 1] as number) - start;
     const entries = this.#entries;
     for (let at = 0, shared = Math.min(length, key.length); at < shared; at++) {
       const difference = (entries[start + at] as number) - (key[at] as number);
