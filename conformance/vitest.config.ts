@@ -25,6 +25,7 @@ const SLOW_BOTH_WAYS = suites('durability', 'consistency', 'ranges', 'changing-r
 const BOTH_WAYS = [...suites('regions'), ...SLOW_BOTH_WAYS];
 
 const SLOW = suites(
+  'disks',
   'failover',
   'slas',
   ...['shards', 'query-clauses', 'search', 'command-line', 'default-client', 'merge-procedures'],

@@ -17,6 +17,7 @@ import {
   type Network,
   type Runtime,
   type SpareTime,
+  sleep,
 } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import { openingBytes, type Store, StoreFailedError, scrubTables } from '../store/index.ts';
@@ -72,6 +73,7 @@ export interface LocalRegionOptions
 }
 
 const REOPEN_RETRY_MS = 1000;
+const DRAIN_MS = 100;
 
 interface Open extends RegionDisk {
   readonly region: Region;
@@ -269,7 +271,15 @@ export class LocalRegion {
     if (open.awaitsRoom) return;
     open.awaitsRoom = true;
     await open.storage.space.awaitRetry(await openingBytes(this.#options.paths.store));
-    this.#reopen(open, 'reopen');
+    this.#recover(async () => {
+      if (this.#open !== open) return;
+      // Reopening is brief, so new requests wait for it, and those in flight get time to finish.
+      this.#gate.pause();
+      await sleep(this.#options.runtime, DRAIN_MS);
+      const abandoning = this.#abandon(open);
+      this.#gate.pause();
+      await abandoning.then(() => this.#beginAgain('reopen')).finally(() => this.#gate.resume());
+    });
   }
 
   #reopen(open: Open, remedy: StoreRemedy): void {

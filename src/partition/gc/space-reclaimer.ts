@@ -6,6 +6,8 @@ import type { FlushablePartition } from '../partition-interfaces.ts';
 /** What makes a compaction worth its cost: the bytes that it frees, and their share of a partition. */
 const WORTHWHILE = { bytes: 4 << 20, share: 1 / 4 };
 const WORTHWHILE_WHEN_FULL = { bytes: 1 << 20, share: 1 / 32 };
+/** On a full disk, a compaction waits for the deletions to end: it must find room for what they leave. */
+const QUIET_ROUNDS = 3;
 const NUMBER_MAX = 0xffff_ffff;
 
 export interface SpaceReclaimerOptions {
@@ -34,6 +36,8 @@ export class SpaceReclaimer {
   /** The store's `clearedBytes` when its write buffer was last flushed. */
   #flushedBytes = 0;
   #examined: { readonly clearedBytes: number; readonly bytesMin: number } | undefined;
+  /** Rounds since a partition last shrank. */
+  #quietRounds = 0;
   #isRunning = false;
 
   constructor(options: SpaceReclaimerOptions) {
@@ -94,16 +98,21 @@ export class SpaceReclaimer {
   async #reclaimItems(files: StoreFiles, worthwhile: typeof WORTHWHILE): Promise<void> {
     const { host, space, onShrunk } = this.#options;
     const due: [FlushablePartition, Size][] = [];
+    this.#quietRounds += 1;
     for (const partition of [...host.numbers()].flatMap((number) => host.get(number) ?? [])) {
       const size = this.#sizes.get(partition) ?? (await this.#measure(files, partition));
       const { itemBytes } = partition.applied;
+      if (itemBytes < size.last) this.#quietRounds = 0;
       // While deletions go on, compacting at each halving keeps the total work linear.
       const share = itemBytes < size.last ? 1 / 2 : worthwhile.share;
       size.peak = Math.max(size.peak, itemBytes);
       size.last = itemBytes;
       if (size.peak - itemBytes > share * size.peak) due.push([partition, size]);
     }
-    if (due.reduce((sum, [, { peak, last }]) => sum + peak - last, 0) < worthwhile.bytes) return;
+    const freed = due.reduce((sum, [, { peak, last }]) => sum + peak - last, 0);
+    const kept = due.reduce((sum, [, { last }]) => sum + last, 0);
+    if (freed < worthwhile.bytes) return;
+    if (space?.isFull && freed < kept && this.#quietRounds < QUIET_ROUNDS) return;
     await space?.spendReserve();
     for (const [partition, size] of due) {
       const { from, to } = partitionBounds(partition.number);

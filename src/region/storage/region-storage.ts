@@ -2,7 +2,12 @@ import type { BackupRequest, StorageStatus } from '../../api/management/index.ts
 import { AssertionError, assert } from '../../base/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
-import { CheckpointCatalog, type PartitionHostOptions, ViewsForgetfulError } from '../../partition/index.ts';
+import {
+  CheckpointCatalog,
+  type PartitionHostOptions,
+  SpaceReclaimer,
+  ViewsForgetfulError,
+} from '../../partition/index.ts';
 import type { Replication } from '../../replication/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import { StoreFailedError } from '../../store/index.ts';
@@ -12,6 +17,7 @@ import type { RegionOptions } from '../region-interface.ts';
 import { BackupHold } from './backup-hold.ts';
 import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';
+import { diskAdmission } from './disk-admission.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
@@ -35,6 +41,7 @@ type RegionParts = Pick<StorageContext, 'runtime' | 'origin' | 'host' | 'stableI
 interface Jobs {
   readonly context: StorageContext & RegionParts;
   readonly checkpointer: Checkpointer;
+  readonly reclaimer: SpaceReclaimer;
   readonly trimmer: Trimmer;
   readonly source: SeedSource;
   readonly seeder: Seeder;
@@ -42,7 +49,7 @@ interface Jobs {
 
 /** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 140. */
 export class RegionStorage {
-  readonly hostOptions: Pick<PartitionHostOptions, 'checkpoints' | 'dropLog' | 'awaitSpace'>;
+  readonly hostOptions: Pick<PartitionHostOptions, 'checkpoints' | 'dropLog' | 'awaitSpace' | 'admitEntry'>;
   readonly skews: SkewHistory;
   readonly #options: RegionOptions;
   readonly #storage: StorageOptions;
@@ -68,8 +75,11 @@ export class RegionStorage {
     this.skews = new SkewHistory(storage.blobs);
     this.hostOptions = {
       checkpoints: this.#catalog,
-      dropLog: (number) => this.#jobs.trimmer.drop(number),
-      awaitSpace: () => storage.space?.awaitRoom(),
+      dropLog: (number) => {
+        void storage.space?.spendReserve();
+        return this.#jobs.trimmer.drop(number);
+      },
+      ...(storage.space && diskAdmission(storage.space, options.directory)),
     };
   }
 
@@ -105,6 +115,10 @@ export class RegionStorage {
     this.#openJobs = {
       context,
       checkpointer,
+      reclaimer: new SpaceReclaimer({
+        ...context,
+        onShrunk: (...shrunk) => checkpointer.noteShrunk(...shrunk),
+      }),
       trimmer,
       source,
       seeder: new Seeder(context, this.#options.network, announcer),
@@ -122,9 +136,8 @@ export class RegionStorage {
     );
   }
 
-  /** @throws DatabaseError `ServiceUnavailable` while the disk is full, and as `Seeder.admitWrite`. */
+  /** @throws as `Seeder.admitWrite`. */
   admitWrite(partition: PartitionNumber): void {
-    this.#storage.space?.demandRoom();
     this.#jobs.seeder.admitWrite(partition);
   }
 
@@ -156,6 +169,8 @@ export class RegionStorage {
       context.warn('a backup has stopped reporting; the log is no longer kept for it');
     if (this.#hasLostCheckpoint) checkpointer.hurry();
     this.#hasLostCheckpoint = false;
+    // A long compaction must not hold up trimming. Closing the store waits for it.
+    this.#jobs.reclaimer.tick().catch((error: unknown) => this.#jobFailed(error));
     await trimmer.tick();
     await checkpointer.tick(async (partition) => {
       const of = listed(context, partition);
