@@ -45,6 +45,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/hubs.test.ts',
     'test/simulation/levels.test.ts',
     'test/simulation/runner/shrinking.test.ts',
+    'test/simulation/storage.test.ts',
     'test/simulation/seeds.test.ts',
     'test/simulation/workloads/transfers.test.ts',
   ],
