@@ -5,7 +5,7 @@ import { afterAll, onTestFinished, vi } from 'vitest';
 import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { loggerOf } from '../../../src/base/index.ts';
 import { readOptions } from '../../../src/config/index.ts';
-import { startServer } from '../../../src/server/index.ts';
+import { startServer } from '../../../src/server/start-server.ts';
 import { SqlClient } from '../../e2e/kit/sql-client.ts';
 
 export const KEY = Buffer.alloc(64, 7).toString('base64');
