@@ -225,6 +225,7 @@ function ridOf(n: number): string {
 }
 
 const ACCOUNT = {
+  offers: {},
   id: 'orrery',
   multipleWriteRegions: true,
   regions: [{ name: 'West US' }, { name: 'North Europe' }],
@@ -240,12 +241,7 @@ let faults: unknown[];
 beforeEach(() => {
   items = new OneContainer();
   faults = [];
-  const engine = {
-    account: { ...ACCOUNT, offers: {} },
-    region: 'West US',
-    items,
-    resources: resources(),
-  } as unknown as Engine;
+  const engine = { account: ACCOUNT, region: 'West US', items, resources: resources() } as unknown as Engine;
   const keys = { primary: KEY, primaryReadOnly: READ_KEY };
   let ticks = 0;
   api = createSqlApi({
