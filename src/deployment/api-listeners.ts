@@ -43,7 +43,7 @@ export interface ApiListeners {
 export type ApiTarget = Pick<RegionApis, 'accept' | 'handle'>;
 
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
-/** A proxy cannot answer the MongoDB writes under way, so it waits this long for their replies and retries. */
+/** A proxy cannot answer the MongoDB writes under way, so it waits this long for their retries. */
 const MONGO_GRACE_MS = 5_000;
 
 /** Serves the region in this process that `target` returns; undefined while that region is down. */

@@ -1,17 +1,20 @@
 /**
  * Concurrent read-modify-writes through the real APIs, under cuts and crashes. An acknowledged write counts
- * once, a refused one never, and one without an answer at most once. Planted faults show that the checks work.
+ * once, a refused one never, and one without an answer at most once. Planted faults test the checks.
  */
 import { afterEach, expect, test, vi } from 'vitest';
-import { Conditions } from '../../../src/api/cassandra/rows/conditions.ts';
-import { PartitionWriter } from '../../../src/api/cassandra/rows/partition-writer.ts';
-import * as rows from '../../../src/api/cassandra/rows/row.ts';
-import { GraphWriter } from '../../../src/api/gremlin/graph/graph-writer.ts';
-import { Locks } from '../../../src/api/gremlin/graph/locks.ts';
-import { ReadSet } from '../../../src/api/gremlin/graph/read-set.ts';
-import * as earlyKeys from '../../../src/api/gremlin/traversal/early-keys.ts';
 import { emptyRow } from '../../../src/resource/index.ts';
 import { playCassandra, playGremlin, playTable } from '../workloads/contended-writes.ts';
+
+/** As in the mutation tests, a fault is planted behind a module's interface. */
+const internals = (path: string) => vi.importActual(`../../../src/api/${path}`);
+const { Conditions } = await internals('cassandra/rows/conditions.ts');
+const { PartitionWriter } = await internals('cassandra/rows/partition-writer.ts');
+const rows = await internals('cassandra/rows/row.ts');
+const { GraphWriter } = await internals('gremlin/graph/graph-writer.ts');
+const { Locks } = await internals('gremlin/graph/locks.ts');
+const { ReadSet } = await internals('gremlin/graph/read-set.ts');
+const earlyKeys = await internals('gremlin/traversal/early-keys.ts');
 
 const PLAY = { gremlin: playGremlin, cassandra: playCassandra, table: playTable };
 const SEEDS = [1, 2];

@@ -1,4 +1,4 @@
-/** Stored items as CQL sees them: without expired cells, dropped columns and cells under a range tombstone. */
+/** Stored items as CQL sees them: without expired cells, dropped columns and deleted ranges. */
 import type { Json } from '../../../base/index.ts';
 import {
   type CellRow,

@@ -1,4 +1,4 @@
-/** Optimistic concurrency control: a write commits only if what its traversal read of the element still holds. */
+/** Optimistic concurrency: a write commits only if what its traversal read of the element still holds. */
 import { isDeepStrictEqual } from 'node:util';
 import type { JsonObject } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';

@@ -29,7 +29,7 @@ export function conflictOf({ element, current }: StaleElement): WriteConflict {
   return new WriteConflict('NotFound', `The element '${element.id}' was dropped.`, element.key);
 }
 
-/** Drops the new elements among `input`: they could never get their key, and would block a corrected upsert. */
+/** Drops the new elements among `input`: without their key, they would block a corrected upsert. */
 async function refuseLateKey({ writer }: Run, input: Batch, name: string): Promise<never> {
   const elements = input.map(({ value }) => value).filter((value) => value instanceof Element);
   await writer.dropElements(elements.filter((element) => writer.created.has(element)));
