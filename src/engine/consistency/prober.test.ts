@@ -37,6 +37,18 @@ test('users can neither see nor reach the probes', async () => {
   expect(await world.refusal(() => items.list({ path: PROBE_PATH }))).toBe('OwnerNotFound');
 });
 
+test('write regions that race to create the probe container skip no probe', async () => {
+  const world = await RegionDeployment.open({ multipleWriteRegions: true, settings: { probeSeconds: 1 } });
+  await world.run(3000);
+  for (const name of world.names)
+    expect(
+      world
+        .region(name)
+        .metrics()
+        .usage.probes.map(({ skipped }) => skipped),
+    ).toEqual([0, 0, 0]);
+});
+
 const stale = () => [0, 0];
 const reordered = (version) => [version - 1, version];
 

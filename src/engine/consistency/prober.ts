@@ -76,6 +76,8 @@ export class Prober {
   /** A refused operation breaks no consistency guarantee. Any other error is thrown again. */
   #skip(error: unknown, targets: readonly string[]): void {
     if (!(error instanceof DatabaseError)) throw error;
+    // In the first round, regions race to create the container, and may not know of it yet.
+    if (error.code === 'Conflict' || error.code === 'OwnerNotFound') return;
     for (const target of targets) this.#countsOf(target).skipped++;
   }
 
