@@ -57,8 +57,8 @@ test('Cassandra: finds edits that ignore the stored row, unchecked conditions an
   });
   vi.spyOn(Conditions.prototype, 'check').mockReturnValue(undefined);
   const { liveItem } = rows;
-  vi.spyOn(rows, 'liveItem').mockImplementation((_, ...rest) =>
-    liveItem({ stored: { droppedProperties: [] } }, ...rest),
+  vi.spyOn(rows, 'liveItem').mockImplementation((table, ...rest) =>
+    liveItem({ stored: { droppedProperties: [] }, expiryTime: (now) => table.expiryTime(now) }, ...rest),
   );
   expect(await playCassandra(1)).toEqual(['lost update', 'row without columns', 'two winners']);
 });
