@@ -90,8 +90,8 @@ export async function backUpToFolder({
           pruneAtMs = runtime.monotonicMs() + keepMs / PRUNES_PER_KEEP;
           // By the slower clock, so that one fast clock cannot prune too much.
           const horizonMs = Math.floor(Math.min(runtime.nowMs(), summary.untilMs)) - keepMs;
-          await writer.prune(horizonMs);
-          const prunedBytes = (await isBeingRestored(disk, to)) ? 0 : await writer.sweep();
+          const prunedBytes = await writer.prune(horizonMs);
+          if (!(await isBeingRestored(disk, to))) await writer.sweep();
           summary = { ...summary, fromMs: Math.max(summary.fromMs, horizonMs), prunedBytes };
         }
         onPass(summary);

@@ -8,6 +8,7 @@ import {
   BACKUP_FORMAT,
   type BackupCatalog,
   BackupError,
+  blobsOf,
   CATALOG,
   type Chain,
   entriesIn,
@@ -29,7 +30,7 @@ export interface BackupWriterOptions {
 /** What a backup covers after a pass. */
 export interface BackupSummary extends Pick<Chain, 'fromMs' | 'untilMs' | 'unreached'> {
   readonly copiedBytes: number;
-  /** Of the deleted files, if the backup was pruned after the pass. */
+  /** By how much the backup shrank, if it was pruned after the pass. */
   readonly prunedBytes?: number;
 }
 
@@ -108,17 +109,19 @@ export class BackupWriter {
     return { fromMs: chain.fromMs, untilMs: chain.untilMs, unreached, copiedBytes: this.#copiedBytes };
   }
 
-  /** Call after a pass. Atomically gives up the time before the Unix millisecond `horizonMs`. */
-  async prune(horizonMs: number): Promise<void> {
+  /** Call after a pass. Atomically drops the time before `horizonMs` (Unix), and gives the bytes saved. */
+  async prune(horizonMs: number): Promise<number> {
+    const bytesBefore = listedBytes(this.#catalog);
     const catalog = await pruneCatalog(
       { blobs: this.#options.blobs, horizonMs, serverLogs: this.#serverLogs },
       this.#catalog,
     );
     if (catalog !== this.#catalog) await this.#commit(catalog);
+    return bytesBefore - listedBytes(catalog);
   }
 
-  /** Call after `prune`. Deletes the blobs that the backup no longer lists, and gives their size. */
-  sweep(): Promise<number> {
+  /** Call after `prune`. Deletes the blobs that the backup no longer lists. */
+  sweep(): Promise<void> {
     return removeUnlisted(this.#options.blobs, this.#catalog);
   }
 
@@ -246,6 +249,11 @@ export class BackupWriter {
     if ((await blobs.size(name)) >= sizeBytes) return new BlobWriter(blobs, name, sizeBytes);
     throw new BackupError(`${name} of the backup is missing or cut short; back up to a new folder`);
   }
+}
+
+function listedBytes({ chains }: BackupCatalog): number {
+  const sizes = new Map(chains.flatMap(blobsOf).map(({ name, sizeBytes }) => [name, sizeBytes]));
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
 }
 
 function hasCheckpoint({ checkpoints }: Chain, name: string): boolean {

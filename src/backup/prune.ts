@@ -169,14 +169,9 @@ async function copyFrom(
   return { ...file, name, firstLsn, sizeBytes: writer.size };
 }
 
-/** Deletes what pruning has dropped or a crash has left, and gives its size. Other files stay. */
-export async function removeUnlisted(blobs: BlobStore, { chains }: BackupCatalog): Promise<number> {
+/** Deletes what pruning has dropped or a crash has left. Other files stay. */
+export async function removeUnlisted(blobs: BlobStore, { chains }: BackupCatalog): Promise<void> {
   const listed = new Set(chains.flatMap(blobsOf).map(({ name }) => name));
-  let removedBytes = 0;
-  for (const name of await blobs.list()) {
-    if (listed.has(name) || !OWN_BLOB.test(name)) continue;
-    removedBytes += await blobs.size(name);
-    await blobs.remove(name);
-  }
-  return removedBytes;
+  for (const name of await blobs.list())
+    if (!listed.has(name) && OWN_BLOB.test(name)) await blobs.remove(name);
 }

@@ -62,8 +62,9 @@ test('the folder stays bounded under overwrites, and restores what it keeps', as
   const moments = [await overwrite(writer)];
   for (let round = 0; round < 3; round++) {
     moments.push(await overwrite(writer));
-    await writer.prune(moments.at(-2).atMs);
+    const expectedBytes = sizeOf(to) - (await writer.prune(moments.at(-2).atMs));
     await writer.sweep();
+    expect(sizeOf(to), 'but for the catalog').toBeCloseTo(expectedBytes, -4);
     expect(sizeOf(to)).toBeLessThan(900_000);
   }
   await client.ask('DELETE', '/dbs/d');

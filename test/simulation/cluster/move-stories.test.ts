@@ -329,8 +329,8 @@ test('a running backup continues through moves, and restores the moments before 
     let prunedBytes = 0;
     for (const [value, atMs] of moments.entries()) {
       expect(valuesOf(await restore(atMs))).toEqual(IDS.map(() => value));
-      await writer.prune(moments[value + 1] ?? atMs);
-      prunedBytes += await writer.sweep();
+      prunedBytes += await writer.prune(moments[value + 1] ?? atMs);
+      await writer.sweep();
     }
     expect(prunedBytes).toBeGreaterThan(0);
   }));
