@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
-let deployment;
+let deployment: Awaited<ReturnType<typeof openApiDeployment>>;
 afterEach(async () => {
   await deployment.regions.close();
   expect(deployment.regions.failures).toEqual([]);
