@@ -13,9 +13,8 @@ import { ByteReader } from '../base/index.ts';
 import type { ClockSkew, HybridTime, Origin } from '../causality/index.ts';
 import { type BlobStore, BlobWriter, type Lsn, type PartitionNumber, readBlock } from '../log/index.ts';
 
-export const BACKUP_FORMAT = 1;
-/** A pruned backup. It may lack its first chains, and earlier releases would number the next one wrongly. */
-export const PRUNED_FORMAT = 2;
+/** 2: the first chains may be pruned, and the data may have retry records and merging upserts. */
+export const BACKUP_FORMAT = 2;
 export const CATALOG = 'catalog';
 
 /** A backup or a restore cannot be done, and trying again will not help. The message is for the operator. */
@@ -75,13 +74,13 @@ export interface BackupCatalog {
 /** @throws BlobDamagedError, and BackupError for a newer format. */
 export async function readCatalog(blobs: BlobStore): Promise<BackupCatalog> {
   const catalog = JSON.parse((await readBlock(blobs, CATALOG, 0)).toString()) as BackupCatalog;
-  if (catalog.format <= PRUNED_FORMAT) return catalog;
-  throw new BackupError(`the backup has format ${catalog.format}; this version reads up to ${PRUNED_FORMAT}`);
+  if (catalog.format <= BACKUP_FORMAT) return catalog;
+  throw new BackupError(`the backup has format ${catalog.format}; this version reads up to ${BACKUP_FORMAT}`);
 }
 
 export async function writeCatalog(blobs: BlobStore, catalog: BackupCatalog): Promise<void> {
   const writer = new BlobWriter(blobs, `${CATALOG}.new`);
-  await writer.appendBlock(Buffer.from(JSON.stringify(catalog)));
+  await writer.appendBlock(Buffer.from(JSON.stringify({ ...catalog, format: BACKUP_FORMAT })));
   await writer.sync();
   await blobs.rename(`${CATALOG}.new`, CATALOG);
 }

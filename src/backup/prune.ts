@@ -24,7 +24,6 @@ import {
   type EntriesFile,
   entriesIn,
   entriesName,
-  PRUNED_FORMAT,
 } from './backup-catalog.ts';
 import { planPartition } from './restore.ts';
 
@@ -53,7 +52,7 @@ export async function pruneCatalog(pruning: Pruning, catalog: BackupCatalog): Pr
     if (!(error instanceof BlobDamagedError)) throw error;
     throw new BlobDamagedError(`nothing was pruned, because ${error.message}; back up to a new folder`);
   }
-  return { ...catalog, format: PRUNED_FORMAT, prunedMs: Math.max(horizonMs, catalog.prunedMs ?? 0), chains };
+  return { ...catalog, prunedMs: Math.max(horizonMs, catalog.prunedMs ?? 0), chains };
 }
 
 async function pruneChain(pruning: Pruning, chain: Chain, isNewest: boolean): Promise<void> {
