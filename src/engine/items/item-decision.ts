@@ -67,20 +67,28 @@ export function decideReplace(
   };
 }
 
-/** `condition`: the patch's own; undefined when it has none. */
+/**
+ * `condition`: the patch's own, if any. Unless `isExact`, the patch rounds numbers to doubles, because nodes
+ * of an older release would merge it in that way.
+ */
 export function decidePatch(
   handle: ContainerHandle,
   patch: Patch,
   conditions: Preconditions & IndexingChoice,
   condition: PatchCondition | undefined,
+  isExact: boolean,
 ): Decide {
+  const parse: (text: string) => Json = isExact ? parseExact : JSON.parse;
+  const operations = isExact
+    ? patch.operations
+    : patch.operations.map((one) => ({ ...one, value: one.value && parse(stringifyJson(one.value)) }));
   return (visible) => {
     const current = requireVisible(visible);
     checkMatch(current, conditions);
     const text = asBuffer(current.body).toString();
     condition?.require(JSON.parse(text) as JsonObject, etagOf(current));
-    const item = parseExact(text) as JsonObject;
-    const { item: changed, edits } = applyPatch(item, patch.operations);
+    const item = parse(text) as JsonObject;
+    const { item: changed, edits } = applyPatch(item, operations);
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;

@@ -4,7 +4,7 @@ import { ClusterNode } from '../../../src/cluster/index.ts';
 import { API_LOADERS } from '../../../src/region/index.ts';
 import { MemoryConnection } from '../../kit/memory-connection.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
-import { KEY, SimulatedCluster } from './simulated-cluster.ts';
+import { DOCS, KEY, SimulatedCluster } from './simulated-cluster.ts';
 
 // Simulated time must not wait for a module to load.
 const create = await API_LOADERS.mongo();
@@ -56,11 +56,21 @@ test('an older account gets new formats only when every node can read them', asy
     return node;
   });
   const features = () => cluster.running.get('A1').node.account.features;
+  const addTwo = async (id) => {
+    await cluster.client('A1').upsert({ id, value: 2 ** 53 });
+    const operations = Array(2).fill({ op: 'incr', path: '/value', value: 1 });
+    const headers = { 'x-ms-documentdb-partitionkey': `["${id}"]` };
+    return (
+      (await cluster.request('A1', 'PATCH', `${DOCS}/${id}`, { operations }, headers)).body.value - 2 ** 53
+    );
+  };
   await cluster.play(async () => {
     await cluster.sleep(10_000);
     expect(features()).toEqual([]);
+    expect(await addTwo('rounded')).toBe(0);
     oldNode = undefined;
     await cluster.sleep(3_000);
     expect(features()).toEqual(FEATURES);
+    expect(await addTwo('exact')).toBe(2);
   });
 });
