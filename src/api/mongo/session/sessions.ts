@@ -4,7 +4,8 @@ import { hasFeature } from '../../../account/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Command, Operation } from '../operation.ts';
-import { noSuchTransaction, requireCommitted, Transaction } from './transaction.ts';
+import { isCommitted, mayLackRecord, unknownOutcome } from './commit-outcome.ts';
+import { noSuchTransaction, Transaction } from './transaction.ts';
 
 export const SESSION_TIMEOUT_MINUTES = 30;
 const SESSIONS_MAX = 100_000;
@@ -107,7 +108,11 @@ async function runInTransaction(
   transaction: Transaction | undefined,
 ): Promise<Doc> {
   const isCommit = operation.name === 'commitTransaction';
-  if (transaction === undefined && isCommit) return requireCommitted(operation).then(() => new Map());
+  if (transaction === undefined && isCommit) {
+    const isUncertain = mayLackRecord(operation, operation.startedMs - SESSION_TIMEOUT_MINUTES * 60_000);
+    if (await isCommitted(operation)) return new Map();
+    if (isUncertain) throw unknownOutcome();
+  }
   if (transaction === undefined) throw noSuchTransaction();
   operation.transaction = transaction;
   try {

@@ -8,6 +8,7 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from '../write/retry.ts';
+import { isCommitted, unknownOutcome } from './commit-outcome.ts';
 
 const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
@@ -24,22 +25,6 @@ export interface TransactionEntry {
 
 export function noSuchTransaction(): MongoError {
   return new MongoError('NoSuchTransaction', 'The transaction has been aborted or was never started.');
-}
-
-/** For a repeated commit whose outcome is not in memory: searches all collections for its retry record. */
-export async function requireCommitted(operation: Operation): Promise<void> {
-  const retry = RetryableStatement.of(operation, 0);
-  try {
-    for (const collection of operation.services.catalog.list()) await retry?.requireFirstAttempt(collection);
-  } catch (error) {
-    earlierAttempt(error);
-    return;
-  }
-  // NoSuchTransaction would make the driver repeat a transaction that another region may have committed.
-  throw new MongoError(
-    'IncompleteTransactionHistory',
-    'The outcome of this transaction is unknown in this region',
-  );
 }
 
 export class Transaction {
@@ -110,9 +95,9 @@ export class Transaction {
   /** Idempotent: a repeated commit gets the outcome of the first. */
   commit(operation: Operation): Promise<void> {
     this.#commit =
-      this.#commit?.catch((error: unknown) => {
+      this.#commit?.catch(async (error: unknown) => {
         if (!isEngineError(error, 'RequestTimeout', 'ServiceUnavailable')) throw error;
-        return requireCommitted(operation);
+        if (!(await isCommitted(operation))) throw unknownOutcome();
       }) ?? this.#apply(operation);
     return this.#commit;
   }

@@ -126,3 +126,47 @@ test('a write that a forced failover at Strong cancelled is executed by its retr
   await second.run(COMMANDS[4]);
   expect(await second.all()).toMatchObject([{ n: 1 }]);
 });
+
+describe('the commit of a transaction that the region does not hold', () => {
+  const session = { lsid: { id: 1 }, txnNumber: 1, autocommit: false };
+  const write = { ...COMMANDS[0], ...session, startTransaction: true };
+  const commit = { commitTransaction: 1, ...session };
+  const repeatedCommit = { ...commit, writeConcern: { w: 'majority' } };
+  const aborted = { code: 251, errorLabels: ['TransientTransactionError'] };
+
+  test.each(Object.keys(EVENTS))('lets the driver run the transaction again after %s', async (event) => {
+    await (await open()).run(write);
+    const { run } = await EVENTS[event]();
+    for (const one of [commit, repeatedCommit]) await expect(run(one)).rejects.toMatchObject(aborted);
+  });
+
+  test.each([
+    { regions: ['A'], error: aborted },
+    { regions: ['A', 'B'], error: { code: 217 } },
+  ])('gets $error.code if it is repeated, with the regions $regions', async ({ regions, error }) => {
+    await (await open({ regions, multipleWriteRegions: true })).run(write);
+    const { run } = await restart(0);
+    await expect(run(commit)).rejects.toMatchObject(aborted);
+    await expect(run(repeatedCommit)).rejects.toMatchObject(error);
+  });
+
+  test('has an unknown outcome after a forced failover', async () => {
+    const { run } = await open();
+    await run(write);
+    deployment.regions.isolate('A');
+    await run(commit);
+    await deployment.regions.until(deployment.regions.changes.takeOffline('A'));
+    await expect((await connect('B')).run(repeatedCommit)).rejects.toMatchObject({ code: 217 });
+  });
+
+  test('never makes the driver run a committed transaction again', async () => {
+    const { run } = await open();
+    await run(write);
+    await run(commit);
+    await EVENTS['a planned failover']();
+    const formerWriter = await restart(0);
+    await expect(formerWriter.run(repeatedCommit)).rejects.toMatchObject({
+      errorLabels: ['RetryableWriteError'],
+    });
+  });
+});
