@@ -89,3 +89,20 @@ export function restoreDigits(value: Json, original: Json | undefined): Json {
   if (typeof value === 'number') return Object.is(doubleOf(original), value) ? original : value;
   return mapChildren(value, (child, key) => restoreDigits(child, childOf(original, key)));
 }
+
+/** As `restoreDigits`, for long integers at any path. Two that share a double cannot be told apart. */
+export function restoreMovedIntegers(value: Json, original: Json): Json {
+  const byDouble = new Map<number, Json | undefined>();
+  const collect = (one: Json): Json => {
+    const [double, integer] = [doubleOf(one), integerOf(one)];
+    if (double !== undefined && integer !== undefined && !Number.isSafeInteger(double)) {
+      const isAmbiguous = byDouble.has(double) && integerOf(byDouble.get(double)) !== integer;
+      byDouble.set(double, isAmbiguous ? undefined : one);
+    }
+    return mapChildren(one, collect);
+  };
+  const restore = (one: Json): Json =>
+    typeof one === 'number' ? (byDouble.get(one) ?? one) : mapChildren(one, restore);
+  collect(original);
+  return byDouble.size === 0 ? value : restore(value);
+}

@@ -14,6 +14,7 @@ export {
   mapChildren,
   parseExact,
   restoreDigits,
+  restoreMovedIntegers,
 } from './exact-json.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';
 export { isJsonObject, type Json, type JsonObject, stringifyJson } from './json.ts';

@@ -11,6 +11,7 @@ import {
   type JsonObject,
   parseExact,
   restoreDigits,
+  restoreMovedIntegers,
   stringifyJson,
 } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
@@ -251,11 +252,8 @@ export class ScriptTransaction {
     const originals = [this.incoming, stored?.body];
     // Where both have the same double, the version that the script started from decides.
     if (stored !== undefined && body._etag === etagOf(stored)) originals.reverse();
-    return originals.reduce<Json>(
-      (value, text) =>
-        text === undefined ? value : restoreDigits(value, parseExact(asBuffer(text).toString())),
-      body,
-    );
+    const exact = originals.flatMap((text) => (text ? [parseExact(asBuffer(text).toString())] : []));
+    return exact.reduce(restoreMovedIntegers, exact.reduce(restoreDigits, body));
   }
 
   #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {

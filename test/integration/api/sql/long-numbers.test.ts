@@ -99,3 +99,14 @@ test.each([
 ])('%s', async (query, rows) => {
   expect((await a.query(query, query.includes('RANK') ? KEY_P : {})).text).toContain(`"Documents":[${rows}]`);
 });
+
+test('a script keeps the digits of the long integers that it moves', async () => {
+  const link = JSON.stringify(`${DOCS}/i`);
+  const [first, second] = ['9007199254740993', '-9223372036854775807'];
+  await a.send(`PUT ${DOCS}/i`, ITEM.replace('{', `{"queue":[${first},{"job":${second}}],`), KEY_P);
+  const change = `d.queue = [d.queue.pop(), d.queue.pop(), 2 ** 60]; __.replaceDocument(${link}, d);`;
+  const body = `function () { __.readDocument(${link}, (_, d) => { ${change} }); }`;
+  await a.send('POST /dbs/d/colls/c/sprocs', { id: 'move', body });
+  await a.send('POST /dbs/d/colls/c/sprocs/move', [], KEY_P);
+  expect(await read(a)).toContain(`"queue":[{"job":${second}},${first},${2 ** 60}]`);
+});
