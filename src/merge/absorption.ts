@@ -1,7 +1,15 @@
 /** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
 import { assert, cloneJson, doubleOf, type JsonObject } from '../base/index.ts';
 import { sameDot } from '../causality/index.ts';
-import { canSetAt, numberAt, type PathEdit, SYSTEM_PROPERTIES, setAt, valueAt } from '../resource/index.ts';
+import {
+  ANNOTATION,
+  canSetAt,
+  numberAt,
+  type PathEdit,
+  SYSTEM_PROPERTIES,
+  setAt,
+  valueAt,
+} from '../resource/index.ts';
 import { type PendingSeed, seedOf } from './creation.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
@@ -28,7 +36,10 @@ export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
   const [rid, self] = [String(item._rid), String(item._self)];
   for (const name of SYSTEM_PROPERTIES) delete item[name];
   const edits: PathEdit[] = [];
-  for (const edit of loser.pending ?? []) {
+  // An annotation follows its value: beside the winner's own value, it would change that value's type.
+  const pending = (loser.pending ?? []).toSorted((a, b) => Number(isAnnotation(a)) - Number(isAnnotation(b)));
+  for (const edit of pending) {
+    if (isAnnotation(edit) && !edits.some((taken) => annotates(edit, taken))) continue;
     const { path } = edit;
     if (edit.kind === 'seed' || !sameDot(edit.base, seed.base) || !canSetAt(item, path, true)) continue;
     const [own, value] = [valueAt(item, path), valueAt(source, path)];
@@ -42,4 +53,14 @@ export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
     }
   }
   return { item, rid, self, edits };
+}
+
+type AtPath = Pick<PathEdit, 'path'>;
+
+function isAnnotation({ path }: AtPath): boolean {
+  return path.at(-1)?.endsWith(ANNOTATION) === true;
+}
+
+function annotates(annotation: AtPath, value: AtPath): boolean {
+  return annotation.path.join('.') === value.path.join('.') + ANNOTATION;
 }

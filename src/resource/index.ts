@@ -9,6 +9,7 @@ export {
   type PermissionScope,
   permissionScope,
 } from './access-definition.ts';
+export { ANNOTATION } from './annotation.ts';
 export {
   type Cell,
   type CellGroup,

@@ -1,11 +1,9 @@
 /** The values that an item has under a model's unique key. */
 import { createHash } from 'node:crypto';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
-import { type ModelUniqueKey, shortText } from '../../resource/index.ts';
+import { ANNOTATION, type ModelUniqueKey, shortText } from '../../resource/index.ts';
 import { filterPredicate } from '../../scan/index.ts';
 
-/** The sibling property `<name>@bson` holds the type or digits that the JSON value of `<name>` loses. */
-const ANNOTATION = '@bson';
 /** Of a compound key over two different arrays, only about this many combinations are claimed. */
 const COMBINATIONS_MAX = 10_000;
 

@@ -37,7 +37,8 @@ export interface Creation {
   readonly seed: JsonObject;
   /** The effect of the other operators on the seed. */
   readonly edits: PathEdit[];
-  /** The fields that the filter fixes, if the `_id` was generated. */
+  readonly isIdGenerated: boolean;
+  /** The fields that the filter fixes, unless it fixes the `_id`. */
   readonly searchedFields: string[] | undefined;
 }
 
@@ -142,7 +143,8 @@ export function compileUpdate(
       return {
         seed: toItem(checkStorable(draft.root)),
         edits: editsOf(draft.root, inserted, updates),
-        searchedFields: result.has('_id')
+        isIdGenerated: !result.has('_id'),
+        searchedFields: equalities.has('_id')
           ? undefined
           : equalitiesOf(filter).map(({ parts }) => parts.join('.')),
       };

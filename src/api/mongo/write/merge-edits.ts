@@ -25,10 +25,10 @@ export function upsertEdits(
   const { account } = operation.services.engine;
   if (account.regions.length === 1 || !hasFeature(account, 'mergingUpserts') || !updater.creationOf)
     return undefined;
-  const { seed, edits, searchedFields } = updater.creationOf(options.filter, inserted);
+  const { seed, edits, isIdGenerated, searchedFields } = updater.creationOf(options.filter, inserted);
   const index = indexes.find(
     ({ isUnique, fields }) => isUnique && fields.every((field) => searchedFields?.includes(field)),
   );
-  if (searchedFields !== undefined && index === undefined) return undefined;
+  if (isIdGenerated && index === undefined) return undefined;
   return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name }, ...edits];
 }

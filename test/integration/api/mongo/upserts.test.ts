@@ -129,3 +129,22 @@ test('documents whose clients chose different ids are not combined', async () =>
   for (const name of ['A', 'B']) await upsert(name, { _id: name, day: 7 }, INC);
   expect(await healed(30_000)).toEqual([{ _id: 'B', day: 7, n: 1 }]);
 });
+
+test('upserts by a unique index merge although $setOnInsert gives each its own _id', async () => {
+  const { upsert, healed } = await collection({ key: { day: 1 }, unique: true });
+  cutAll();
+  for (const name of ['A', 'B']) await upsert(name, { day: 7 }, { ...INC, $setOnInsert: { _id: name } }, 5);
+  expect(await healed(30_000)).toEqual([{ _id: 'B', day: 7, n: 10 }]);
+});
+
+test('a field of the visible document does not take the type of a duplicate', async () => {
+  const { c, upsert } = await collection({ key: { day: 1 }, unique: true });
+  cutAll();
+  const long = { $numberLong: '1' };
+  await upsert('A', { day: 7 }, { $set: { v: long, own: long }, $inc: { n: long } });
+  await upsert('B', { day: 7 }, { $set: { v: 6 }, ...INC });
+  regions.heal();
+  await regions.run(30_000);
+  const query = { v: { $type: 'int' }, own: { $type: 'long' }, n: { $eq: 2, $type: 'long' } };
+  expect(await run('A', { count: c, query })).toMatchObject({ n: 1 });
+});
