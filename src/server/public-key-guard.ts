@@ -19,11 +19,8 @@ export async function guardPublicKey(
   }: Pick<StartOptions, 'key' | 'host' | 'publicUrl' | 'allowPublicKey'>,
   logger: Logger,
 ): Promise<void> {
+  if (key !== WELL_KNOWN_KEY) return rememberOwnKey(directory);
   const { hasHadOwnKey } = securityOf(directory.state);
-  if (key !== WELL_KNOWN_KEY) {
-    if (!hasHadOwnKey) await directory.execute({ kind: 'changeSecurity', security: { hasHadOwnKey: true } });
-    return;
-  }
   const isExposed = publicUrl !== undefined || !LOOPBACK_HOST.test(host);
   const address = publicUrl ?? host;
   if (isExposed && hasHadOwnKey && !allowPublicKey) {
@@ -34,4 +31,10 @@ export async function guardPublicKey(
   }
   if (isExposed || hasHadOwnKey)
     logger.warn(`the server uses the public key, so every caller at ${address} has full access; see --key`);
+}
+
+/** Marks the account, and so its backups, as protected by a key that is not public. */
+export async function rememberOwnKey(directory: Pick<Directory, 'state' | 'execute'>): Promise<void> {
+  if (securityOf(directory.state).hasHadOwnKey) return;
+  await directory.execute({ kind: 'changeSecurity', security: { hasHadOwnKey: true } });
 }

@@ -43,7 +43,7 @@ import { loadTls, type ServerCertificate } from './listeners/certificates.ts';
 import { withEmulatorFront } from './listeners/emulator-front.ts';
 import { createGlobalEndpoint } from './listeners/global-endpoint.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
-import { guardPublicKey } from './public-key-guard.ts';
+import { guardPublicKey, rememberOwnKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
 import { consoleBackend, hostAccount, withFirewall } from './service/hosted-account.ts';
 import { openService } from './service/service.ts';
@@ -101,7 +101,11 @@ interface ServerContext {
   readonly data: DataDirectory;
   readonly terminal: ServerConsole;
   /** Set for a further account, which shares the certificate and management listener of the default one. */
-  readonly tenant?: { readonly name: string; readonly certificates: Certificates };
+  readonly tenant?: {
+    readonly name: string;
+    readonly certificates: Certificates;
+    readonly isKeyPublic: boolean;
+  };
 }
 
 type Certificates = Awaited<ReturnType<typeof loadTls>>;
@@ -224,7 +228,7 @@ class Server {
       async open(options, name) {
         const context = {
           terminal: { logger: tenantLogger(logger, name), entry },
-          tenant: { name, certificates },
+          tenant: { name, certificates, isKeyPublic: access.isKeyPublic },
         };
         return (await launch(options, context, (server) => server.#openAccount())).hosted;
       },
@@ -439,6 +443,7 @@ class Server {
     await data.raiseFormat();
     await enableFeatures(directory);
     if (tenant === undefined) await guardPublicKey(directory, this.#options, this.#around.terminal.logger);
+    else if (!tenant.isKeyPublic) await rememberOwnKey(directory);
     await applyAllowedRegions(directory, this.#options);
     for (const line of ignoredFlags(directory.state, this.#options)) this.#around.terminal.logger.warn(line);
     const { workers: count } = this.#options;
