@@ -24,6 +24,8 @@ export class PartitionLog {
   readonly #ancestors: readonly PartitionNumber[];
   /** Length of what the ancestors wrote; undefined while that may still grow. */
   #inherited: Lsn | undefined;
+  /** What `appendedBytes` was at some LSNs, oldest first. */
+  readonly #marks: { readonly lsn: Lsn; readonly appendedBytes: number }[] = [];
 
   constructor(log: Log, number: PartitionNumber, ancestors: readonly PartitionNumber[] = []) {
     this.#log = log;
@@ -59,6 +61,24 @@ export class PartitionLog {
       before += this.#log.tail(number);
     }
     return head;
+  }
+
+  /** Remembers the tail as a place to which the log may be trimmed, for `keptBytes`. */
+  markTail(): void {
+    if (this.#inherited === undefined) return;
+    this.#marks.splice(0, Math.max(0, this.#markBeforeHead()));
+    this.#marks.push({ lsn: this.tail(), appendedBytes: this.appendedBytes });
+  }
+
+  /** The size from the last mark before the head on. Undefined if the head is older than this object. */
+  keptBytes(): number | undefined {
+    const mark = this.#marks[this.#markBeforeHead()];
+    return mark && this.appendedBytes - mark.appendedBytes;
+  }
+
+  #markBeforeHead(): number {
+    const head = this.head();
+    return this.#marks.findLastIndex(({ lsn }) => lsn < head);
   }
 
   /** See Log.read; what it gives ends where an ancestor’s part does. */
@@ -111,6 +131,7 @@ export class PartitionLog {
   /** See Log.append, but for what it resolves with. Only after `settle`. */
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');
+    if (this.#marks.length === 0) this.#marks.push({ lsn: expectedTail, appendedBytes: 0 });
     for (const entry of entries) this.appendedBytes += entry.length;
     return this.#log.append(this.#number, expectedTail - this.#inherited, entries);
   }

@@ -15,6 +15,8 @@ export class Checkpointer {
   readonly #counted = new WeakMap<FlushablePartition, number>();
   /** For each partition that has lost many items: the LSN from which checkpoints are without them. */
   readonly #shrunkAt = new WeakMap<FlushablePartition, number>();
+  /** The partitions whose last checkpoint did not fit, which has been logged. */
+  readonly #postponed = new WeakSet<FlushablePartition>();
   /** Bytes of log that no round has paid for yet. */
   #growth: number;
 
@@ -70,8 +72,13 @@ export class Checkpointer {
       Number.isFinite(this.#growth);
     for (const partition of changed) {
       if (isStopped()) return;
-      if (await this.write(partition, freesSpace)) await afterEach(partition);
-      else warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
+      if (await this.write(partition, freesSpace)) {
+        this.#postponed.delete(partition);
+        await afterEach(partition);
+      } else if (!this.#postponed.has(partition)) {
+        this.#postponed.add(partition);
+        warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
+      }
     }
     // What remains of a long log pays for the second round, which it takes to trim that log.
     this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, this.#cost(changed));
@@ -104,6 +111,7 @@ export class Checkpointer {
         return false;
       try {
         const stable = stableIn(partition);
+        partition.history.log.markTail();
         await host.flush(partition);
         await writeCheckpoint({ ...this.#context, partition, stable, turn: this.#scheduler.begin() });
       } catch (error) {

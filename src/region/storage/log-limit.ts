@@ -48,11 +48,13 @@ export class LogLimit {
   }
 }
 
-/** Logs know their lengths only in entries, so a held log is read once. */
+/** Reads only a log from before a restart or a split: reading at every trim falls behind the writes. */
 async function measure(partition: PartitionReader): Promise<Measurement> {
   const { log } = partition.history;
   const head = log.head();
   let offsetBytes = -log.appendedBytes;
+  const keptBytes = log.keptBytes();
+  if (keptBytes !== undefined) return { head, offsetBytes: offsetBytes + keptBytes };
   try {
     for await (const entries of log.scan(head, log.tail())) {
       if (partition.isEnded) break;

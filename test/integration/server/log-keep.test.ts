@@ -11,10 +11,12 @@ const BURST = 8;
 let deployment: RegionDeployment;
 /** Regions that have copied a seed, and must be opened again. */
 let seeded: string[];
+let warnings: string[];
 
 async function open({ wrapLog = (log) => log, storage = { logKeepBytes: 25_000 }, ...options } = {}) {
   const disks = {};
   seeded = [];
+  warnings = [];
   deployment = await RegionDeployment.open({
     regions: ['A', 'B'],
     multipleWriteRegions: options.consistency === undefined,
@@ -31,6 +33,7 @@ async function open({ wrapLog = (log) => log, storage = { logKeepBytes: 25_000 }
       return {
         directory,
         log: wrapLog(log),
+        warn: (line) => warnings.push(line),
         storage: { blobs: { ...blobs, rename }, checkpointBytes: 1, ...storage },
       };
     },
@@ -97,6 +100,43 @@ test.each([
   await deployment.start(down);
   await expectEverywhere({ own: 1, missed: 2, deleted: undefined });
   expect(holders(up)).toEqual([]);
+});
+
+test('the limit costs no further read of the log, which would fall behind sustained writes', async () => {
+  let readCount = 0;
+  const wrapLog = (log) =>
+    wrapped(log, {
+      async read(...args) {
+        const entries = await log.read(...args);
+        readCount += entries.length;
+        return entries;
+      },
+    });
+  await open({ wrapLog });
+  deployment.crash('B');
+  await churn(['A']);
+  expect(kept('A')).toBeLessThanOrEqual(4 * BURST);
+  // The change index reads each entry once.
+  expect(readCount).toBeLessThan(1.5 * 10 * BURST);
+});
+
+test('the log from before a restart counts towards the limit', async () => {
+  await open({ storage: { logKeepBytes: 60_000 } });
+  deployment.crash('B');
+  await churn(['A'], 5);
+  expect(position('A').trimmed).toBe(0);
+  deployment.crash('A');
+  await deployment.start('A');
+  await churn(['A'], 4);
+  expect(position('A').trimmed).toBeGreaterThan(0);
+});
+
+test('a lack of room for checkpoints is logged once each time it begins', async () => {
+  let hasRoom = false;
+  const space = { hasRoomFor: () => hasRoom, fits: () => hasRoom, demandRoom() {}, awaitRoom() {} };
+  await open({ regions: ['A'], storage: { space } });
+  for (hasRoom of [false, true, false]) await churn(['A'], 3);
+  expect(warnings.filter((line) => line.includes('no room'))).toHaveLength(2);
 });
 
 test('by default the log is kept until the disk runs short', async () => {
