@@ -50,7 +50,7 @@ export async function listenTcpProxy(
   targetPort: (clientAddress: string) => number | undefined,
   onRefused?: (clientAddress: string) => void,
 ): Promise<TcpProxy> {
-  const checks = new Set<() => void>();
+  const checks = new Set<(delayMs: number) => void>();
   const listener = await listenTcp(address, (client) => {
     const peer = client.remoteAddress ?? '';
     const port = targetPort(peer);
@@ -65,20 +65,22 @@ export async function listenTcpProxy(
       client.destroy();
       upstream.destroy();
     };
-    const check = () => {
-      if (targetPort(peer) !== port) drop();
+    const check = (delayMs: number): void => {
+      if (targetPort(peer) === port) return;
+      if (delayMs > 0) setTimeout(check, delayMs, 0).unref();
+      else drop();
     };
     checks.add(check);
     upstream.on('error', drop);
-    client.on('data', check).once('close', () => {
+    client.on('data', () => check(0));
+    client.once('close', () => {
       checks.delete(check);
       upstream.destroySoon();
     });
     client.pipe(upstream).pipe(client);
   });
   const dropStale = (delayMs = 0): void => {
-    if (delayMs > 0) setTimeout(dropStale, delayMs).unref();
-    else for (const check of checks) check();
+    for (const check of checks) check(delayMs);
   };
   return { ...listener, dropStale };
 }

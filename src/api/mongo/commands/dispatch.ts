@@ -114,7 +114,7 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
   return concern === undefined ? reply : onceReplicated(operation, concern, reply);
 }
 
-function isSecondary({ engine: { account, region } }: Services): boolean {
+export function isSecondary({ engine: { account, region } }: Services): boolean {
   return !account.multipleWriteRegions && account.regions[0]?.name !== region;
 }
 

@@ -59,14 +59,14 @@ export class Topology {
    * Gives a state change error a new version, so that the driver's monitor hears from the server soon.
    * During a planned failover it holds the error back: a driver retries once, and no region takes writes yet.
    */
-  async announce(reply: Doc): Promise<Doc> {
+  async announce(reply: Doc, hasSteppedDown: boolean): Promise<Doc> {
     const { engine, runtime } = this.#context;
     const endMs = runtime.monotonicMs() + HANDOVER_WAIT_MS;
-    const isHeld = engine.account.handover !== null;
+    const isFailover = hasSteppedDown || engine.account.handover !== null;
     while (engine.account.handover !== null && !this.#isClosed && runtime.monotonicMs() < endMs)
       await sleep(runtime, CHECK_MS);
     // The retry needs a new connection, because the global port leads to another region now.
-    return isHeld && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
+    return isFailover && reply.has('errorLabels') ? this.asShutdown(reply) : this.#withNewVersion(reply);
   }
 
   /** Gives an error the code after which a driver replaces its connections. The labels stay. */

@@ -1,6 +1,6 @@
 import { type Connection, type ConnectionHandler, sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
-import { dispatch } from '../commands/dispatch.ts';
+import { dispatch, isSecondary } from '../commands/dispatch.ts';
 import { errorReply } from '../error-reply.ts';
 import type { Client, Services } from '../operation.ts';
 import {
@@ -30,6 +30,8 @@ export class WireConnection implements ConnectionHandler {
   #isBusy = false;
   #isPaused = false;
   #isShuttingDown = false;
+  /** Whether the region took writes when a command of this connection arrived. */
+  #hasSeenPrimary = false;
   /** The retryable write, or the statement of a transaction, that awaits its reply. */
   #unanswered: { readonly frame: Frame; readonly command: Doc } | undefined;
 
@@ -81,8 +83,10 @@ export class WireConnection implements ConnectionHandler {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
         let reply = await this.#run(frame);
         if (!frame.wantsReply) continue;
-        if (isStateChangeError(reply)) reply = await this.#services.topology.announce(reply);
-        else if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
+        if (isStateChangeError(reply)) {
+          const hasSteppedDown = this.#hasSeenPrimary && isSecondary(this.#services);
+          reply = await this.#services.topology.announce(reply, hasSteppedDown);
+        } else if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
         this.#unanswered = undefined;
         if (!this.#connection.write(writeReply(frame, reply, false))) await this.#connection.drained();
       }
@@ -115,6 +119,7 @@ export class WireConnection implements ConnectionHandler {
   #run(frame: Frame): Doc | Promise<Doc> {
     try {
       const command = readCommand(frame);
+      this.#hasSeenPrimary ||= !isSecondary(this.#services);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
       return dispatch(this.#services, this.#client, command);
     } catch (error) {

@@ -170,3 +170,10 @@ describe('the commit of a transaction that the region does not hold', () => {
     });
   });
 });
+
+test('a refusal just after a planned failover makes the driver replace its connection', async () => {
+  const { run } = await open();
+  await EVENTS['a planned failover']();
+  await expect(run(COMMANDS[0])).rejects.toMatchObject({ code: 91, errorLabels: ['RetryableWriteError'] });
+  await expect((await connect('A')).run(COMMANDS[0])).rejects.toMatchObject({ code: 10107 });
+});
