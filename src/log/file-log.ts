@@ -84,6 +84,7 @@ interface Parts {
 }
 
 class SegmentLog implements FileLog {
+  readonly hasRandomAccess = true;
   readonly #options: FileLogOptions;
   readonly #unlock: () => Promise<void>;
   readonly #table: PartitionTable;

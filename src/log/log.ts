@@ -75,6 +75,8 @@ export interface Log {
    * LogDamagedError on corruption. Entries may be views of larger buffers: copy any that you retain.
    */
   read(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]>;
+  /** True if reading one entry does not fetch the whole batch in which it was appended. */
+  readonly hasRandomAccess?: boolean;
   /**
    * Calls `listener` after each group commit with the partitions that grew: after their tails advance and
    * before the callers awaiting the appends resume. Returns a function that unsubscribes.

@@ -93,3 +93,27 @@ test('what is not kept of any part is missing in the whole', async () => {
 test('nobody writes to a child while its parent does', () => {
   expect(() => new PartitionLog(log, 3, [2]).append(0, [bytes('a')])).toThrow('ancestors');
 });
+
+test.each([
+  { entryBytes: 500, turnsMax: 2, concurrentMax: 1 },
+  { entryBytes: 100_000, turnsMax: 10, concurrentMax: 128 },
+  { entryBytes: 2 << 20, turnsMax: 130, concurrentMax: 8 },
+])('a scan of entries of $entryBytes bytes takes few turns and bounded memory', async (sizes) => {
+  const bytes = Buffer.alloc(sizes.entryBytes + 2000);
+  let [turns, concurrent] = [0, 0];
+  const read = async (_, fromLsn, bytesMax) => {
+    if (concurrent++ === 0) turns++;
+    expect(concurrent).toBeLessThanOrEqual(sizes.concurrentMax);
+    await Promise.resolve();
+    concurrent--;
+    // An entry's offset is its LSN.
+    return Array.from({ length: Math.ceil(bytesMax / sizes.entryBytes) }, (_, at) =>
+      bytes.subarray(fromLsn + at, fromLsn + at + sizes.entryBytes),
+    );
+  };
+  const lsns = [];
+  for await (const entries of new PartitionLog({ read, hasRandomAccess: true }, 1).scan(5, 1004))
+    lsns.push(...entries.map(({ byteOffset }) => byteOffset));
+  expect(lsns).toEqual(Array.from({ length: 1000 }, (_, at) => 5 + at));
+  expect(turns).toBeLessThanOrEqual(sizes.turnsMax);
+});

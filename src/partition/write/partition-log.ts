@@ -5,6 +5,11 @@ import { withoutOthers } from '../codec/entry.ts';
 import { holds } from '../host/split-lineage.ts';
 
 const SCAN_BYTES = 256 << 10;
+/**
+ * In one turn of the event loop every client can append a large entry, while one read returns only a few.
+ * A scan therefore reads large entries concurrently, or checkpoints would fall ever further behind.
+ */
+const WIDE_SCAN = { entryBytesMin: 8 << 10, entriesMax: 128, bytesMax: 16 << 20 };
 
 /**
  * The log of one partition: for one that came from a split, the whole log of its parent, and its own behind
@@ -104,13 +109,28 @@ export class PartitionLog {
 
   /** The entries from `first` to `last`, in batches. @throws RangeError when some are trimmed or dropped. */
   async *scan(first: Lsn, last: Lsn): AsyncGenerator<Uint8Array[]> {
+    let meanBytes = 0;
     for (let lsn = first; lsn <= last; ) {
-      const entries = await this.read(lsn, SCAN_BYTES);
-      if (entries.length === 0)
-        throw new RangeError(`the log of partition ${this.#number} ends before ${lsn}`);
-      yield entries.slice(0, last - lsn + 1);
+      const entries = await this.#readBatch(lsn, last - lsn + 1, meanBytes);
+      meanBytes = entries.reduce((sum, { length }) => sum + length, 0) / entries.length;
       lsn += entries.length;
+      yield entries;
     }
+  }
+
+  /** `meanBytes` is the expected size of an entry. */
+  async #readBatch(first: Lsn, countMax: number, meanBytes: number): Promise<Uint8Array[]> {
+    if (meanBytes < WIDE_SCAN.entryBytesMin || !this.#log.hasRandomAccess)
+      return this.#readSome(first, countMax, SCAN_BYTES);
+    const length = Math.min(countMax, WIDE_SCAN.entriesMax, Math.ceil(WIDE_SCAN.bytesMax / meanBytes));
+    return (await Promise.all(Array.from({ length }, (_, at) => this.#readSome(first + at, 1, 1)))).flat();
+  }
+
+  async #readSome(first: Lsn, countMax: number, bytesMax: number): Promise<Uint8Array[]> {
+    const entries = await this.read(first, bytesMax);
+    if (entries.length === 0)
+      throw new RangeError(`the log of partition ${this.#number} ends before ${first}`);
+    return entries.slice(0, countMax);
   }
 
   /** The log of one member of the lineage. */
