@@ -118,3 +118,23 @@ test.each(Array.from({ length: 16 }, (_, n) => n + 1))(
     await reopened.close();
   },
 );
+
+test('a trim during a compaction loses no later entry', async () => {
+  const { disk, log: written } = await mixedLog(60);
+  await written.trim(BUSY, 60);
+  await written.close();
+  const mounted = disk.mount(runtime);
+  let trimmed = 0;
+  const rename = async (from, to) => {
+    trimmed = Math.min(40, trimmed + 5);
+    await log.trim(QUIET, trimmed);
+    await mounted.rename(from, to);
+  };
+  const log = await open(wrapped(mounted, { rename }));
+  await log.compact();
+  await log.close();
+  const reopened = await open(disk.mount(runtime));
+  expect(await quiet(reopened)).toEqual(texts(60).slice(40));
+  expect(await reopened.scrub()).toEqual([]);
+  await reopened.close();
+});

@@ -24,6 +24,8 @@ import type { StreamReader } from './stream-reader.ts';
 import { composeGroup, type StreamWriter } from './stream-writer.ts';
 
 const READ_BYTES = 256 << 10;
+/** Scattered entries take one read each. A single reader would be slower than the clients that write. */
+const READERS = 16;
 /** One run examines segments of this total size, so that its caller's other work is not held up. */
 const RUN_BYTES_MAX = 512 << 20;
 /** A compacted segment absorbs its predecessor if that is smaller by this factor than the original. */
@@ -38,6 +40,12 @@ interface CompactionParts {
   readonly reader: StreamReader;
   readonly isOpen: () => boolean;
   readonly discard: (segment: SealedSegment) => Promise<void>;
+}
+
+interface EntryRange {
+  readonly state: PartitionState;
+  readonly first: Lsn;
+  readonly last: Lsn;
 }
 
 /** The retained entries of one partition. `state` collects their places in the new file. */
@@ -94,31 +102,43 @@ export class Compaction {
 
   /** By rising partition; undefined if the entries take more than `bytesMax`. */
   async #readRetained(sources: readonly SealedSegment[], bytesMax: number): Promise<Retained[] | undefined> {
-    const { table, reader } = this.#parts;
-    const ranges = new Map<PartitionNumber, { state: PartitionState; first: Lsn; last: Lsn }>();
+    const { table } = this.#parts;
+    const ranges = new Map<PartitionNumber, EntryRange & { ownFirst: Lsn }>();
     for (const range of sources.flatMap((source) => source.retained(table))) {
       const first = Math.min(range.first, ranges.get(range.state.number)?.first ?? range.first);
-      ranges.set(range.state.number, { ...range, first });
+      ranges.set(range.state.number, { ...range, first, ownFirst: range.first });
     }
     const records: Retained[] = [];
-    let bytes = 0;
-    for (const [partition, { state, first, last }] of [...ranges].sort(([a], [b]) => a - b)) {
-      const payloads: Uint8Array[] = [];
-      while (first + payloads.length <= last) {
-        const entries = await reader.read(state, first + payloads.length, READ_BYTES, last);
-        assert(entries.length > 0, 'the entries of a sealed segment are durable');
-        for (const entry of entries) {
-          bytes += FRAME_HEADER_BYTES + entry.length;
-          // Copied, or each entry would keep a whole chunk of the segment in memory.
-          payloads.push(Buffer.from(entry));
-        }
-        if (bytes > bytesMax) return undefined;
-      }
+    const budget = { bytes: bytesMax };
+    for (const [partition, { state, first, ownFirst, last }] of [...ranges].sort(([a], [b]) => a - b)) {
+      // The entries of an absorbed segment lie close together, so one reader suffices for them.
+      const parts = [{ state, first, last: ownFirst - 1 }];
+      const step = Math.ceil((last + 1 - ownFirst) / READERS);
+      for (let lsn = ownFirst; lsn <= last; lsn += step)
+        parts.push({ state, first: lsn, last: Math.min(last, lsn + step - 1) });
+      const payloads = (await Promise.all(parts.map((part) => this.#readRange(part, budget)))).flat();
+      if (budget.bytes < 0) return undefined;
+      assert(payloads.length === last + 1 - first, 'compaction keeps every retained entry');
       const placed = new PartitionState(partition);
       placed.tail = last;
       records.push({ kind: FrameKind.entry, partition, lsn: first, payloads, state: placed });
     }
     return records;
+  }
+
+  /** Stops early once the shared budget is overdrawn. */
+  async #readRange({ state, first, last }: EntryRange, budget: { bytes: number }): Promise<Uint8Array[]> {
+    const payloads: Uint8Array[] = [];
+    while (first + payloads.length <= last && budget.bytes >= 0) {
+      const entries = await this.#parts.reader.read(state, first + payloads.length, READ_BYTES, last);
+      assert(entries.length > 0, 'the entries of a sealed segment are durable');
+      for (const entry of entries) {
+        budget.bytes -= FRAME_HEADER_BYTES + entry.length;
+        // Copied, or each entry would keep a whole chunk of the segment in memory.
+        payloads.push(Buffer.from(entry));
+      }
+    }
+    return payloads;
   }
 
   async #replace(original: SealedSegment, records: readonly Retained[]): Promise<void> {

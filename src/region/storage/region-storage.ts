@@ -58,6 +58,7 @@ export class RegionStorage {
   #openJobs: Jobs | undefined;
   #moves: ShardMoves | undefined;
   #running: Promise<void> | undefined;
+  #compacting: Promise<void> | undefined;
   #cancel: Cancel | undefined;
   #ticksSinceSeeding = 0;
   #lastWarning: string | undefined;
@@ -176,8 +177,18 @@ export class RegionStorage {
       const of = listed(context, partition);
       if (of !== undefined) await trimmer.trim(of);
     });
-    if (!this.#isStopped) await context.log.compact?.();
+    if (!this.#isStopped) this.#compactLog();
     if (!this.#isStopped) await this.skews.save();
+  }
+
+  /** Runs beside the ticks: one after the other, checkpoints and compaction fall behind sustained writes. */
+  #compactLog(): void {
+    this.#compacting ??= this.#jobs.context.log
+      .compact?.()
+      .catch((error: unknown) => this.#jobFailed(error))
+      .finally(() => {
+        this.#compacting = undefined;
+      });
   }
 
   async #seed(): Promise<void> {
@@ -284,7 +295,7 @@ export class RegionStorage {
 
   /** After `stop`: resolves when no job touches the disk any more. */
   async settled(): Promise<void> {
-    await Promise.all([this.#running, this.#openJobs?.checkpointer.settled()]);
+    await Promise.all([this.#running, this.#compacting, this.#openJobs?.checkpointer.settled()]);
   }
 
   /** As `settled`, for a clean stop. */

@@ -120,6 +120,17 @@ test('the limit costs no further read of the log, which would fall behind sustai
   expect(readCount).toBeLessThan(1.5 * 10 * BURST);
 });
 
+test('a slow compaction of the log does not hold up checkpoints and trims', async () => {
+  let finish: () => void;
+  const compacted = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  await open({ regions: ['A'], wrapLog: (log) => wrapped(log, { compact: () => compacted }) });
+  await churn(['A'], 6);
+  finish();
+  expect(kept('A')).toBeLessThanOrEqual(4 * BURST);
+});
+
 test('the log from before a restart counts towards the limit', async () => {
   await open({ storage: { logKeepBytes: 60_000 } });
   deployment.crash('B');
