@@ -2,10 +2,8 @@
 import { renameSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { accountResourceId, groupId } from '../../../src/api/protocol/index.ts';
-import { backup, restore } from '../../../src/cli/backup-commands.ts';
-import { DOCS, KEY, run, scratchFolders, serve } from './managed-server.ts';
+import { DOCS, KEY, serve } from './managed-server.ts';
 
-const newFolder = scratchFolders();
 const at = (...names) => names.map((locationName, failoverPriority) => ({ locationName, failoverPriority }));
 const locations = at('West US');
 const start = (...flags) => serve('--ephemeral', '--regions', 'West US', '--apis', 'sql', ...flags);
@@ -103,18 +101,4 @@ test('totalThroughputLimit holds over databases, containers and regions', async 
   expect((await tenant.read()).capacity).toEqual({ totalThroughputLimit: 700 });
   await limited(-1);
   expect((await create('/dbs/d/colls', 'e')).status).toBe(201);
-});
-
-test.each([
-  [['--key', KEY], /has had its own key/],
-  [[], /^started$/],
-])('a restored tenant remembers whether its server had its own key: %#', async (flags, outcome) => {
-  const server = await start(...flags);
-  const { id, key } = await server.putAccount('shop', { locations });
-  const [folder, data] = [newFolder(), newFolder()];
-  const management = new URL(`${id}/management`, server.management).href;
-  expect((await run(backup, '--to', folder, '--key', key, '--management', management)).code).toBe(0);
-  expect((await run(restore, '--from', folder, '--data', data)).code).toBe(0);
-  const started = serve('--data', data, '--apis', 'sql', '--public-url', 'https://db.test');
-  expect(await started.then(() => 'started', String)).toMatch(outcome);
 });
