@@ -78,17 +78,15 @@ export function decidePatch(
   condition: PatchCondition | undefined,
   isExact: boolean,
 ): Decide {
-  const parse: (text: string) => Json = isExact ? parseExact : JSON.parse;
-  const operations = isExact
-    ? patch.operations
-    : patch.operations.map((one) => ({ ...one, value: one.value && parse(stringifyJson(one.value)) }));
   return (visible) => {
     const current = requireVisible(visible);
     checkMatch(current, conditions);
     const text = asBuffer(current.body).toString();
     condition?.require(JSON.parse(text) as JsonObject, etagOf(current));
-    const item = parse(text) as JsonObject;
-    const { item: changed, edits } = applyPatch(item, operations);
+    const exact = applyPatch(parseExact(text) as JsonObject, patch.operations);
+    const { item: changed, edits }: typeof exact = isExact
+      ? exact
+      : JSON.parse(stringifyJson(exact as unknown as Json));
     const read = readItem(Buffer.from(stringifyJson(changed)), handle.wanted, handle.idBytesMax);
     // Increments of several regions may have added up to what is no time to live: not this patch's fault.
     const ttlOf = edits.some(({ path }) => path[0] === 'ttl') ? itemTtl : ownTtl;

@@ -58,11 +58,10 @@ test('an older account gets new formats only when every node can read them', asy
   const features = () => cluster.running.get('A1').node.account.features;
   const addTwo = async (id) => {
     await cluster.client('A1').upsert({ id, value: 2 ** 53 });
-    const operations = Array(2).fill({ op: 'incr', path: '/value', value: 1 });
+    const operations = [{ op: 'incr', path: '/value', value: 1 }];
     const headers = { 'x-ms-documentdb-partitionkey': `["${id}"]` };
-    return (
-      (await cluster.request('A1', 'PATCH', `${DOCS}/${id}`, { operations }, headers)).body.value - 2 ** 53
-    );
+    const addOne = () => cluster.request('A1', 'PATCH', `${DOCS}/${id}`, { operations }, headers);
+    return (await addOne().then(addOne)).body.value - 2 ** 53;
   };
   await cluster.play(async () => {
     await cluster.sleep(10_000);
