@@ -15,7 +15,7 @@
  * `completeHandover`.
  *
  * A member of a Strong account's quorum set has all that was ever answered, with one exception: a write
- * region that has lost its disk and not caught up yet. So whoever takes over must be of the set, or must
+ * region that has lost its disk and not caught up yet. So the successor must be in the set, or must
  * catch up with a member between a forced `beginHandover` and `takeOffline`.
  */
 

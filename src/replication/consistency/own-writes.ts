@@ -13,9 +13,8 @@ interface Mark {
 }
 
 /**
- * When this region's own writes of one partition became durable: enough to tell how old the oldest is that
- * somebody lacks, and how old all of those are: never younger than the truth, and by 4 % and a
- * millisecond older at the most. Pure.
+ * When this region's own writes of one partition became durable. It gives the ages of the writes that
+ * another region lacks: never too low, and at most 4 % and a millisecond too high. Pure.
  */
 export class OwnWrites {
   #marks: Mark[] = [];

@@ -141,7 +141,7 @@ async function dispatch(
   return jsonResponse(await files.auditPage(Number(before ?? Number.POSITIVE_INFINITY)));
 }
 
-/** Whoever knows a webhook's address can call it, and its secret may be in any part of that address. */
+/** A reader who sees a webhook's URL could call it, and its secret may be in any part of that URL. */
 function withoutWebhooks(request: HttpRequest, response: HttpResponse): HttpResponse {
   const isJson = response.headers.includes('application/json');
   if (!isJson || isData(request) || !WEBHOOK_PATH.test(unescapePath(pathOf(request)))) return response;
