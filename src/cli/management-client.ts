@@ -1,4 +1,4 @@
-import { environment } from '../config/index.ts';
+import { type CLIENT_OPTIONS, managementUrl, type Values } from '../config/index.ts';
 
 /** The server said no, or nobody answered; the message is for the person at the terminal. */
 export class ManagementError extends Error {
@@ -10,6 +10,18 @@ export class ManagementError extends Error {
     super(message);
     this.status = status;
   }
+}
+
+/** A management listener, and the key to sign in with if it asks. */
+export interface ManagementTarget {
+  /** No trailing slash. */
+  readonly base: string;
+  readonly key: string | undefined;
+}
+
+/** The server that a command's flags name. */
+export function targetOf(values: Values<typeof CLIENT_OPTIONS>): ManagementTarget {
+  return { base: managementUrl(values), key: values.key };
 }
 
 interface Sent {
@@ -26,15 +38,14 @@ export interface ManagementResult {
 }
 
 /**
- * One request to the management listener at `base` (no trailing slash).
+ * One request to a management listener.
  * @throws ManagementError when nobody answers or the answer is not JSON; statuses are the caller's to judge.
  */
 export async function askManagement(
-  base: string,
+  { base, key }: ManagementTarget,
   method: string,
   path: string,
   body?: unknown,
-  key: string | undefined = environment().ORRERY_KEY,
 ): Promise<ManagementResult> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
@@ -54,13 +65,12 @@ export async function askManagement(
 
 /** @throws ManagementError also for every status from 400 on, with the server's own message. */
 export async function demandManagement(
-  base: string,
+  target: ManagementTarget,
   method: string,
   path: string,
   body?: unknown,
-  key: string | undefined = environment().ORRERY_KEY,
 ): Promise<unknown> {
-  const answer = await askManagement(base, method, path, body, key);
+  const answer = await askManagement(target, method, path, body);
   if (answer.status < 400) return answer.body;
   const said = answer.body as { message?: unknown } | undefined;
   const detail = typeof said?.message === 'string' ? said.message : JSON.stringify(answer.body ?? {});

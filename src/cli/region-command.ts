@@ -1,5 +1,6 @@
 import type { OptionTable, Values } from '../config/index.ts';
-import { CLIENT_OPTIONS, describeOptions, environment, managementUrl, readFlags } from '../config/index.ts';
+import { CLIENT_OPTIONS, describeOptions, environment, readFlags } from '../config/index.ts';
+import { targetOf } from './management-client.ts';
 import { carryOut, type Order } from './order.ts';
 import { followSeeding } from './storage-status.ts';
 import { refuse, type Terminal } from './terminal.ts';
@@ -89,7 +90,7 @@ async function run(
   }
   const outcome = carryOut(order, values, terminal);
   const showsProgress = order.path === '/regions/add' && !values.json;
-  return showsProgress ? followSeeding(managementUrl(values), outcome, terminal) : outcome;
+  return showsProgress ? followSeeding(targetOf(values), outcome, terminal) : outcome;
 }
 
 function readRegionsOrder(

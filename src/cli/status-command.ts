@@ -1,5 +1,5 @@
-import { CLIENT_OPTIONS, environment, managementUrl, readFlags } from '../config/index.ts';
-import { askManagement, demandManagement, ManagementError } from './management-client.ts';
+import { CLIENT_OPTIONS, environment, readFlags } from '../config/index.ts';
+import { askManagement, demandManagement, ManagementError, targetOf } from './management-client.ts';
 import { describeList, type Listed } from './region-command.ts';
 import { describeStorage, readStorage } from './storage-status.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
@@ -22,14 +22,14 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
     refuse(terminal, values.json, found);
     return 2;
   }
-  const base = managementUrl(values);
+  const target = targetOf(values);
   try {
-    const ready = await askManagement(base, 'GET', '/readyz');
-    const replication = await demandManagement(base, 'GET', '/replication');
-    const regions = (await demandManagement(base, 'GET', '/regions')) as Listed[];
+    const ready = await askManagement(target, 'GET', '/readyz');
+    const replication = await demandManagement(target, 'GET', '/replication');
+    const regions = (await demandManagement(target, 'GET', '/regions')) as Listed[];
     // A server of an earlier version answers 404.
-    const { containers = [] } = Object((await askManagement(base, 'GET', '/overview')).body);
-    const storage = await readStorage(base);
+    const { containers = [] } = Object((await askManagement(target, 'GET', '/overview')).body);
+    const storage = await readStorage(target);
     if (values.json)
       terminal.out(
         JSON.stringify({

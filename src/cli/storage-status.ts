@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askManagement } from './management-client.ts';
+import { askManagement, type ManagementTarget } from './management-client.ts';
 import type { Terminal } from './terminal.ts';
 
 /** A row of `/storage`. */
@@ -28,8 +28,8 @@ export function megabytes(bytes: number): string {
 }
 
 /** Empty for a server of an earlier version. */
-export async function readStorage(base: string): Promise<StorageRow[]> {
-  const { body } = await askManagement(base, 'GET', '/storage');
+export async function readStorage(target: ManagementTarget): Promise<StorageRow[]> {
+  const { body } = await askManagement(target, 'GET', '/storage');
   return Array.isArray(body) ? body : [];
 }
 
@@ -65,7 +65,7 @@ function describeSeeding({ copiedBytes, totalBytes }: NonNullable<StorageRow['se
 
 /** Shows the progress of seeding while a region is being added, and then for as long as it still copies. */
 export async function followSeeding(
-  base: string,
+  target: ManagementTarget,
   adding: Promise<number>,
   terminal: Terminal,
 ): Promise<number> {
@@ -74,7 +74,7 @@ export async function followSeeding(
     const tick = sleep(POLL_MS, undefined);
     if (code === undefined) code = await Promise.race([adding, tick]);
     else await tick;
-    const rows = await readStorage(base).catch(() => []);
+    const rows = await readStorage(target).catch(() => []);
     const text = rows
       .flatMap(({ region, seeding }) => (seeding ? `${region}  ${describeSeeding(seeding)}` : []))
       .join('; ');

@@ -17,8 +17,8 @@ export const BACKUP_OPTIONS = {
     placeholder: 'DURATION',
     help: 'Prune what no restore within this time needs, like 90s, 30m, 12h or 7d.',
   },
-  key: OPTIONS.key,
   ...CLIENT_OPTIONS,
+  key: OPTIONS.key,
 } as const satisfies OptionTable;
 
 /** What `orrery restore` takes. */

@@ -67,8 +67,11 @@ function readArguments(
 ): void {
   const byFlag = new Map(Object.keys(table).map((name) => [flagOf(name), name]));
   const seen = new Set<string>();
+  let followsUnknownFlag = false;
   for (const token of tokenize(table, argv)) {
-    if (token.kind === 'positional') positionals.push(token.value);
+    // The word after an unknown flag may be its value, and a secret: no message repeats it.
+    if (token.kind === 'positional' && !followsUnknownFlag) positionals.push(token.value);
+    followsUnknownFlag = false;
     if (token.kind !== 'option') continue;
     const { rawName: label, value } = token;
     const isNegated = label.startsWith('--no-') && !byFlag.has(label);
@@ -76,6 +79,7 @@ function readArguments(
     const option = name === undefined ? undefined : table[name];
     if (name === undefined || option === undefined || (isNegated && option.type !== 'switch')) {
       problems.push(`unknown flag ${label}`);
+      followsUnknownFlag = value === undefined;
       continue;
     }
     const text = option.type === 'switch' ? (value ?? String(!isNegated)) : value;

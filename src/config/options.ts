@@ -256,6 +256,7 @@ export const CLIENT_OPTIONS = {
     default: undefined,
     help: "A cluster's admin.json: asks its coordinator instead.",
   },
+  key: { ...OPTIONS.key, default: undefined, help: 'Account key, for a server that asks for sign-in.' },
   json: OPTIONS.json,
 } as const satisfies OptionTable;
 

@@ -109,6 +109,13 @@ describe('what is refused', () => {
     ]);
   });
 
+  test('the value of a mistyped flag is not repeated', () => {
+    expect(problems(['--kee', 'secret', 'extra'])).toEqual([
+      'unknown flag --kee',
+      "unexpected argument 'extra'",
+    ]);
+  });
+
   test.each([
     [['--no-port'], /unknown flag --no-port/],
     [['--tls-cert', 'a.pem'], /given together/],

@@ -4,12 +4,11 @@ import {
   describeOptions,
   endpointUrl,
   environment,
-  managementUrl,
   type OptionTable,
   readFlags,
   type Values,
 } from '../../config/index.ts';
-import { demandManagement } from '../management-client.ts';
+import { demandManagement, targetOf } from '../management-client.ts';
 import { CommandError, messageOf, refuse, type Terminal } from '../terminal.ts';
 import { SqlClient } from './sql-client.ts';
 
@@ -79,8 +78,11 @@ export function containerCommand<T extends OptionTable>({
 
 async function findEndpoint(values: Values<typeof DATA_OPTIONS>): Promise<string> {
   if (values.endpoint !== undefined || values.management === undefined) return endpointUrl(values);
-  const base = managementUrl(values);
-  const { globalPort } = (await demandManagement(base, 'GET', '/overview')) as { globalPort: number | null };
+  const target = targetOf(values);
+  const { base } = target;
+  const { globalPort } = (await demandManagement(target, 'GET', '/overview')) as {
+    globalPort: number | null;
+  };
   if (globalPort === null) throw new CommandError(`${base} names no SQL endpoint; give --endpoint`);
   const { protocol, hostname } = new URL(base);
   return `${protocol}//${hostname}:${globalPort}`;

@@ -25,7 +25,7 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
     key,
   );
   const manage = (method: string, path: string, body?: unknown) =>
-    demandManagement(new URL(management).origin, method, path, body, key);
+    demandManagement({ base: new URL(management).origin, key }, method, path, body);
   const quiesce = async (body = {}) => void (await manage('POST', '/faults/quiesce', body));
   return {
     endpoint,

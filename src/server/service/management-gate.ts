@@ -113,7 +113,7 @@ async function admit(
   if (caller.isAnonymous && caller.rights.length === 0) {
     throw new DatabaseError(
       'Unauthorized',
-      'Sign in with an account key, as a bearer token or a password. The command line reads ORRERY_KEY.',
+      'Sign in with an account key, as a bearer token or a password. Commands take --key or ORRERY_KEY.',
     );
   }
   if (caller.isAnonymous && (isProvider || CONFIDENTIAL_PATH.test(path))) refuseReboundPage(request);

@@ -5,6 +5,10 @@ import { expect, test } from 'vitest';
 import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { signBackupRequest } from '../../../src/backup/index.ts';
 import { backup } from '../../../src/cli/backup-commands.ts';
+import { query } from '../../../src/cli/data/query-command.ts';
+import { fault } from '../../../src/cli/fault-command.ts';
+import { regions } from '../../../src/cli/region-command.ts';
+import { status } from '../../../src/cli/status-command.ts';
 import { readOptions } from '../../../src/config/index.ts';
 import { KEY, REMOTE, run, scratchFolders, serve } from '../server/managed-server.ts';
 
@@ -62,6 +66,16 @@ test('the audit log has each run of a backup once, and each failed sign-in', asy
     ...['/account', '/faults', '/adfs/oauth2/token'].map((path) => ({ path, address: REMOTE, status: 401 })),
   ]);
   expect(audit.body).not.toContain('mistyped');
+});
+
+test('every command signs in with --key', async () => {
+  const { management } = await start('--key', KEY, '--require-sign-in');
+  for (const [command, ...words] of [[status], [regions, 'list'], [fault, 'list']]) {
+    expect(await run(command, ...words, '--management', management)).toMatchObject({ code: 1 });
+    expect(await run(command, ...words, '--management', management, '--key', KEY)).toMatchObject({ code: 0 });
+  }
+  const refusal = await run(query, 'a/b', 'SELECT 1', '--management', management, '--key', KEY);
+  expect(JSON.stringify(refusal), 'only the database is missing').toContain('404');
 });
 
 test('behind a proxy the console loads, and a refusal names the flag', async () => {
