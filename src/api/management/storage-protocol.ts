@@ -20,7 +20,8 @@ export interface StorageStatus {
   readonly checkpointBytes: number;
   /** The regions that lack entries which could otherwise be trimmed. */
   readonly trimHeldBy: readonly string[];
-  readonly logHolders: readonly LogHolder[];
+  /** Absent from the cluster nodes of older releases. */
+  readonly logHolders?: readonly LogHolder[];
   /** Whether entries are kept until a running backup has copied them. */
   readonly hasBackup: boolean;
   readonly isDiskFull: boolean;

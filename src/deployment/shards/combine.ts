@@ -91,12 +91,11 @@ function addPeers(a: PeerMetrics, b: PeerMetrics): PeerMetrics {
 }
 
 function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
+  const holders = [...(a.logHolders ?? []), ...(b.logHolders ?? [])];
   return {
     checkpointBytes: a.checkpointBytes + b.checkpointBytes,
     trimHeldBy: [...new Set([...a.trimHeldBy, ...b.trimHeldBy])],
-    logHolders: [
-      ...new Map([...a.logHolders, ...b.logHolders].map((one) => [one.kind + one.name, one])).values(),
-    ],
+    logHolders: [...new Map(holders.map((one) => [one.kind + one.name, one])).values()],
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),
