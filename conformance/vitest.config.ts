@@ -29,7 +29,14 @@ const SLOW = suites(
   'failover',
   'slas',
   ...['shards', 'query-clauses', 'search', 'command-line', 'default-client', 'merge-procedures'],
-  ...['mongo/replica-set', 'cassandra/regions', 'table/endpoints', 'provider/accounts', 'provider/resources'],
+  ...[
+    'mongo/replica-set',
+    'cassandra/regions',
+    'cassandra/reconnection',
+    'table/endpoints',
+    'provider/accounts',
+    'provider/resources',
+  ],
 );
 
 /** The suites that have cases for each SDK version. */

@@ -48,6 +48,13 @@ export async function startBusyClients(server) {
   await cql('CREATE TABLE ks.busy (id text PRIMARY KEY, n int)');
   await table.createTable();
   await users.insertOne({});
+  /** The Cassandra drivers that have lost their control connection, and have not set up the next one. */
+  const reconnecting = new Set();
+  for (const { cassandra } of all)
+    cassandra.on('log', (_level, _source, message) => {
+      if (message === 'Trying to acquire a connection to a new host') reconnecting.add(cassandra);
+      else if (message.endsWith('and up to date')) reconnecting.delete(cassandra);
+    });
   let phase = 0;
   let isOver = false;
   /** By client: the last phase in which it began a round trip that succeeded, and its last error. */
@@ -79,6 +86,10 @@ export async function startBusyClients(server) {
       const stuck = () =>
         [...states].filter(([, one]) => one.phase < phase).map(([name, { error }]) => `${name}: ${error}`);
       await expect.poll(stuck, { message: when, timeout: 45_000 }).toEqual([]);
+    },
+    /** Call it before a SIGKILL: `cassandra-driver` throws if a server dies while the driver reconnects. */
+    async awaitControlConnections() {
+      await expect.poll(() => reconnecting.size, { timeout: 45_000 }).toBe(0);
     },
     async close() {
       isOver = true;

@@ -109,7 +109,8 @@ export class ClientRouter {
         return undefined;
       }
       return {
-        onData: (data, isText) => (shard()?.leased ? handler.onData(data, isText) : client.close()),
+        onData: (data, isText) =>
+          shard()?.leased || handler.linger?.() !== undefined ? handler.onData(data, isText) : client.close(),
         onClose: () => handler.onClose(),
       };
     });

@@ -2,7 +2,7 @@
  * Carries a MongoDB, Cassandra or Gremlin connection to the leader. The first frame describes the client;
  * every later frame is a kind byte and its data.
  */
-import type { ApiName } from '../api/protocol/index.ts';
+import { type ApiName, CQL_SETUP_MS } from '../api/protocol/index.ts';
 import {
   type Channel,
   type Connection,
@@ -98,7 +98,15 @@ export function openTunnel(
     },
     () => void client.close(),
   );
+  // The tunnel cannot tell when a Cassandra driver has set up its connection, so it goes by the age.
+  const keptUntilMs = runtime.monotonicMs() + (api === 'cassandra' ? CQL_SETUP_MS : 0);
+  let lingering: Promise<void> | undefined;
   return {
+    linger() {
+      const leftMs = keptUntilMs - runtime.monotonicMs();
+      if (leftMs > 0) lingering ??= sleep(runtime, leftMs).then(() => client.close());
+      return lingering;
+    },
     onData: (data, isText) => void opened.then((handler) => handler?.onData(data, isText)),
     onClose: () => void opened.then((handler) => handler?.onClose()),
   };

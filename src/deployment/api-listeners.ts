@@ -1,6 +1,6 @@
 /** One endpoint, global or regional, of the APIs besides SQL: a listener for each. */
 
-import { type ApiName, odataError, tableRequestKind } from '../api/protocol/index.ts';
+import { type ApiName, CQL_SETUP_MS, odataError, tableRequestKind } from '../api/protocol/index.ts';
 import type { ApiPort } from '../config/index.ts';
 import type { UnservedKind } from '../engine/index.ts';
 import { type RegionApis, UNAVAILABLE } from '../region/index.ts';
@@ -46,6 +46,9 @@ const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket',
 /** A proxy cannot answer the MongoDB writes under way, so it waits this long for their retries. */
 const MONGO_GRACE_MS = 5_000;
 
+/** `cassandra-driver` for Node.js overlooks a FIN during its handshake, and waits 12 s for the response. */
+const needsResets = (api: ApiName): boolean => api === 'cassandra';
+
 /** Serves the region in this process that `target` returns; undefined while that region is down. */
 export async function listenApis(
   options: ApiListenOptions,
@@ -65,7 +68,8 @@ export async function listenApis(
     if (region === undefined) onUnserved?.('connection');
     return {
       onData(data, isText) {
-        if (handler !== undefined && target() === region && !isClosing) handler.onData(data, isText);
+        const isCurrent = target() === region && !isClosing;
+        if (handler !== undefined && (isCurrent || handler.linger?.() !== undefined)) handler.onData(data, isText);
         else connection.close();
       },
       onClose() {
@@ -87,6 +91,7 @@ export async function listenApis(
         tls,
         origins,
         transport,
+        resets: needsResets(api),
         accept: (client) => accept(api, client),
       });
     return listenHttp({
@@ -101,11 +106,14 @@ export async function listenApis(
   });
   const dropStale = (): void => {
     for (const [connection, { region, handler }] of bound)
-      if (region !== target()) void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
+      if (region !== target() && handler?.linger?.() === undefined)
+        void Promise.resolve(handler?.onShutdown?.()).then(() => connection.close());
   };
   const close = async (): Promise<void> => {
     isClosing = true;
-    await Promise.all([...bound.values()].map(({ handler }) => handler?.onShutdown?.()));
+    await Promise.all(
+      [...bound.values()].map(({ handler }) => handler?.linger?.() ?? handler?.onShutdown?.()),
+    );
     await listeners.close();
   };
   return { ports: listeners.ports, dropStale, close };
@@ -126,7 +134,12 @@ export async function proxyApis(
   const proxies = new Map<ApiName, TcpProxy>();
   const listeners = await listenEach(options, async (api, port) => {
     const proxy = await listenTcpProxy(
-      { host: options.host, port },
+      {
+        host: options.host,
+        port,
+        resets: needsResets(api),
+        ageMsMin: api === 'cassandra' ? CQL_SETUP_MS : 0,
+      },
       (peer) => target(peer)?.[api],
       onRefused,
     );

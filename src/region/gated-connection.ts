@@ -14,6 +14,7 @@ export class GatedConnection implements ConnectionHandler {
   #handler: ConnectionHandler | undefined;
   #held: [data: Buffer, isText: boolean][] | undefined;
   #isPausedByApi = false;
+  #lingering: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(connection: Connection, gate: Gate) {
@@ -27,9 +28,11 @@ export class GatedConnection implements ConnectionHandler {
       this.#held.push([data, isText]);
       return;
     }
-    const accept = this.#gate.enter();
-    if (accept === undefined) this.close();
-    else if (accept instanceof Promise) {
+    const accept = this.#lingering === undefined ? this.#gate.enter() : undefined;
+    if (accept === undefined) {
+      this.close();
+      this.#handler?.onData(data, isText);
+    } else if (accept instanceof Promise) {
       this.#held = [[data, isText]];
       this.#connection.pause();
       accept.then(() => this.#release()).catch((error: unknown) => this.#fail(error));
@@ -47,6 +50,11 @@ export class GatedConnection implements ConnectionHandler {
     return this.#handler?.onShutdown?.();
   }
 
+  linger(): Promise<void> | undefined {
+    this.#lingering ??= this.#handler?.linger?.();
+    return this.#lingering;
+  }
+
   onClose(): void {
     const handler = this.#handler;
     this.#isClosed = true;
@@ -59,13 +67,18 @@ export class GatedConnection implements ConnectionHandler {
     }
   }
 
+  /** Closes the connection, unless its handler lingers. */
   close(): void {
+    if (this.linger() === undefined) this.#drop();
+  }
+
+  #drop(): void {
     this.#connection.close();
     this.onClose();
   }
 
   #fail(error: unknown): void {
-    this.close();
+    this.#drop();
     this.#gate.onFault(error);
   }
 

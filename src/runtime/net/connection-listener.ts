@@ -2,10 +2,10 @@
 import type { Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import type { AcceptConnection } from './connection.ts';
-import { SocketConnection } from './socket-connection.ts';
-import { type ListenAddress, listenTcp, type TcpListener } from './tcp-listener.ts';
+import { type Framing, SocketConnection } from './socket-connection.ts';
+import { listenTcp, resetSoon, type TcpListener, type TcpListenOptions } from './tcp-listener.ts';
 
-export interface ConnectionListenOptions extends ListenAddress {
+export interface ConnectionListenOptions extends TcpListenOptions {
   readonly transport: 'stream' | 'websocket';
   /** The web pages, besides those on loopback, that may open a WebSocket; `*` admits all. */
   readonly origins?: readonly string[] | undefined;
@@ -22,24 +22,45 @@ const TLS_HANDSHAKE = 0x16;
 
 /** Rejects with the platform's error when the address cannot be bound. */
 export function listenConnections(options: ConnectionListenOptions): Promise<TcpListener> {
-  const serve = options.transport === 'stream' ? streamServer(options.accept) : webSocketServer(options);
+  const serve = options.transport === 'stream' ? streamServer(options) : webSocketServer(options);
+  /** The TCP sockets that carry TLS, by their addresses. */
+  const carriers = new Map<string, Socket>();
   let tls: TlsServer | undefined;
   const serveTls = (socket: Socket) => {
+    const key = addressesOf(socket);
+    carriers.set(key, socket);
+    socket.once('close', () => carriers.delete(key));
     tls ??= createTlsServer(options.tls, (secured) => {
       secured.on('error', () => secured.destroy());
-      serve(secured);
+      const carrier = carriers.get(addressesOf(secured));
+      if (carrier === undefined) secured.destroy();
+      else serve(secured, carrier);
     }).on('tlsClientError', (_error, failed) => failed.destroy());
     tls.emit('connection', socket);
   };
   return listenTcp(options, (socket) =>
-    peek(socket, (head) => (isClientHello(head) ? serveTls : serve)(socket)),
+    peek(socket, (head) => (isClientHello(head) ? serveTls(socket) : serve(socket, socket))),
   );
 }
 
-function streamServer(accept: AcceptConnection): (socket: Socket) => void {
-  return (socket) => {
+function addressesOf({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`;
+}
+
+/** `carrier` is the TCP socket: the same as `socket`, unless that is TLS. */
+function streamServer({
+  accept,
+  resets,
+}: ConnectionListenOptions): (socket: Socket, carrier: Socket) => void {
+  return (socket, carrier) => {
     socket.resume();
-    const connection = new SocketConnection(socket, socket, accept);
+    const framing: Framing = {
+      write: (data) => socket.write(data),
+      pause: () => socket.pause(),
+      resume: () => socket.resume(),
+      end: () => (resets ? resetSoon(carrier) : socket.end()),
+    };
+    const connection = new SocketConnection(socket, framing, accept);
     socket.on('data', (data: Buffer) => connection.deliver(data, false));
   };
 }

@@ -34,6 +34,11 @@ export interface ConnectionHandler {
    * for a short delay by returning a promise. Further input closes the connection at once.
    */
   onShutdown?(): Promise<void> | undefined;
+  /**
+   * Asked before the server closes the connection. A handler whose client cannot bear that at this moment
+   * returns a promise: it goes on receiving input, closes the connection itself, and then resolves.
+   */
+  linger?(): Promise<void> | undefined;
   /** Called once, whichever side closed the connection. */
   onClose(): void;
 }

@@ -7,6 +7,11 @@ export interface ListenAddress {
   readonly port: number;
 }
 
+export interface TcpListenOptions extends ListenAddress {
+  /** The server ends its connections with a TCP reset, which clients see as an error, and not with a FIN. */
+  readonly resets?: boolean;
+}
+
 export interface TcpListener {
   readonly port: number;
   /** Stops accepting and drops the open connections. */
@@ -14,9 +19,22 @@ export interface TcpListener {
 }
 
 const KEEP_ALIVE_DELAY_MS = 60_000;
+/** A reset can discard output that the client has not read yet. */
+const RESET_DELAY_MS = 250;
+
+function dropSocket(socket: Socket, resets = false): void {
+  // The platform cannot reset a socket that has begun an orderly close.
+  if (resets && socket.writable) socket.resetAndDestroy();
+  else socket.destroy();
+}
+
+/** Gives the client time to read the last response. */
+export function resetSoon(socket: Socket): void {
+  setTimeout(dropSocket, socket.bytesWritten > 0 ? RESET_DELAY_MS : 0, socket, true).unref();
+}
 
 /** Rejects with the platform's error when the address cannot be bound. */
-export function listenTcp(address: ListenAddress, accept: (socket: Socket) => void): Promise<TcpListener> {
+export function listenTcp(address: TcpListenOptions, accept: (socket: Socket) => void): Promise<TcpListener> {
   const sockets = new Set<Socket>();
   const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS };
   const server = createServer(options, (socket) => {
@@ -28,7 +46,7 @@ export function listenTcp(address: ListenAddress, accept: (socket: Socket) => vo
   const close = () =>
     new Promise<void>((resolve) => {
       server.close(() => resolve());
-      for (const socket of sockets) socket.destroy();
+      for (const socket of sockets) dropSocket(socket, address.resets);
     });
   return new Promise((resolve, reject) => {
     // The handler stays: a failed accept later costs only that connection.
@@ -44,9 +62,14 @@ export interface TcpProxy extends TcpListener {
   dropStale(delayMs?: number): void;
 }
 
+export interface TcpProxyOptions extends TcpListenOptions {
+  /** A connection to a former target stays until it has this age. */
+  readonly ageMsMin?: number;
+}
+
 /** Forwards connections unchanged, TLS included, to another port of the address that the client dialled. */
 export async function listenTcpProxy(
-  address: ListenAddress,
+  address: TcpProxyOptions,
   targetPort: (clientAddress: string) => number | undefined,
   onRefused?: (clientAddress: string) => void,
 ): Promise<TcpProxy> {
@@ -57,17 +80,19 @@ export async function listenTcpProxy(
     const host = client.localAddress;
     if (port === undefined || host === undefined) {
       onRefused?.(peer);
-      client.destroy();
+      dropSocket(client, address.resets);
       return;
     }
     const upstream = connect({ host, port, noDelay: true });
     const drop = () => {
-      client.destroy();
+      dropSocket(client, address.resets);
       upstream.destroy();
     };
+    const keptUntilMs = performance.now() + (address.ageMsMin ?? 0);
     const check = (delayMs: number): void => {
       if (targetPort(peer) === port) return;
-      if (delayMs > 0) setTimeout(check, delayMs, 0).unref();
+      const waitMs = Math.max(delayMs, keptUntilMs - performance.now());
+      if (waitMs > 0) setTimeout(check, waitMs, 0).unref();
       else drop();
     };
     checks.add(check);
@@ -77,7 +102,8 @@ export async function listenTcpProxy(
       checks.delete(check);
       upstream.destroySoon();
     });
-    client.pipe(upstream).pipe(client);
+    if (address.resets) upstream.once('end', () => resetSoon(client));
+    client.pipe(upstream).pipe(client, { end: !address.resets });
   });
   const dropStale = (delayMs = 0): void => {
     for (const check of checks) check(delayMs);

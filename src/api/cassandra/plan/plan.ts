@@ -17,6 +17,8 @@ export interface Plan {
   /** The result columns, if they are known beforehand. */
   readonly columns?: readonly ColumnSpec[];
   readonly isRead?: boolean;
+  /** A read of the keyspace `system`, which needs no storage. */
+  readonly readsTopology?: boolean;
   /** Present if the statement can be part of a batch. */
   readonly mutations?: (request: Request) => Mutation[];
   run(request: Request): Promise<Result>;
@@ -26,12 +28,11 @@ export interface Plan {
 export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace: string | undefined): Plan {
   const variables: ColumnSpec[] = [];
   switch (statement.kind) {
-    case 'select':
-      return {
-        variables,
-        isRead: true,
-        ...compileSelect(statement, { table: catalog.table(statement.table, keyspace), variables }),
-      };
+    case 'select': {
+      const table = catalog.table(statement.table, keyspace);
+      const readsTopology = table.keyspace.name === 'system';
+      return { variables, isRead: true, readsTopology, ...compileSelect(statement, { table, variables }) };
+    }
     case 'insert':
     case 'update':
     case 'delete': {

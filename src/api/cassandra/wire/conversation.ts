@@ -42,6 +42,9 @@ const SUPPORTED: Response = {
     out.short(2).string('CQL_VERSION').short(1).string(CQL_VERSION).string('COMPRESSION').short(0),
 };
 
+/** Cassandra uses this code too while it shuts down. */
+const ending = () => new CqlError('overloaded', 'The region no longer serves this connection');
+
 export class Conversation {
   readonly #node: CqlNode;
   readonly #session: Session;
@@ -49,6 +52,8 @@ export class Conversation {
   #isStarted = false;
   #key: string | undefined;
   #unsubscribe: Cancel | undefined;
+  /** Set when the region no longer serves the connection: a driver can only finish its set-up. */
+  isEnding = false;
 
   constructor(node: CqlNode, session: Session, sendEvent: (event: Response) => void) {
     this.#node = node;
@@ -78,10 +83,14 @@ export class Conversation {
         : violation('Unexpected message, expecting AUTH_RESPONSE');
     if (!this.#node.context.keys().some(({ key }) => key === this.#key))
       throw new CqlError('unauthorized', 'The key of this connection is no longer valid');
+    if (this.isEnding && opcode !== OPCODES.query && opcode !== OPCODES.register) throw ending();
     switch (opcode) {
       case OPCODES.query:
-      case OPCODES.execute:
-        return this.#execute(this.#readPlan(body, opcode === OPCODES.execute), body, attempt);
+      case OPCODES.execute: {
+        const plan = this.#readPlan(body, opcode === OPCODES.execute);
+        if (this.isEnding && !plan.readsTopology) throw ending();
+        return this.#execute(plan, body, attempt);
+      }
       case OPCODES.prepare: {
         const { id, plan } = this.#node.prepare(readStatement(body), this.#session.keyspace);
         return { opcode: OPCODES.result, write: (out, version) => writePrepared(out, id, plan, version) };

@@ -1,5 +1,6 @@
 /** Framing and backpressure of the native protocol, versions 3 and 4. */
-import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import type { Cancel, Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import { CQL_SETUP_MS } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { Reader, Writer } from '../types/bytes.ts';
@@ -13,6 +14,8 @@ const FLAGS = { compressed: 0x01, payload: 0x04 };
 const EVENT_STREAM = -1;
 const BODY_BYTES_MAX = { anonymous: 64 << 10, authenticated: 16 << 20 };
 const IN_FLIGHT_MAX = { count: 256, bytes: 32 << 20 };
+/** Time for a driver to read the last response of its set-up. */
+const LAST_RESPONSE_MS = 250;
 /** A custom payload up to its only value, a double. */
 const CHARGE_PREFIX = new Writer().short(1).string('RequestCharge').int(8).finish();
 
@@ -28,6 +31,11 @@ export class CqlConnection implements ConnectionHandler {
   #version = 4;
   #isPaused = false;
   #isClosed = false;
+  /** Until when the driver may be setting up its control connection; undefined before REGISTER. */
+  #setupEndMs: number | undefined;
+  #lingering: Promise<void> | undefined;
+  #endLingering: (() => void) | undefined;
+  #cancelClose: Cancel | undefined;
 
   constructor(node: CqlNode, connection: Connection) {
     this.#node = node;
@@ -54,6 +62,38 @@ export class CqlConnection implements ConnectionHandler {
   onClose(): void {
     this.#isClosed = true;
     this.#conversation.close();
+    this.#cancelClose?.();
+    this.#endLingering?.();
+  }
+
+  /** Lets a driver finish setting up its control connection; see `CQL_SETUP_MS`. */
+  linger(): Promise<void> | undefined {
+    if (this.#lingering !== undefined || this.#isClosed || this.#setupLeftMs <= 0) return this.#lingering;
+    this.#conversation.isEnding = true;
+    this.#closeAfterSetup();
+    this.#lingering = new Promise((resolve) => {
+      this.#endLingering = resolve;
+    });
+    return this.#lingering;
+  }
+
+  get #setupLeftMs(): number {
+    return this.#setupEndMs === undefined ? 0 : this.#setupEndMs - this.#node.context.runtime.monotonicMs();
+  }
+
+  #closeAfterSetup(): void {
+    this.#cancelClose?.();
+    this.#cancelClose = this.#node.context.runtime.after(Math.max(0, this.#setupLeftMs), () =>
+      this.#connection.close(),
+    );
+  }
+
+  /** The second REGISTER is the last request of a reconnection. */
+  #noteRegister(): void {
+    const isFirst = this.#setupEndMs === undefined;
+    if (!isFirst && this.#setupLeftMs <= LAST_RESPONSE_MS) return;
+    this.#setupEndMs = this.#node.context.runtime.monotonicMs() + (isFirst ? CQL_SETUP_MS : LAST_RESPONSE_MS);
+    if (this.#lingering !== undefined) this.#closeAfterSetup();
   }
 
   get #isFull(): boolean {
@@ -124,6 +164,7 @@ export class CqlConnection implements ConnectionHandler {
       const body = new Reader(frame.subarray(HEADER_BYTES));
       if (flags & FLAGS.compressed) violation('The frame is compressed, but no compression was negotiated');
       if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
+      if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
       hasRoom = this.#send(stream, await this.#conversation.respond(opcode, body, attempt));
     } catch (error) {
       hasRoom = this.#sendError(stream, toCqlError(error, attempt, this.#node.context), attempt);
