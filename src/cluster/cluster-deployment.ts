@@ -76,6 +76,7 @@ export class ClusterDeployment implements Deployment {
     this.changes = new RegionChanges({
       ...options,
       observer: this,
+      shards: this.shards.map(({ changes }) => changes),
       hosts: {
         status,
         join: (region) => waitAtMost(options.runtime, this.#admit(region)),
@@ -90,7 +91,10 @@ export class ClusterDeployment implements Deployment {
       status: (region) => this.#anyStatus(region),
       metrics: (region) => this.metrics(region),
       replace: (region, isLost) =>
-        this.changes.takeOffline(region, async () => (await isLost()) && this.#isLostAlone(region)),
+        this.#scopeOfLoss(region).changes.takeOffline(
+          region,
+          async () => (await isLost()) && this.#isLostAlone(region),
+        ),
     });
   }
 
@@ -188,6 +192,15 @@ export class ClusterDeployment implements Deployment {
     return all.find(
       (status, shard) => status?.isServing && state.shards?.[shard]?.phases[origin] === undefined,
     );
+  }
+
+  /** A read region that loses its last shard goes offline as a whole. */
+  #scopeOfLoss(region: string): ClusterDeployment {
+    const { whole } = this.#options;
+    if (whole === undefined || whole.regions[0] === region) return this;
+    const isOut = ({ directory }: ClusterDeployment) =>
+      findRegion(directory.state, region)?.phase !== undefined;
+    return whole.shards.every((shard) => shard === this || isOut(shard)) ? whole : this;
   }
 
   /** A shard leaves it to the account to replace the account's write region, if all of that is lost. */

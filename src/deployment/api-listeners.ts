@@ -69,7 +69,8 @@ export async function listenApis(
     return {
       onData(data, isText) {
         const isCurrent = target() === region && !isClosing;
-        if (handler !== undefined && (isCurrent || handler.linger?.() !== undefined)) handler.onData(data, isText);
+        if (handler !== undefined && (isCurrent || handler.linger?.() !== undefined))
+          handler.onData(data, isText);
         else connection.close();
       },
       onClose() {

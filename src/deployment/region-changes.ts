@@ -43,6 +43,8 @@ export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observe
   readonly runtime: Runtime;
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   readonly hosts: RegionHosts;
+  /** In a cluster: the changes of the account's shards, which can have write regions of their own. */
+  readonly shards?: readonly RegionChanges[];
   /** How many regions there is room for; no limit without it. */
   readonly placesMax?: number | undefined;
   /** For the person who runs the server. */
@@ -213,16 +215,39 @@ export class RegionChanges {
     const { directory, hosts } = this.#options;
     return this.#turns.take(async () => {
       if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is well again.`);
-      const { multipleWriteRegions, regions } = directory.state;
-      if (!multipleWriteRegions && regions[0]?.name === region) {
-        const polling = { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
-        await this.#takeOver(await new Succession({ ...this.#options, ...polling, lost: region }).run());
-        return;
-      }
-      await directory.execute({ kind: 'takeOffline', region });
+      if (this.#isOnlyWriter(region)) return this.#replace(region, directory);
+      await this.#takeOfflineWithShards(region);
       await hosts.fence(region);
-      if (multipleWriteRegions) await reportRisk(this.#options, region);
+      if (directory.state.multipleWriteRegions) await reportRisk(this.#options, region);
     });
+  }
+
+  #isOnlyWriter(region: string): boolean {
+    const { multipleWriteRegions, regions } = this.#options.directory.state;
+    return !multipleWriteRegions && regions[0]?.name === region;
+  }
+
+  /** Replaces the write region, and takes it offline in `scope`: this directory, or that of the whole account. */
+  async #replace(lost: string, scope: Pick<Directory, 'execute'>): Promise<void> {
+    const polling = { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
+    await this.#takeOver(await new Succession({ ...this.#options, ...polling, lost, scope }).run());
+  }
+
+  /** Takes a region offline that is not the account's only write region, but may be that of some shards. */
+  async #takeOfflineWithShards(region: string): Promise<void> {
+    const { directory, shards = [] } = this.#options;
+    const [last, ...others] = shards.filter((shard) => shard.#isOnlyWriter(region));
+    // An automatic failover may have come first.
+    const replace = (shard: RegionChanges, scope: Pick<Directory, 'execute'>) =>
+      shard.#turns.take(async () => {
+        const isWriter = shard.#isOnlyWriter(region);
+        if (isWriter) await shard.#replace(region, scope);
+        return isWriter;
+      });
+    await Promise.all(others.map((shard) => replace(shard, shard.#options.directory)));
+    // A region cannot give up its last shard alone, so one shard's failover takes all of the region offline.
+    if (last === undefined || !(await replace(last, directory)))
+      await directory.execute({ kind: 'takeOffline', region });
   }
 
   /** What others still have of the old write region's the new one should know before it writes. */

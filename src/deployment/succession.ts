@@ -15,6 +15,8 @@ import type { Runtime } from '../runtime/index.ts';
 export interface SuccessionOptions {
   readonly runtime: Runtime;
   readonly directory: Pick<Directory, 'state' | 'execute'>;
+  /** Where the write region goes offline: in `directory`, or in the account of which that is one shard. */
+  readonly scope: Pick<Directory, 'execute'>;
   /** The write region. */
   readonly lost: string;
   /** The statuses of those of the regions that answer, in the same order. */
@@ -91,14 +93,14 @@ export class Succession {
 
   /** False if the region is outside the quorum set, which the write region can change at any moment. */
   async #appoint(successor: string): Promise<boolean> {
-    const { directory, lost } = this.#options;
+    const { directory, scope, lost } = this.#options;
     const isEligible = (): boolean => {
       const record = findRegion(directory.state, successor);
       return record !== undefined && hasAllAnswered(directory.state, record);
     };
     if (!isEligible()) return false;
     try {
-      await directory.execute({ kind: 'takeOffline', region: lost, successor });
+      await scope.execute({ kind: 'takeOffline', region: lost, successor });
       return true;
     } catch (error) {
       if (isEligible()) throw error;
@@ -115,7 +117,7 @@ export class Succession {
   }
 
   async #tryAtStrong(name: string): Promise<boolean> {
-    const { directory, lost } = this.#options;
+    const { directory, scope, lost } = this.#options;
     if (await this.#appoint(name)) return true;
     const running = (await this.#candidates()).map(({ origin }) => origin);
     const origin = findRegion(directory.state, name)?.origin ?? 0;
@@ -131,7 +133,7 @@ export class Succession {
         (origins) => holdAllCommits(stopped, origins) && holdAllCommits(directory.state, origins),
       );
       if (caughtUpWith === undefined) return false;
-      await directory.execute({ kind: 'takeOffline', region: lost, successor: name, caughtUpWith });
+      await scope.execute({ kind: 'takeOffline', region: lost, successor: name, caughtUpWith });
       return true;
     } finally {
       if (directory.state.regions[0]?.name === lost) await directory.execute({ kind: 'cancelHandover' });

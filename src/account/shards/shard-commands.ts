@@ -71,7 +71,7 @@ export function decideInAllShards(view: AccountView, command: Command, decide: D
   if ('shards' in fields || !(isLeaving || isShared)) return { change, result };
   const seen = shardNumbers(state).map((shard) => {
     const own = shardState(state, shard);
-    if (own.handover !== null && FAILOVERS.includes(command.kind) && !endsForcedHandover(command))
+    if (own.handover !== null && FAILOVERS.includes(command.kind) && !endsForcedHandover(command, own))
       throw moving();
     const adapted = adapt(command, state, own);
     return adapted === undefined ? own : { ...own, ...decide(new AccountView(own), adapted).change.fields };
@@ -90,15 +90,17 @@ function adapt(command: Command, account: AccountState, own: AccountState): Comm
     );
   if (command.kind === 'beginHandover') return isAtHome ? command : undefined;
   if (command.kind !== 'takeOffline') return command;
-  if (isAtHome && endsForcedHandover(command)) return command;
+  if (endsForcedHandover(command, own)) return command;
   const { region } = command;
   if (findRegion(own, region)?.phase !== findRegion(account, region)?.phase) return undefined;
   const fit = servingRegions(own).filter((one) => one.name !== region && hasAllAnswered(own, one));
   return { ...command, successor: (fit.find(({ name }) => name === command.successor) ?? fit[0])?.name };
 }
 
-function endsForcedHandover(command: Command): boolean {
-  return command.kind === 'takeOffline' && command.caughtUpWith !== undefined;
+function endsForcedHandover(command: Command, { handover }: AccountState): boolean {
+  return (
+    command.kind === 'takeOffline' && command.caughtUpWith !== undefined && handover?.from === command.region
+  );
 }
 
 /** The account's quorum set has the regions that are in the sets of all shards. */
