@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startBusyClients } from '../harness/busy-clients.ts';
 import { FaultClient } from '../harness/fault-client.ts';
 import { changeRegion, startOnFixedPorts } from '../harness/restartable-server.ts';
+import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 
 /** Starts a server, the busy clients and a change stream. */
 async function start(flags: string[]) {
@@ -67,4 +68,30 @@ test('with the default regions, which all write, they outlast the loss of the fi
 
   await running.restart();
   await expectAllToWork('after a restart');
+});
+
+test('at Strong with workers, the region of highest priority takes over from outside the quorum set', async () => {
+  const { server } = await startOnFixedPorts([
+    '--regions=A,B,C',
+    '--write=single',
+    '--consistency=Strong',
+    '--workers=2',
+  ]);
+  const faults = new FaultClient(server.management);
+  const clientOf = (region) =>
+    connect(SDKS[0].sdk, { endpoint: server.region(region).endpoint, isPinned: true });
+  const container = await makeContainer(await makeDatabase(clientOf(0)), { throughput: 12_000 });
+  const ids = [...'abcdefgh'];
+  const writeAll = ({ items }) => Promise.all(ids.map((id) => items.upsert({ id, pk: id })));
+  const heal = await faults.add({ kind: 'isolate', region: 'B' });
+  await expect.poll(() => writeAll(container)).toBeDefined();
+  await faults.kill('A');
+  await heal();
+
+  await changeRegion(server, 'offline', 'A');
+
+  const regions = await (await fetch(`${server.management}/regions`)).json();
+  expect(regions[0]).toMatchObject({ region: 'B', role: 'readWrite' });
+  const inB = clientOf(1).database(container.database.id).container(container.id);
+  expect((await writeAll(inB)).map(({ statusCode }) => statusCode)).toEqual(ids.map(() => 200));
 });

@@ -227,7 +227,7 @@ export class RegionChanges {
     return !multipleWriteRegions && regions[0]?.name === region;
   }
 
-  /** Replaces the write region, and takes it offline in `scope`: this directory, or that of the whole account. */
+  /** Replaces the write region, and takes it offline in `scope`: this directory, or the whole account. */
   async #replace(lost: string, scope: Pick<Directory, 'execute'>): Promise<void> {
     const polling = { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
     await this.#takeOver(await new Succession({ ...this.#options, ...polling, lost, scope }).run());

@@ -11,7 +11,7 @@ const host = '127.0.0.1';
 const { authority, ...tls } = await createDevelopmentCertificates({ hosts: [], nowMs: Date.now() });
 const ca = authority.cert;
 
-async function echoServer(transport) {
+async function echoServer(transport, resets = false) {
   const seen = { connections: [], bytes: 0, isFull: false, closed: 0 };
   const accept = (connection) => {
     seen.connections.push(connection);
@@ -23,9 +23,9 @@ async function echoServer(transport) {
       onClose: () => seen.closed++,
     };
   };
-  const { port, close } = await listenConnections({ host, port: 0, tls, transport, accept });
+  const { port, close } = await listenConnections({ host, port: 0, tls, transport, resets, accept });
   onTestFinished(close);
-  return { port, seen };
+  return { port, seen, close };
 }
 
 test('one port takes TLS and plain streams, also a plain one that starts like TLS', async () => {
@@ -42,6 +42,27 @@ test('one port takes TLS and plain streams, also a plain one that starts like TL
     { secure: true, host: 'localhost' },
   ]);
   await expect.poll(() => seen.closed, { timeout: 20_000 }).toBe(2);
+});
+
+test.each([
+  ['plain', connect],
+  ['TLS', connectTls],
+])('a listener that resets delivers the last output of a %s stream first', async (_name, dial) => {
+  const { port, seen, close } = await echoServer('stream', true);
+  const open = async () => {
+    const socket = dial({ host, port, ca, servername: 'localhost' });
+    socket.write('a');
+    await once(socket, 'data');
+    return socket;
+  };
+  const [closed, dropped] = [await open(), await open()];
+  const events = Promise.all([once(closed, 'data'), once(closed, 'error')]);
+  seen.connections[0].write('last');
+  seen.connections[0].close();
+  expect(await events).toMatchObject([[Buffer.from('last')], [{ code: 'ECONNRESET' }]]);
+  const [[error]] = await Promise.all([once(dropped, 'error'), close()]);
+  expect(error.code).toBe('ECONNRESET');
+  await expect.poll(() => seen.closed).toBe(2);
 });
 
 test('a client that does not read is not read from, and loses nothing', async () => {
