@@ -8,8 +8,6 @@ import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
 const [{ sdk }] = SDKS;
-/** The Cassandra driver waits out this timeout when a connection closes during its handshake. */
-const IMPATIENT = { socketOptions: { readTimeout: 300 } };
 
 describe.each(['--isolation none', '--isolation process', '--workers 2'])('with %s', (how) => {
   const server = TestedServer.during({ flags: `--regions A,B --probe-seconds 0 ${how}`.split(' ') });
@@ -74,7 +72,7 @@ describe.each(['--isolation none', '--isolation process', '--workers 2'])('with 
     };
     for (const attempt of [
       graph,
-      () => cassandra(apis.cassandra, IMPATIENT).connect(),
+      () => cassandra(apis.cassandra).connect(),
       () => mongo(apis.mongo, { serverSelectionTimeoutMS: 400 }).connect(),
     ]) {
       const before = await figuresOf(1);
@@ -91,7 +89,7 @@ describe.each(['--isolation none', '--isolation process', '--workers 2'])('with 
     await act('kill', 'A');
     const response = await fetch(new URL('/dbs/d/colls/c/docs/x', server.endpoint), { method: 'DELETE' });
     expect(response.status).toBe(503);
-    await expect(cassandra(server.apis.cassandra, IMPATIENT).connect()).rejects.toThrow();
+    await expect(cassandra(server.apis.cassandra).connect()).rejects.toThrow();
     const after = await figuresOf(0);
     expect(after.requests).toBe(before.requests + 1);
     expect(after.writeAvailability).toBeLessThan(100);
