@@ -3,7 +3,13 @@ import type { Directory } from './directory/directory.ts';
 import type { AccountState, Feature } from './state.ts';
 
 /** The features of this release. */
-export const FEATURES: readonly Feature[] = ['retryRecords', 'mergingUpserts', 'logLimit', 'exactPatches'];
+export const FEATURES: readonly Feature[] = [
+  'retryRecords',
+  'mergingUpserts',
+  'divisibleUpserts',
+  'logLimit',
+  'exactPatches',
+];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {
   return features?.includes(feature) === true;

@@ -291,4 +291,4 @@ export interface WriterTerm {
   readonly afterLsns: Readonly<Record<PartitionNumber, number>>;
 }
 
-export type Feature = 'retryRecords' | 'mergingUpserts' | 'logLimit' | 'exactPatches';
+export type Feature = 'retryRecords' | 'mergingUpserts' | 'divisibleUpserts' | 'logLimit' | 'exactPatches';

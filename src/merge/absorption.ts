@@ -1,6 +1,5 @@
 /** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
 import { assert, cloneJson, doubleOf, type JsonObject } from '../base/index.ts';
-import { sameDot } from '../causality/index.ts';
 import {
   ANNOTATION,
   canSetAt,
@@ -13,6 +12,7 @@ import {
 import { type PendingSeed, seedOf } from './creation.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
+import { joinParts } from './lineage-parts.ts';
 
 /** The seed of an item that an upsert found absent by a unique key; undefined once it is collected. */
 export function uniqueSeedOf({ siblings: [best], pending = [] }: ItemState): PendingSeed | undefined {
@@ -37,11 +37,13 @@ export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
   for (const name of SYSTEM_PROPERTIES) delete item[name];
   const edits: PathEdit[] = [];
   // An annotation follows its value: beside the winner's own value, it would change that value's type.
-  const pending = (loser.pending ?? []).toSorted((a, b) => Number(isAnnotation(a)) - Number(isAnnotation(b)));
+  const pending = joinParts(loser.pending ?? [], seed.base).toSorted(
+    (a, b) => Number(isAnnotation(a)) - Number(isAnnotation(b)),
+  );
   for (const edit of pending) {
     if (isAnnotation(edit) && !edits.some((taken) => annotates(edit, taken))) continue;
     const { path } = edit;
-    if (edit.kind === 'seed' || !sameDot(edit.base, seed.base) || !canSetAt(item, path, true)) continue;
+    if (edit.kind === 'seed' || !canSetAt(item, path, true)) continue;
     const [own, value] = [valueAt(item, path), valueAt(source, path)];
     if (edit.kind === 'count' && (own === undefined || doubleOf(own) !== undefined)) {
       const [by = 0] = exactSum([...edit.terms, ...termsOf(-numberAt(seed.value, path))]);

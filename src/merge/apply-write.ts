@@ -6,16 +6,18 @@
  * the base of whoever patches it next: a whole write that they had not seen, and, where somebody is to
  * decide, two of them that did something to one place. Whatever else takes a head from the siblings only
  * withdraws it, since somebody who has not heard of that may still patch it (decision 050).
- * A lineage of upserts spans incarnations, so a delete that its patches had not seen breaks it up too.
+ * A lineage of upserts spans incarnations. A delete takes its own parts from a divisible one, and breaks up
+ * any other whose patches had not seen it.
  */
 
 import { assert } from '../base/index.ts';
 import { compareDots, type Dot, sameDot } from '../causality/index.ts';
 import { CELLS_PRIORITY, hasSeed } from '../resource/index.ts';
-import { isCreationBase } from './creation.ts';
+import { isCreationBase, isDivisible } from './creation.ts';
 import {
   headsOf,
   type ItemState,
+  isDeleted,
   isInLineage,
   isOfBase,
   parseItem,
@@ -25,6 +27,7 @@ import {
   type WithdrawnHead,
   writesOf,
 } from './item-state.ts';
+import { seedsSeenBy, withoutDeletedParts } from './lineage-parts.ts';
 import type { Delete, Expiry, Incarnation, Put } from './operation.ts';
 import { isContested, type PatchPut, withPatch } from './pending-edit.ts';
 
@@ -45,7 +48,8 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   // the regions that heard of the delete first.
   if (!isPatch(operation)) return applyWhole(state, operation, grave !== undefined);
   const rest = withdraw(state, seenBy(operation), operation.dot);
-  if (grave !== undefined) return rest;
+  if (grave !== undefined)
+    return seedsSeenBy(stored(operation), rest.pending).length > 0 ? withHead(rest, operation) : rest;
   return applyPatch(state, hasSeed(operation.patch.edits) ? withFreeBase(rest, operation) : rest, operation);
 }
 
@@ -61,7 +65,9 @@ function brokenUp(state: ItemState, isChosen: (base: Dot) => boolean): ItemState
   const isPart = (put: StoredPut) => isInLineage(put) && isChosen(put.patch.base);
   return writesOf({
     ...state,
-    siblings: sorted(state.siblings.map((one) => (isPart(one) ? alone(one) : one))),
+    siblings: sorted(
+      state.siblings.flatMap((one) => (!isPart(one) ? one : isDeleted(one, state) ? [] : alone(one))),
+    ),
     withdrawn: state.withdrawn?.filter(({ put }) => !isPart(put)),
     pending: state.pending?.filter(({ base }) => !isChosen(base)),
     contested: state.contested?.filter(({ base }) => !isChosen(base)),
@@ -85,7 +91,7 @@ function seenBy({ dot, context }: Write): (put: StoredPut) => boolean {
 function applyWhole(state: ItemState, put: Put, isEnded: boolean): ItemState {
   const { tombstones } = state;
   const isSeen = seenBy(put);
-  const rivals = state.siblings.filter((one) => !isSeen(one));
+  const rivals = state.siblings.filter((one) => !isSeen(one) && !isDeleted(one, state));
   if (!isEnded && rivals.length === 0 && state.wholes === undefined)
     return { siblings: [stored(put)], tombstones };
   const wholes = state.wholes?.filter((dot) => !put.context.covers(dot)) ?? [];
@@ -102,22 +108,33 @@ function applyPatch(state: ItemState, rest: ItemState, put: PatchPut): ItemState
     rest.wholes?.some((dot) => !context.covers(dot)) === true ||
     rest.siblings.some((one) => one.patch === undefined);
   const missesDelete =
-    isCreationBase(patch.base) &&
+    isBrokenByDeletes(patch.base) &&
     rest.tombstones.some(({ deletes }) => !deletes.some((dot) => context.covers(dot)));
   if (missesWhole || missesDelete)
     return writesOf({ ...rest, siblings: sorted([...rest.siblings, alone(stored(put))]) });
   const { pending = [], contested = [] } = rest;
   const isBroken = contested.some(({ base }) => sameDot(base, patch.base));
-  if (isBroken || (put.keeps === true && isContested(pending, put))) return applyContested(rest, put);
+  const mayContest = put.keeps === true && !isDivisible(patch.base);
+  if (isBroken || (mayContest && isContested(pending, put))) return applyContested(rest, put);
   const present = headsOf(state, patch.base)[0] ?? state.siblings.find(({ dot }) => sameDot(dot, patch.base));
+  return withHead(rest, put, withPatch(pending, put, present && (() => parseItem(present.body))));
+}
+
+/** The patch takes the place of the heads of its lineage that it had seen, which `rest` has withdrawn. */
+function withHead(rest: ItemState, put: PatchPut, pending = rest.pending): ItemState {
+  const { context, patch } = put;
   return writesOf({
     ...rest,
     siblings: sorted([...rest.siblings, stored(put)]),
     withdrawn: rest.withdrawn?.filter(
       (one) => !isOfBase(one.put, patch.base) || !context.covers(one.put.dot),
     ),
-    pending: withPatch(pending, put, present && (() => parseItem(present.body))),
+    pending,
   });
+}
+
+function isBrokenByDeletes(base: Dot): boolean {
+  return isCreationBase(base) && !isDivisible(base);
 }
 
 /** Somebody is to decide, and so to see each patch of the lineage as it was written. */
@@ -142,19 +159,20 @@ function applyDelete(state: ItemState, deletion: Delete): ItemState {
   let { tombstones } = state;
   for (const incarnation of incarnations) tombstones = withDeath(tombstones, incarnation, dot);
   const isFirst = tombstones.length > state.tombstones.length;
-  const rest = withdraw(
-    isFirst ? brokenUp(state, isCreationBase) : state,
-    (put) => isSeen(put) || isEnded(put),
-    dot,
-  );
-  const withdrawn = rest.withdrawn?.filter(({ put }) => !isEnded(put));
+  const divided = withoutDeletedParts(isFirst ? brokenUp(state, isBrokenByDeletes) : state, deletion);
+  const goes = (put: StoredPut) => isEnded(put) && seedsSeenBy(put, divided.pending).length === 0;
+  const rest = withdraw(divided, (put) => isSeen(put) || goes(put), dot);
+  const withdrawn = rest.withdrawn?.filter(({ put }) => !goes(put));
   const live = {
     ...rest,
     tombstones,
     withdrawn,
     contested: rest.contested?.filter((mark) => !isEnded(mark)),
   };
-  return writesOf({ ...live, pending: rest.pending?.filter(({ base }) => headsOf(live, base).length > 0) });
+  return writesOf({
+    ...live,
+    pending: rest.pending?.filter(({ kind, base }) => kind === 'deleted' || headsOf(live, base).length > 0),
+  });
 }
 
 function withDeath(tombstones: readonly Tombstone[], incarnation: Incarnation, dot: Dot): Tombstone[] {

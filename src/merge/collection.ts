@@ -20,6 +20,7 @@ import {
   type WithdrawnHead,
   writesOf,
 } from './item-state.ts';
+import { includesDeleted, joinParts } from './lineage-parts.ts';
 import { type Counter, isSeenBy, withoutDone } from './pending-edit.ts';
 
 type IsStable = (dot: Dot) => boolean;
@@ -48,7 +49,7 @@ export function collect(state: ItemState, isStable: IsStable, mayGiveWay = false
   const marked = withoutStableMarks(state, isStable);
   // Who has not heard of what took a write away may see another winner than we do, and act on that.
   const isAgreed =
-    marked.tombstones.length === 0 &&
+    marked.tombstones.every(({ deletes }) => deletes.every(isStable)) &&
     (marked.withdrawn ?? []).every((head) => isWithdrawnEverywhere(head, isStable)) &&
     (state.settled ?? []).every(({ settles }) => settles.every(isStable));
   const decided = withoutLosers(marked, isStable, isAgreed);
@@ -76,10 +77,20 @@ function withoutStableMarks(state: ItemState, isStable: IsStable): ItemState {
   const isOver = ({ put }: WithdrawnHead) =>
     state.siblings.every((sibling) => isRival(put, sibling)) &&
     (state.withdrawn ?? []).every((head) => isRival(put, head.put) || isWithdrawnEverywhere(head, isStable));
+  const tombstones = without(
+    state.tombstones,
+    (mark) =>
+      mark.deletes.every(isStable) && !state.siblings.some((put) => includesDeleted(put, mark, state)),
+  );
   return {
     siblings: state.siblings,
-    tombstones: without(state.tombstones, ({ deletes }) => deletes.every(isStable)),
-    pending: state.pending,
+    tombstones,
+    pending:
+      state.pending &&
+      without(
+        state.pending,
+        (one) => one.kind === 'deleted' && !tombstones.some(({ incarnation }) => incarnation === one.part),
+      ),
     wholes: state.wholes && without(state.wholes, isStable),
     withdrawn: state.withdrawn && without(state.withdrawn, isOver),
     contested: state.contested && without(state.contested, ({ heads }) => heads.every(isStable)),
@@ -114,11 +125,9 @@ function asOneWrite(state: ItemState, isStable: IsStable, staysApart: boolean): 
   const visible = visiblePut(state);
   if (visible?.patch === undefined) return state;
   const only = { ...visible, patch: { ...visible.patch, context: undefined } };
-  return {
-    ...state,
-    siblings: [only],
-    withdrawn: state.withdrawn && without(state.withdrawn, ({ put }) => !isRival(best, put)),
-  };
+  const withdrawn = state.withdrawn && without(state.withdrawn, ({ put }) => !isRival(best, put));
+  const next = { ...state, siblings: [only], withdrawn };
+  return state.tombstones.length === 0 ? next : withoutStableMarks(next, isStable);
 }
 
 function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
@@ -129,11 +138,15 @@ function withoutDoneEdits(state: ItemState, isStable: IsStable): ItemState {
   );
   const left = firsts.flatMap(({ base }) => {
     const heads = headsOf(state, base);
-    if (heads.length === 0) return [];
+    const own = pending.filter((edit) => sameDot(edit.base, base));
+    if (heads.length === 0) return own.filter(({ kind }) => kind === 'deleted');
     const shown = heads.map(({ dot, patch }) => ({ dot, context: patch?.context }));
+    const isDone = (dot: Dot) => isStable(dot) && shown.every((one) => isSeenBy(dot, one));
+    // Until then, a body may have to be built anew from a seed.
+    if (own.some((one) => one.kind === 'deleted' || (one.kind === 'seed' && !isDone(one.dot)))) return own;
     return withoutDone(
-      pending.filter((edit) => sameDot(edit.base, base)),
-      (dot) => isStable(dot) && shown.every((one) => isSeenBy(dot, one)),
+      joinParts(own, base),
+      isDone,
       (counter) => heads.every((one) => isShownBy(counter, one)),
       compareWinners,
     );

@@ -4,13 +4,14 @@
  * Their lineage has a *creation base*: a dot of origin 0, which no write has. Regions that have not heard of
  * each other choose the same one. The earliest upsert's *seed* stands in for the body of the base.
  */
-import type { JsonObject } from '../base/index.ts';
+import { asBuffer, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot } from '../causality/index.ts';
 import { numberAt, type SeedEdit } from '../resource/index.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
+import type { Incarnation } from './operation.ts';
 import type { PatchPut, PendingEdit } from './pending-edit.ts';
 
-/** The winning seed of a lineage. While it is pending, so are all edits of the lineage. */
+/** The winning seed of a lineage, or the seed of one part. While it is pending, so are the lineage's edits. */
 export interface PendingSeed {
   readonly kind: 'seed';
   readonly base: Dot;
@@ -19,28 +20,62 @@ export interface PendingSeed {
   readonly uniqueKey: string | undefined;
   readonly dot: Dot;
   readonly time: number;
+  readonly part?: Incarnation;
+  /** With `part`: the `_rid` and `_self` of that incarnation, which may outlast all of its own bodies. */
+  readonly links?: ItemLinks;
+}
+
+export interface ItemLinks {
+  readonly rid: string;
+  readonly self: string;
+}
+
+/** What is left of a deleted part while its tombstone stays: it tells which bodies include that part. */
+export interface DeletedSeed {
+  readonly kind: 'deleted';
+  readonly base: Dot;
+  readonly path: readonly [];
+  readonly dot: Dot;
+  readonly part: Incarnation;
 }
 
 export const CREATION_ORIGIN = 0;
+/** Creation bases from this number on are divisible. The base tells every region which rule applies. */
+export const DIVISIBLE_BASE_MIN = 2 ** 20;
 
 export function isCreationBase(base: Dot): boolean {
   return base.origin === CREATION_ORIGIN;
 }
 
-export function seedOf(pending: readonly PendingEdit[], base: Dot): PendingSeed | undefined {
-  return pending.find((one): one is PendingSeed => one.kind === 'seed' && sameDot(one.base, base));
+/** Whether the lineage keeps the edits of each incarnation apart; see lineage-parts.ts. */
+export function isDivisible(base: Dot): boolean {
+  return isCreationBase(base) && base.n >= DIVISIBLE_BASE_MIN;
 }
 
-/** Keeps the earlier of two seeds, and makes the lineage's counters start from its numbers. */
+export function seedsOf(pending: readonly PendingEdit[], base: Dot): PendingSeed[] {
+  return pending.filter((one): one is PendingSeed => one.kind === 'seed' && sameDot(one.base, base));
+}
+
+/** The earliest seed of a lineage. */
+export function seedOf(pending: readonly PendingEdit[], base: Dot): PendingSeed | undefined {
+  return seedsOf(pending, base).sort(compareSeeds)[0];
+}
+
+function compareSeeds(a: PendingSeed, b: PendingSeed): number {
+  return a.time - b.time || a.dot.origin - b.dot.origin;
+}
+
+/** Adds the seed of a new part. An indivisible lineage keeps the earlier seed, and counts from its numbers. */
 export function withSeed(
   pending: readonly PendingEdit[],
-  { dot, time, patch: { base } }: PatchPut,
+  { dot, time, incarnation, body, patch: { base } }: PatchPut,
   { value, uniqueKey }: SeedEdit,
 ): readonly PendingEdit[] {
-  const known = seedOf(pending, base);
   const seed: PendingSeed = { kind: 'seed', base, path: [], value, uniqueKey, dot, time };
+  if (isDivisible(base)) return [...pending, { ...seed, part: incarnation, links: linksOf(body) }];
+  const known = seedOf(pending, base);
   if (known === undefined) return [...pending, seed];
-  if ((known.time - time || known.dot.origin - dot.origin) < 0) return pending;
+  if (compareSeeds(known, seed) < 0) return pending;
   return pending.map((one) => {
     if (one === known) return seed;
     if (one.kind !== 'count' || !sameDot(one.base, base)) return one;
@@ -51,4 +86,9 @@ export function withSeed(
     ];
     return { ...one, terms: exactSum(terms) };
   });
+}
+
+export function linksOf(body: Uint8Array): ItemLinks {
+  const { _rid: rid, _self: self } = JSON.parse(asBuffer(body).toString()) as JsonObject;
+  return { rid: String(rid), self: String(self) };
 }

@@ -12,7 +12,7 @@ import {
   writesOf,
 } from './item-state.ts';
 import type { Loser } from './operation.ts';
-import { type Counter, makingParents, type PendingEdit, type PlacedEdit } from './pending-edit.ts';
+import { type Counter, inPart, makingParents, type PendingEdit, type PlacedEdit } from './pending-edit.ts';
 
 /**
  * An item's state as bytes for the store. Nearly all items are settled and have their visible body in the
@@ -26,8 +26,8 @@ import { type Counter, makingParents, type PendingEdit, type PlacedEdit } from '
  *   conflicts, settled (when flagged): see `encodeLosers`; number, (conflict, settles) of each
  *   referred (when flagged): number, (conflict, refers) of each
  *   buried (when flagged): see `encodeLosers`
- *   pending: kind, base, then a counter; or dot, index, context, priority, time, path, value, counters;
- *     or dot, time, seed
+ *   pending: kind, base, [part, when flagged], then a counter; or dot, index, context, priority, time, path,
+ *     value, counters (each behind its part, when flagged); or dot, time, seed, [rid, self]; or a dot alone
  *   counter: [an empty path, if it makes its parents], path, terms, increments
  */
 const FLAG_SETTLED = 1;
@@ -295,23 +295,29 @@ const PENDING_SET = 1;
 const PENDING_REMOVED = 2;
 const PENDING_SEED = 3;
 const PENDING_SET_WITH_PARENTS = 4;
+const PENDING_DELETED = 5;
+const PENDING_IN_PART = 128;
 
 function codeOf(edit: PendingEdit): number {
+  if (edit.kind === 'deleted') return PENDING_DELETED;
   if (edit.kind !== 'placed') return edit.kind === 'count' ? PENDING_COUNT : PENDING_SEED;
   if (edit.value === undefined) return PENDING_REMOVED;
   return edit.makesParents ? PENDING_SET_WITH_PARENTS : PENDING_SET;
 }
 
 function encodePending(writer: ByteWriter, edit: PendingEdit): void {
-  writer.u8(codeOf(edit));
+  writer.u8(codeOf(edit) | (edit.part === undefined ? 0 : PENDING_IN_PART));
   encodeDot(writer, edit.base);
+  if (edit.part !== undefined) writer.uint(edit.part);
   if (edit.kind === 'count') {
     encodeCounter(writer, edit);
     return;
   }
   encodeDot(writer, edit.dot);
+  if (edit.kind === 'deleted') return;
   if (edit.kind === 'seed') {
     encodeSeed(writer.f64(edit.time), edit);
+    if (edit.links !== undefined) writer.string(edit.links.rid).string(edit.links.self);
     return;
   }
   writer.uint(edit.index);
@@ -322,15 +328,26 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
   encodePath(writer, edit.path);
   if (edit.value !== undefined) writer.string(stringifyJson(edit.value));
   writer.uint(edit.counters.length);
-  for (const counter of edit.counters) encodeCounter(writer, counter);
+  for (const counter of edit.counters)
+    encodeCounter(counter.part === undefined ? writer : writer.uint(counter.part), counter);
 }
 
 function decodePending(reader: ByteReader): PendingEdit {
-  const kind = reader.u8();
+  const code = reader.u8();
+  const kind = code & ~PENDING_IN_PART;
   const base = decodeDot(reader);
-  if (kind === PENDING_COUNT) return { kind: 'count', base, ...decodeCounter(reader) };
+  const decodePart = () => inPart(code === kind ? undefined : reader.uint());
+  const tag = decodePart();
+  if (kind === PENDING_COUNT) return { kind: 'count', base, ...tag, ...decodeCounter(reader) };
   const dot = decodeDot(reader);
-  if (kind === PENDING_SEED) return { base, path: [], dot, time: reader.f64(), ...decodeSeed(reader) };
+  if (kind === PENDING_DELETED) {
+    assert(tag.part !== undefined, 'only a part is deleted');
+    return { kind: 'deleted', base, path: [], dot, part: tag.part };
+  }
+  if (kind === PENDING_SEED) {
+    const seed = { base, path: [] as const, dot, time: reader.f64(), ...decodeSeed(reader) };
+    return code === kind ? seed : { ...seed, ...tag, links: { rid: reader.string(), self: reader.string() } };
+  }
   const index = reader.uint();
   const context = VersionVector.decode(reader);
   const priority = reader.u8() === 1 ? reader.f64() : undefined;
@@ -338,8 +355,9 @@ function decodePending(reader: ByteReader): PendingEdit {
   const path = decodePath(reader);
   const value = kind === PENDING_REMOVED ? undefined : parseExact(reader.string());
   const counters: Counter[] = [];
-  for (let left = reader.uint(); left > 0; left--) counters.push(decodeCounter(reader));
-  const own = { dot, index, context, priority, time, path, value, counters };
+  for (let left = reader.uint(); left > 0; left--)
+    counters.push({ ...decodePart(), ...decodeCounter(reader) });
+  const own = { dot, index, context, priority, time, path, value, counters, ...tag };
   return makingParents<PlacedEdit>({ kind: 'placed', base, ...own }, kind === PENDING_SET_WITH_PARENTS);
 }
 

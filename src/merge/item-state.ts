@@ -19,7 +19,16 @@ import {
   SYSTEM_PROPERTIES,
   withSystemProperties,
 } from '../resource/index.ts';
-import { CREATION_ORIGIN, isCreationBase, seedOf } from './creation.ts';
+import {
+  CREATION_ORIGIN,
+  DIVISIBLE_BASE_MIN,
+  type ItemLinks,
+  isCreationBase,
+  linksOf,
+  seedOf,
+  seedsOf,
+} from './creation.ts';
+import { includesDeleted, joinParts, seedsSeenBy } from './lineage-parts.ts';
 import type { Incarnation, Loser, Put } from './operation.ts';
 import { applyPending, isSeenBy, type PendingEdit } from './pending-edit.ts';
 
@@ -39,7 +48,7 @@ import { applyPending, isSeenBy, type PendingEdit } from './pending-edit.ts';
 export interface ItemState {
   /** The causally maximal puts of live incarnations, winner first (see `sorted`). */
   readonly siblings: readonly StoredPut[];
-  /** Sorted by incarnation, ascending. A tombstone never shares an incarnation with a sibling. */
+  /** Sorted by incarnation, ascending. No sibling has such an incarnation, but see lineage-parts.ts. */
   readonly tombstones: readonly Tombstone[];
   /** Patch edits that may still have to be merged with a concurrent patch; undefined if empty. */
   readonly pending?: readonly PendingEdit[] | undefined;
@@ -185,25 +194,46 @@ export function headsOf({ siblings, withdrawn = [] }: ItemState, base: Dot): Sto
   return [...siblings, ...withdrawn.map(({ put }) => put)].filter((put) => isOfBase(put, base));
 }
 
-/** Whether several concurrent writes make the visible item together. */
+/** Whether the visible item is computed from several concurrent writes. */
 export function isMerged(state: ItemState): boolean {
   const { siblings, withdrawn } = state;
-  if (siblings.length < 2 && withdrawn === undefined) return false;
+  if (siblings.length < 2 && withdrawn === undefined && state.tombstones.length === 0) return false;
   if (joinsCells(state)) return true;
   const [best] = siblings;
-  return best !== undefined && isInLineage(best) && headsOf(state, best.patch.base).length > 1;
+  if (best === undefined || !isInLineage(best)) return false;
+  return headsOf(state, best.patch.base).length > 1 || isOutdated(best, state);
+}
+
+function isOutdated(head: StoredPut, state: ItemState): boolean {
+  return state.tombstones.some((mark) => includesDeleted(head, mark, state));
+}
+
+/** @internal */
+export function isDeleted({ incarnation }: Pick<Put, 'incarnation'>, { tombstones }: ItemState): boolean {
+  return tombstones.some((mark) => mark.incarnation === incarnation);
 }
 
 /** The incarnation of `visiblePut`, which does not read the bodies. */
 export function visibleIncarnation(state: ItemState): Incarnation | undefined {
   const [best] = state.siblings;
-  return best && eldestOf(state, best).incarnation;
+  return best && (isInLineage(best) ? eldestOf(state, best) : best).incarnation;
 }
 
 /** Merged upserts differ in their incarnations. All regions go on with the lowest. */
-function eldestOf({ siblings }: ItemState, best: StoredPut): StoredPut {
-  return siblings.reduce((a, b) => (b.incarnation < a.incarnation && !isRival(best, b) ? b : a), best);
+function eldestOf(state: ItemState, best: StoredPut): LiveIncarnation {
+  return state.siblings
+    .filter((put) => !isRival(best, put))
+    .flatMap((put): LiveIncarnation[] =>
+      isDeleted(put, state)
+        ? seedsSeenBy(put, state.pending).flatMap(({ part, links }) =>
+            part === undefined || links === undefined ? [] : { incarnation: part, links },
+          )
+        : [put],
+    )
+    .reduce((a, b) => (b.incarnation < a.incarnation ? b : a));
 }
+
+type LiveIncarnation = StoredPut | { readonly incarnation: Incarnation; readonly links: ItemLinks };
 
 /** The best patch, with everything that the others of its lineage did added to its body. */
 function mergePatches(state: ItemState): StoredPut {
@@ -216,18 +246,19 @@ function mergePatches(state: ItemState): StoredPut {
   const eldest = eldestOf(state, best);
   const { incarnation } = eldest;
   let item = parseItem(best.body);
-  const { _rid: rid, _self: self } = eldest === best ? item : parseItem(eldest.body);
+  let links: { rid: unknown; self: unknown } = { rid: item._rid, self: item._self };
+  if (incarnation !== best.incarnation) links = 'links' in eldest ? eldest.links : linksOf(eldest.body);
   for (const name of SYSTEM_PROPERTIES) delete item[name];
-  const own = state.pending?.filter((edit) => sameDot(edit.base, patch.base)) ?? [];
+  const own = joinParts(state.pending ?? [], patch.base);
   const seed = seedOf(own, patch.base);
   let shown = { dot, context: patch.context };
-  if (seed !== undefined && !isSeenBy(seed.dot, shown)) {
-    // The body grew from a seed that lost, so every edit is applied to the one that won.
+  if (seed !== undefined && (!isSeenBy(seed.dot, shown) || isOutdated(best, state))) {
+    // The body grew from a seed that lost, or includes a deleted part: every edit is applied to the winning seed.
     item = structuredClone(seed.value);
     shown = { dot: patch.base, context: new VersionVector() };
   }
   applyPending(item, own, shown, compareWinners);
-  const body = mergedBody(item, { rid, self }, merged, time);
+  const body = mergedBody(item, links, merged, time);
   const ttl = ownTtl(item);
   const put = { dot, time, incarnation, priority, ttl, body, patch: { ...patch, merged } };
   return best.isUnindexed === true ? { ...put, isUnindexed: true } : put;
@@ -304,7 +335,10 @@ function mergedEtag(dots: readonly Dot[], time: number, text: Uint8Array): strin
  * The incarnations that a delete made now has to name: all that its origin can see, losers' ones included.
  */
 export function liveIncarnations(state: ItemState): Incarnation[] {
-  return [...new Set(state.siblings.map((sibling) => sibling.incarnation))].sort((a, b) => a - b);
+  const { siblings, pending = [] } = state;
+  const own = siblings.filter((put) => !isDeleted(put, state)).map(({ incarnation }) => incarnation);
+  const seeds = siblings.flatMap(({ patch }) => (patch === undefined ? [] : seedsOf(pending, patch.base)));
+  return [...new Set([...own, ...seeds.flatMap(({ part }) => part ?? [])])].sort((a, b) => a - b);
 }
 
 /** So many withdrawn heads and marks of contested lineages, or so many bytes of the heads, are too much. */
@@ -322,12 +356,12 @@ export function patchBase(state: ItemState): Dot | undefined {
 }
 
 /** The base of an inserting upsert: one that no lineage of an expired item has. Undefined as above. */
-export function creationBase(state: ItemState): Dot | undefined {
+export function creationBase(state: ItemState, isDivisible: boolean): Dot | undefined {
   if (hasGatheredTooMuch(state)) return undefined;
   const { siblings, withdrawn = [], contested = [] } = state;
   const patches = [...siblings, ...withdrawn.map(({ put }) => put)].flatMap(({ patch }) => patch ?? []);
   const used = [...patches, ...contested].map(({ base }) => (isCreationBase(base) ? base.n : 0));
-  return { origin: CREATION_ORIGIN, n: Math.max(0, ...used) + 1 };
+  return { origin: CREATION_ORIGIN, n: Math.max(isDivisible ? DIVISIBLE_BASE_MIN - 1 : 0, ...used) + 1 };
 }
 
 function hasGatheredTooMuch({ withdrawn = [], contested = [] }: ItemState): boolean {

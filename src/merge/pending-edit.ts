@@ -16,10 +16,18 @@
 
 import { asBuffer, cloneJson, doubleOf, type Json, type JsonObject } from '../base/index.ts';
 import { type Dot, sameDot, type VersionVector } from '../causality/index.ts';
-import { canSetAt, isAtOrAbove, type PathEdit, removeAt, setAt, valueAt } from '../resource/index.ts';
-import { type PendingSeed, seedOf, withSeed } from './creation.ts';
+import {
+  canSetAt,
+  hasSeed,
+  isAtOrAbove,
+  type PathEdit,
+  removeAt,
+  setAt,
+  valueAt,
+} from '../resource/index.ts';
+import { type DeletedSeed, isDivisible, type PendingSeed, seedOf, withSeed } from './creation.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
-import type { Patch, Put } from './operation.ts';
+import type { Incarnation, Patch, Put } from './operation.ts';
 import { PathTree } from './path-tree.ts';
 
 /** A number that patches added to. */
@@ -30,6 +38,8 @@ export interface Counter {
   /** The increments in it that are not done (see `withoutDone`): the last of each origin. */
   readonly increments: readonly Dot[];
   readonly makesParents?: true;
+  /** Set while the lineage is in parts. `terms` then holds the increments of this part alone. */
+  readonly part?: Incarnation;
 }
 
 /** A number of the base, increments included. */
@@ -54,9 +64,11 @@ export interface PlacedEdit {
   readonly priority: number | undefined;
   readonly time: number;
   readonly makesParents?: true;
+  /** Set while the lineage is in parts; see lineage-parts.ts. */
+  readonly part?: Incarnation;
 }
 
-export type PendingEdit = PlacedEdit | CountEdit | PendingSeed;
+export type PendingEdit = PlacedEdit | CountEdit | PendingSeed | DeletedSeed;
 
 /** @internal */
 export type PatchPut = Put & { readonly patch: Patch };
@@ -71,10 +83,13 @@ export function withPatch(
   baseItem: (() => JsonObject) | undefined,
 ): readonly PendingEdit[] {
   let next = pending;
-  for (const [index, edit] of put.patch.edits.entries()) {
+  const { base, edits } = put.patch;
+  const isInParts = isDivisible(base) && (hasSeed(edits) || seedOf(pending, base) !== undefined);
+  const part = isInParts ? put.incarnation : undefined;
+  for (const [index, edit] of edits.entries()) {
     if (edit.kind === 'seed') next = withSeed(next, put, edit);
-    else if (edit.kind === 'increment') next = withIncrement(next, put, edit, baseItem);
-    else next = withPlaced(next, put, edit, index);
+    else if (edit.kind === 'increment') next = withIncrement(next, put, edit, part, baseItem);
+    else next = withPlaced(next, put, edit, part, index);
   }
   // In one order everywhere, whatever came first here.
   return next.length < 2 ? next : [...next].sort(compareEdits);
@@ -91,15 +106,15 @@ export function isContested(pending: readonly PendingEdit[], put: PatchPut): boo
     const isTouched = (one: EditPath) => isAtOrAbove(one.path, path) || isAtOrAbove(path, one.path);
     const isCounted = (one: Counter) => isTouched(one) && one.increments.some(isNew);
     return own.some((one) => {
-      if (kind === 'seed' || one.kind === 'seed') return false;
+      if (kind === 'seed' || one.kind === 'seed' || one.kind === 'deleted') return false;
       if (one.kind === 'placed' && isNew(one.dot)) return isTouched(one);
       return kind !== 'increment' && (one.kind === 'count' ? [one] : one.counters).some(isCounted);
     });
   });
 }
 
-/** By base and place, then by write: pending edits stand in this order everywhere. */
-function compareEdits(a: PendingEdit, b: PendingEdit): number {
+/** @internal By base and place, then by part and write: pending edits stand in this order everywhere. */
+export function compareEdits(a: PendingEdit, b: PendingEdit): number {
   const byPlace = a.base.origin - b.base.origin || a.base.n - b.base.n || comparePlaces(a, b);
   if (byPlace !== 0 || a.kind !== 'placed' || b.kind !== 'placed') return byPlace;
   return a.dot.origin - b.dot.origin || a.dot.n - b.dot.n || a.index - b.index;
@@ -113,6 +128,7 @@ function withPlaced(
   pending: readonly PendingEdit[],
   put: PatchPut,
   edit: Extract<PathEdit, { kind: 'set' | 'remove' }>,
+  part: Incarnation | undefined,
   index: number,
 ): readonly PendingEdit[] {
   const { dot, context, priority, time, patch } = put;
@@ -121,11 +137,12 @@ function withPlaced(
   const left = pending.filter(
     (one) =>
       !sameDot(one.base, patch.base) ||
+      one.part !== part ||
       !isAtOrAbove(path, one.path) ||
       (one.kind === 'placed' && !hasSeen(put, one.dot)),
   );
   const value = edit.kind === 'set' ? edit.value : undefined;
-  const placed = { kind: 'placed' as const, base: patch.base, path, value, counters: [] };
+  const placed = { kind: 'placed' as const, base: patch.base, path, value, counters: [], ...inPart(part) };
   return [...left, makingParents({ ...placed, dot, index, context, priority, time }, edit.makesParents)];
 }
 
@@ -133,27 +150,31 @@ function withIncrement(
   pending: readonly PendingEdit[],
   put: PatchPut,
   edit: Extract<PathEdit, { kind: 'increment' }>,
+  part: Incarnation | undefined,
   baseItem: (() => JsonObject) | undefined,
 ): readonly PendingEdit[] {
   const { base } = put.patch;
   const { path, by } = edit;
-  const more = { path, by, dot: put.dot, makesParents: edit.makesParents };
+  const more = { path, by, dot: put.dot, makesParents: edit.makesParents, part };
   let isReplaced = false;
   const next = pending.map((one) => {
     if (one.kind !== 'placed' || !sameDot(one.base, base) || !isAtOrAbove(one.path, path)) return one;
-    isReplaced = true;
+    isReplaced ||= one.part === part;
     return hasSeen(put, one.dot) ? withIncrementInside(one, more) : one;
   });
   // The number of the base is out of sight for good once anybody has set the place.
   if (isReplaced) return next;
   const place = next.findIndex(
-    (one) => one.kind === 'count' && sameDot(one.base, base) && isSamePath(one.path, path),
+    (one) =>
+      one.kind === 'count' && sameDot(one.base, base) && one.part === part && isSamePath(one.path, path),
   );
   const known = next[place];
   if (known?.kind === 'count') {
     next[place] = { ...known, ...increased(known, more) };
     return next;
   }
+  if (part !== undefined)
+    return [...next, { kind: 'count', base, ...increased({ path, terms: [], increments: [] }, more) }];
   const start = seedOf(pending, base)?.value ?? baseItem?.();
   const before = start === undefined ? foundBy(put, edit) : valueAt(start, path);
   const terms = termsOf(before);
@@ -173,25 +194,32 @@ interface Increment {
   readonly by: Json;
   readonly dot: Dot;
   readonly makesParents: true | undefined;
+  readonly part: Incarnation | undefined;
 }
 
 function withIncrementInside(one: PlacedEdit, more: Increment): PlacedEdit {
-  const { path } = more;
+  const { path, part } = more;
   const before = one.value === undefined ? undefined : valueAt(one.value, path.slice(one.path.length));
   // Its origin saw a number there, in another edit that won; here it has nothing to add to.
   if (!isCountable(before)) return one;
-  const known = one.counters.find((counter) => isSamePath(counter.path, path));
-  const counter = increased(known ?? { path, terms: termsOf(before), increments: [] }, more);
+  const known = one.counters.find((counter) => counter.part === part && isSamePath(counter.path, path));
+  const terms = part === undefined ? termsOf(before) : [];
+  const counter = increased(known ?? { path, terms, increments: [] }, more);
   const counters = one.counters.filter((other) => other !== known);
   return { ...one, counters: [...counters, counter].sort(comparePlaces) };
 }
 
 /** The last increment of each origin is enough: whoever has it has those before. */
-function increased(counter: Counter, { by, dot, makesParents }: Increment): Counter {
+function increased(counter: Counter, { by, dot, makesParents, part }: Increment): Counter {
   const others = counter.increments.filter((one) => one.origin !== dot.origin);
   const increments = [...others, dot].sort((a, b) => a.origin - b.origin);
   const next = { path: counter.path, terms: exactSum([...counter.terms, ...termsOf(by)]), increments };
-  return makingParents(next, makesParents ?? counter.makesParents);
+  return makingParents({ ...next, ...inPart(part) }, makesParents ?? counter.makesParents);
+}
+
+/** @internal Leaves an undefined part out, so that equal states are equal objects. */
+export function inPart(part: Incarnation | undefined): Pick<Counter, 'part'> {
+  return part === undefined ? {} : { part };
 }
 
 /** @internal Leaves an unset flag out, so that equal states are equal objects. */
@@ -298,11 +326,12 @@ function compareOrder(a: PlacedEdit, b: PlacedEdit): number {
   );
 }
 
-type EditPath = Pick<Counter, 'path'>;
+type EditPath = Pick<Counter, 'path' | 'part'>;
 
-function comparePlaces(a: EditPath, b: EditPath): number {
+/** @internal By path, then by part. */
+export function comparePlaces(a: EditPath, b: EditPath): number {
   const [one, other] = [JSON.stringify(a.path), JSON.stringify(b.path)];
-  return one < other ? -1 : one === other ? 0 : 1;
+  return one < other ? -1 : one === other ? (a.part ?? 0) - (b.part ?? 0) : 1;
 }
 
 function isSamePath(a: readonly string[], b: readonly string[]): boolean {
@@ -327,7 +356,6 @@ export function withoutDone(
   isShown: (counter: Counter) => boolean,
   compare: Ranking,
 ): readonly PendingEdit[] {
-  if (pending.some((one) => one.kind === 'seed' && !isDone(one.dot))) return pending;
   const open = openEdits(placedOf(pending), isDone);
   const withUndone = <T extends Counter>(counter: T): T => {
     const increments = counter.increments.filter((dot) => !isDone(dot));

@@ -30,6 +30,8 @@ export interface SeedEdit {
   readonly value: JsonObject;
   /** If the item's id was generated: the name of the unique key by which the upsert searched. */
   readonly uniqueKey?: string | undefined;
+  /** Asks for a lineage from which a delete takes only its own incarnations. The log has it in the base. */
+  readonly isDivisible?: boolean;
 }
 
 export function hasSeed(edits: readonly PathEdit[] | undefined): boolean {
@@ -171,7 +173,7 @@ export function encodeSeed(writer: ByteWriter, { value, uniqueKey = '' }: SeedEd
   writer.string(stringifyJson(value)).string(uniqueKey);
 }
 
-export function decodeSeed(reader: ByteReader): Required<SeedEdit> {
+export function decodeSeed(reader: ByteReader): Required<Omit<SeedEdit, 'isDivisible'>> {
   const value = JSON.parse(reader.string()) as JsonObject;
   return { kind: 'seed', value, uniqueKey: reader.string() || undefined };
 }

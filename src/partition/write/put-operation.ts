@@ -11,7 +11,7 @@ import {
   patchBase,
   visiblePut,
 } from '../../merge/index.ts';
-import { hasSeed, type PathEdit } from '../../resource/index.ts';
+import type { PathEdit } from '../../resource/index.ts';
 import { type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -58,9 +58,19 @@ function keptLosers(covered: HeldItem | undefined): readonly Loser[] | undefined
 }
 
 /** The merge module's account of a patch; undefined for a whole write. */
-function patchOf(before: HeldItem | undefined, edits: readonly PathEdit[] | undefined): Patch | undefined {
+function patchOf(
+  before: HeldItem | undefined,
+  edits: readonly PathEdit[] | undefined,
+  { keeps }: PutMarks,
+): Patch | undefined {
   if (edits === undefined) return undefined;
-  const base = (hasSeed(edits) ? creationBase : patchBase)(before?.state ?? EMPTY_ITEM);
+  const [first] = edits;
+  const state = before?.state ?? EMPTY_ITEM;
+  // Writes that are kept when they lose must be able to conflict, which those of a divisible lineage cannot.
+  const base =
+    first?.kind === 'seed'
+      ? creationBase(state, first.isDivisible === true && keeps !== true)
+      : patchBase(state);
   return base && { base, edits };
 }
 
@@ -83,7 +93,7 @@ export function intendedOperation(
   }
   const { incarnation } = stamp;
   const body = intent.render(stamp);
-  const patch = patchOf(before, intent.edits);
+  const patch = patchOf(before, intent.edits, intent);
   return putOperation(head, intent, { incarnation, body }, patch, before);
 }
 
@@ -107,7 +117,7 @@ function draftedOperations(
       present = { ...present, state, visible: visiblePut(state) };
     }
   }
-  if (put !== undefined) operations.push(putOperation(head, put, put, patchOf(present, edits), present));
+  if (put !== undefined) operations.push(putOperation(head, put, put, patchOf(present, edits, put), present));
   if (verdict !== undefined) operations.push({ ...head, ...verdict });
   return operations;
 }

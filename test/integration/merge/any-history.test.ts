@@ -69,6 +69,17 @@ const WEIGHTS = {
   },
   patches: { put: 1, patch: 9, delete: 0, renew: 0, expire: 0, settle: 1, refer: 0, deliver: 7, gossip: 3 },
 };
+const DELETES = {
+  put: 0,
+  patch: 14,
+  delete: 4,
+  renew: 0,
+  expire: 0,
+  settle: 0,
+  refer: 0,
+  deliver: 14,
+  gossip: 2,
+};
 const COMMON = { collect: 3, meet: 1, agree: 1, forget: 2, resolve: 1, replace: 1, suppress: 1 };
 
 type Kind = keyof (typeof WEIGHTS)['even'] | keyof typeof COMMON;
@@ -76,12 +87,14 @@ type Kind = keyof (typeof WEIGHTS)['even'] | keyof typeof COMMON;
 interface Profile {
   readonly regions: number;
   readonly mode: (typeof MODES)[number];
-  readonly weights: keyof typeof WEIGHTS;
+  readonly weights: keyof typeof WEIGHTS | 'deletes';
   /** How many places patches touch. */
   readonly places: number;
   readonly hasUniqueKeys: boolean;
   /** Items are created by upserts, and edits make their parents. The reference knows neither. */
   readonly hasUpserts?: boolean;
+  /** Upserts choose their bases as they do while older nodes remain. */
+  readonly isIndivisible?: boolean;
 }
 
 interface Step {
@@ -194,7 +207,11 @@ class World {
     this.regions = origins.map((origin) => new Region(origin, origins, rules));
     this.#profile = profile;
     this.#rules = rules;
-    const weights = Object.entries({ ...WEIGHTS[profile.weights], ...COMMON });
+    const weights = Object.entries(
+      profile.weights === 'deletes'
+        ? { ...DELETES, collect: 3, meet: 1, forget: 2 }
+        : { ...WEIGHTS[profile.weights], ...COMMON },
+    );
     this.#table = weights.flatMap(([kind, weight]) => Array.from({ length: weight }, () => kind as Kind));
   }
 
@@ -291,9 +308,11 @@ class World {
     const drawn = step.edits
       .map((one) => editOf(one, places))
       .map((one) => (hasUpserts && one.kind !== 'remove' ? { ...one, makesParents: true } : one));
+    if (this.#profile.weights === 'deletes') drawn.push({ kind: 'increment', path: ['count'], by: 1 });
     const edits = applyEdits(item, drawn);
     if (shown === undefined) edits.unshift({ kind: 'seed', path: [], value: seed });
-    const base = (shown ? patchBase : creationBase)(draft.region.state);
+    const { state } = draft.region;
+    const base = shown ? patchBase(state) : creationBase(state, !this.#keeps && !this.#profile.isIndivisible);
     const incarnation = shown?.incarnation ?? ++this.#incarnations;
     this.#addPut(draft, step, item, { incarnation, patch: base && { base, edits } });
   }
@@ -362,6 +381,8 @@ class World {
       if (known === undefined) this.#versions.set(version, text);
       else expectSame(text, known, 'one version, one text');
     }
+    if (this.#profile.weights === 'deletes')
+      expectSame(shown && withoutSystem(shown).count, countOf(known), 'every live write counts once');
     expectSame(shown && etagOf(shown), whole && etagOf(whole), 'collection changes no etag');
     for (const name of ['incarnation', 'ttl', 'priority', 'isUnindexed'] as const)
       expectSame(shown?.[name], whole?.[name], `collection changes no ${name}`);
@@ -384,6 +405,8 @@ class World {
       const [one, two] = [region, other].map((each) => each.tracker.stable(each.applied));
       const isStable = (dot: Dot) => one?.covers(dot) === true || two?.covers(dot) === true;
       const [mine, theirs] = [region, other].map((each) => this.#collected(each.state, isStable));
+      // A region that had joined the parts of a lineage for good keeps no mark of their deletion.
+      if ([mine, theirs].some((one) => one?.pending?.some(({ kind }) => kind === 'deleted'))) continue;
       expectSame(theirs && competing(theirs), mine && competing(mine), 'equal after equal collection');
     }
   }
@@ -433,6 +456,15 @@ class World {
         if (this.deliver(this.region(first + place), next())) isBusy = true;
     }
   }
+}
+
+/** How many puts went to incarnations that no delete had seen; undefined for none. */
+function countOf(operations: readonly ItemOperation[]): number | undefined {
+  const puts = operations.filter(({ kind }) => kind === 'put');
+  const deletes = operations.filter(({ kind }) => kind === 'delete');
+  const seen = puts.filter(({ dot }) => deletes.some(({ context }) => context.covers(dot)));
+  const ended = new Set(seen.map(({ incarnation }) => incarnation));
+  return puts.filter(({ incarnation }) => !ended.has(incarnation)).length || undefined;
 }
 
 /** Without lineages that have no sibling: they stay as far collected as they were when they lost the last. */
@@ -537,10 +569,15 @@ function play(of: Profile, history: readonly Step[], rest: readonly number[], ru
   }
 }
 
-test.each([false, true])('any history of everything (upserts: %s)', (hasUpserts) => {
+test.each([
+  {},
+  { hasUpserts: true },
+  { hasUpserts: true, isIndivisible: true },
+  { hasUpserts: true, mode: 'rule', weights: 'deletes' },
+])('any history of everything, with %j', (traits) => {
   fc.assert(
     fc.property(profile, steps, draws, (of, history, rest) =>
-      play({ ...of, hasUpserts }, history, rest, SOUND),
+      play({ ...of, ...traits }, history, rest, SOUND),
     ),
     { numRuns: runs(150) },
   );

@@ -49,6 +49,68 @@ async function count(seed: number) {
 
 test.each(seeds(12))('retried upserts count exactly once under cuts and crashes, seed %i', count);
 
+/**
+ * All regions count by upsert, and now and then delete a counter. An increment must stay unless a delete
+ * returned one of the writes that the increment's own reply shows.
+ */
+async function countAndDelete(seed: number) {
+  const [deleted, acknowledged] = [new Set(), new Map()];
+  const uncertain = new Set();
+  let sent = 0;
+  const documents = await runApiWorkload(seed, {
+    api: 'mongo',
+    connect: (endpoint) => connectMongo(endpoint),
+    setUp: ({ run }) => run({ create: 'c' }),
+    step: async ({ run }, random) => {
+      const name = `w${++sent}`;
+      const query = { _id: sent >> 4 };
+      if (random.next() < 0.15) {
+        const wasUncertain = uncertain.has(query._id);
+        uncertain.add(query._id);
+        const { value } = await run({ findAndModify: 'c', query, remove: true });
+        for (const write of Object.keys(value?.writes ?? {})) deleted.add(write);
+        if (!wasUncertain) uncertain.delete(query._id);
+        return;
+      }
+      const update = { $inc: { n: 1, [`writes.${name}`]: 1 } };
+      const { value } = await run({ findAndModify: 'c', query, update, upsert: true, new: true });
+      acknowledged.set(name, value);
+    },
+    read: ({ find }) => find('c', { sort: { _id: 1 } }),
+  });
+  const kept = new Set(documents.flatMap(({ writes }) => Object.keys(writes)));
+  const lost = [...acknowledged].filter(
+    ([name, { _id, writes }]) =>
+      !kept.has(name) && !uncertain.has(_id) && !Object.keys(writes).some((write) => deleted.has(write)),
+  );
+  expect(
+    lost.map(([name]) => name),
+    'I3 no increment is lost',
+  ).toEqual([]);
+  expect(
+    [...kept].filter((name) => deleted.has(name)),
+    'I9 nothing deleted reappears',
+  ).toEqual([]);
+  expect(
+    documents.reduce((sum, { n }) => sum + n, 0),
+    'I4 each write applies once',
+  ).toBe(kept.size);
+}
+
+test.each(seeds(12))('a delete among upserts drops only what it saw, seed %i', countAndDelete);
+
+test('finds deletes that break up a lineage of upserts', async () => {
+  const { write } = Transaction.prototype;
+  vi.spyOn(Transaction.prototype, 'write').mockImplementation(function (key, intent) {
+    const edits = intent.edits?.map(({ isDivisible, ...edit }) => edit);
+    return write.call(this, key, edits ? { ...intent, edits } : intent);
+  });
+  const search = async () => {
+    for (let seed = 1; seed <= 8; seed++) await countAndDelete(seed);
+  };
+  await expect(search()).rejects.toThrow('I3');
+});
+
 test('finds writes that log no retry record', async () => {
   const { commitDrafts } = Partition.prototype;
   vi.spyOn(Partition.prototype, 'commitDrafts').mockImplementation(function (drafts, commitPoint) {

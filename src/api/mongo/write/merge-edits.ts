@@ -30,5 +30,6 @@ export function upsertEdits(
     ({ isUnique, fields }) => isUnique && fields.every((field) => searchedFields?.includes(field)),
   );
   if (isIdGenerated && index === undefined) return undefined;
-  return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name }, ...edits];
+  const isDivisible = hasFeature(account, 'divisibleUpserts');
+  return [{ kind: 'seed', path: [], value: seed, uniqueKey: index?.name, isDivisible }, ...edits];
 }

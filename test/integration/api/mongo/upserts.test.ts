@@ -87,6 +87,42 @@ test('a counter starts from zero after a delete', async () => {
   expect(await healed()).toEqual([{ ...DAY, n: 4 }]);
 });
 
+test.each([
+  { q: DAY, later: 5, n: 25 },
+  { q: DAY, later: 0, n: 20 },
+  { q: { day: 7 }, later: 5, n: 25 },
+])('a delete drops only the upserts of the document that it saw: %j', async ({ q, later, n }) => {
+  const { c, upsert, healed } = await collection({ key: { day: 1 }, unique: true });
+  cutAll();
+  await upsert('A', q, { ...INC, $set: { gone: true }, $setOnInsert: { by: 'A' } }, 5);
+  for (const name of ['B', 'C']) await upsert(name, q, INC, 10);
+  await run('A', { delete: c, deletes: [{ q, limit: 1 }] });
+  await upsert('A', q, INC, later);
+  expect(await healed(40_000)).toEqual([{ _id: expect.anything(), ...q, n }]);
+});
+
+test('a delete takes its document out of a merged one, also after a restart', async () => {
+  const { c, upsert, healed } = await collection();
+  cutAll();
+  await upsert('A', DAY, { $set: { n: 100 } });
+  await upsert('B', DAY, INC, 3);
+  regions.heal();
+  regions.isolate('C');
+  regions.network.clog('B', 'A');
+  await regions.run(3_000);
+  await upsert('B', DAY, { $set: { merged: true } });
+  await run('A', { delete: c, deletes: [{ q: DAY, limit: 1 }] });
+  regions.heal();
+  regions.isolate('C');
+  await regions.run(6_000);
+  crash('B');
+  await regions.start('B');
+  await connect('B');
+  expect(await regions.until(clients.B.find(c))).toEqual([{ ...DAY, n: 3 }]);
+  await upsert('C', DAY, INC);
+  expect(await healed()).toEqual([{ ...DAY, n: 4 }]);
+});
+
 test('a counter starts from zero after its expiry', async () => {
   const { upsert, healed } = await collection({ key: { _ts: 1 }, expireAfterSeconds: 20 });
   await upsert('A', DAY, INC, 50);

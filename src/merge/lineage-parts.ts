@@ -1,0 +1,119 @@
+/**
+ * A divisible lineage of upserts keeps its pending edits in *parts*, one for each incarnation, so that a
+ * delete drops the edits of its incarnations and no others (decision 052).
+ *
+ * No edit removes an edit of another part, and the counters of a part hold only what that part added.
+ * `joinParts` makes up for both. A head stays for as long as it has seen the seed of a live part, even if its
+ * own incarnation is deleted: it may have replaced all heads of that part.
+ */
+import type { Json } from '../base/index.ts';
+import { type Dot, sameDot } from '../causality/index.ts';
+import { valueAt } from '../resource/index.ts';
+import { isDivisible, type PendingSeed, seedOf, seedsOf } from './creation.ts';
+import { exactSum, termsOf } from './exact-sum.ts';
+import type { ItemState, StoredPut, Tombstone } from './item-state.ts';
+import type { Delete } from './operation.ts';
+import { PathTree } from './path-tree.ts';
+import {
+  type Counter,
+  compareEdits,
+  comparePlaces,
+  isSeenBy,
+  makingParents,
+  type PendingEdit,
+} from './pending-edit.ts';
+
+function hasSeen({ dot, patch }: StoredPut, other: Dot): boolean {
+  return isSeenBy(other, { dot, context: patch?.context });
+}
+
+/** The seeds of the live parts that a head has seen. */
+export function seedsSeenBy(head: StoredPut, pending: readonly PendingEdit[] = []): PendingSeed[] {
+  const base = head.patch?.base;
+  if (base === undefined || !isDivisible(base)) return [];
+  return seedsOf(pending, base).filter(({ dot }) => hasSeen(head, dot));
+}
+
+/** Whether the body of a head includes the part that the tombstone ends. */
+export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = [] }: ItemState): boolean {
+  const seed = pending.find((one) => one.kind === 'deleted' && one.part === mark.incarnation);
+  if (seed?.kind !== 'deleted' || head.patch === undefined || !sameDot(seed.base, head.patch.base))
+    return false;
+  return hasSeen(head, seed.dot) && !mark.deletes.some((dot) => hasSeen(head, dot));
+}
+
+/**
+ * Drops the parts that a delete ends, and the heads that have seen no other part. An origin that has joined
+ * the parts for good names only one of them, so a delete ends all parts that it has seen beside a named one.
+ */
+export function withoutDeletedParts(state: ItemState, { incarnations, context }: Delete): ItemState {
+  const { siblings, withdrawn = [], pending = [] } = state;
+  const isNamed = (part: number | undefined) => part !== undefined && incarnations.includes(part);
+  const heads = [...siblings, ...withdrawn.map(({ put }) => put)];
+  const bases = [
+    ...heads.flatMap(({ incarnation, patch }) => (isNamed(incarnation) && patch ? patch.base : [])),
+    ...pending.flatMap((one) => (one.kind === 'seed' && isNamed(one.part) ? one.base : [])),
+  ].filter(isDivisible);
+  if (bases.length === 0) return state;
+  const isHit = (base: Dot | undefined) => base !== undefined && bases.some((one) => sameDot(one, base));
+  const live = pending.flatMap((one) =>
+    one.kind === 'seed' && isHit(one.base) && !context.covers(one.dot) ? [one.part] : [],
+  );
+  const isLive = ({ part }: Pick<Counter, 'part'>) => live.includes(part);
+  const left = pending.flatMap((edit): PendingEdit[] => {
+    const { base, part } = edit;
+    if (!isHit(base) || edit.kind === 'deleted') return [edit];
+    if (isLive(edit))
+      return [edit.kind === 'placed' ? { ...edit, counters: edit.counters.filter(isLive) } : edit];
+    if (edit.kind !== 'seed' || part === undefined || !isNamed(part)) return [];
+    return [{ kind: 'deleted', base, path: [], dot: edit.dot, part }];
+  });
+  const stays = (head: StoredPut) => !isHit(head.patch?.base) || seedsSeenBy(head, left).length > 0;
+  return {
+    ...state,
+    siblings: siblings.filter(stays),
+    withdrawn: withdrawn.filter(({ put }) => stays(put)),
+    pending: left,
+  };
+}
+
+/** The pending edits of one base, as they would be had all live parts been one. */
+export function joinParts(pending: readonly PendingEdit[], base: Dot): readonly PendingEdit[] {
+  const own = pending.filter((edit) => edit.kind !== 'deleted' && sameDot(edit.base, base));
+  const seed = seedOf(own, base);
+  if (seed?.part === undefined) return own;
+  const placed = own.filter((edit) => edit.kind === 'placed');
+  const byPlace = new PathTree(placed);
+  const joined: PendingEdit[] = [seed];
+  for (const { part, ...edit } of placed) {
+    if (byPlace.atOrAbove(edit.path).some((over) => over.part !== part && isSeenBy(edit.dot, over))) continue;
+    joined.push({ ...edit, counters: joinCounters(edit.counters, edit.value, edit.path) });
+  }
+  const counts = own
+    .filter((edit) => edit.kind === 'count')
+    .filter(({ path }) => byPlace.atOrAbove(path).length === 0);
+  for (const counter of joinCounters(counts, seed.value, []))
+    joined.push({ kind: 'count', base, ...counter });
+  return joined.sort(compareEdits);
+}
+
+/** Adds what the parts counted to the numbers in `start`, which is the value at `place`. */
+function joinCounters(
+  counters: readonly Counter[],
+  start: Json | undefined,
+  place: readonly string[],
+): Counter[] {
+  const joined = new Map<string, Counter>();
+  for (const { path, terms, increments, makesParents } of counters) {
+    const key = JSON.stringify(path);
+    const known = joined.get(key);
+    const before = known?.terms ?? termsOf(valueAt(start ?? null, path.slice(place.length)));
+    const all = [...(known?.increments ?? []), ...increments].sort(
+      (a, b) => a.origin - b.origin || a.n - b.n,
+    );
+    const last = all.filter(({ origin }, at) => all[at + 1]?.origin !== origin);
+    const counter = { path, terms: exactSum([...before, ...terms]), increments: last };
+    joined.set(key, makingParents(counter, makesParents ?? known?.makesParents));
+  }
+  return [...joined.values()].sort(comparePlaces);
+}
