@@ -7,6 +7,7 @@ export const FEATURES: readonly Feature[] = [
   'retryRecords',
   'mergingUpserts',
   'divisibleUpserts',
+  'attemptFences',
   'logLimit',
   'exactPatches',
 ];

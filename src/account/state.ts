@@ -291,4 +291,10 @@ export interface WriterTerm {
   readonly afterLsns: Readonly<Record<PartitionNumber, number>>;
 }
 
-export type Feature = 'retryRecords' | 'mergingUpserts' | 'divisibleUpserts' | 'logLimit' | 'exactPatches';
+export type Feature =
+  | 'retryRecords'
+  | 'mergingUpserts'
+  | 'divisibleUpserts'
+  | 'attemptFences'
+  | 'logLimit'
+  | 'exactPatches';

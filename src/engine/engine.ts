@@ -29,7 +29,7 @@ export interface RequestContext {
   readonly consistency?: ConsistencyLevel;
   /** Low-priority requests are rate limited first. */
   readonly priority?: 'Low';
-  /** Forwards a `scan` or `readMany` to the named region. Other operations are not affected. */
+  /** Forwards a `scan`, `readMany` or `readRetry` to the named region. Other operations are not affected. */
   readonly servedBy?: string | undefined;
   /** How long to wait for that region, in place of the forwarder's default. */
   readonly forwardTimeoutMs?: number | undefined;

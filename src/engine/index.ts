@@ -60,6 +60,8 @@ export type {
   ReadManyRequest,
   ReadManyResult,
   Retried,
+  RetryRequest,
+  RetryResult,
   ScanRequest,
   ScanResult,
 } from './model-operations.ts';

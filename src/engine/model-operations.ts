@@ -46,6 +46,11 @@ export interface PartitionScope extends RequestContext {
   readonly partitionKey: PartitionKey;
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
   readonly retry?: RetryKey | undefined;
+  /**
+   * For a commit: how long before `requestedAtMs` its transaction last used the partition. A partition that
+   * has been opened since may have lost a fence, and refuses the commit with `PreconditionFailed`.
+   */
+  readonly preparedAgoMs?: number;
 }
 
 export interface Retried extends ResultHead {
@@ -56,6 +61,11 @@ export interface Retried extends ResultHead {
 export interface RetryRequest extends RequestContext {
   readonly path: ContainerPath;
   readonly retry: RetryKey;
+  /**
+   * `set` stops all further writes of the command in the serving region. The answer then has a row if any
+   * statement has written, and its session token covers that write. `lift` admits the command again.
+   */
+  readonly fence?: 'set' | 'lift';
 }
 
 export interface RetryResult extends FeedResult {

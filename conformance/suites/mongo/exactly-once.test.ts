@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
 import { Long, MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { FaultClient } from '../../harness/fault-client.ts';
@@ -51,3 +53,84 @@ test('regions that count by upsert at the same time lose no increment', async ()
   for (const side of sides)
     expect(await side.findOne({}, { useBigInt64: true })).toEqual({ _id: 'day', n: 100, long: 100n });
 });
+
+/** A client of the global port whose replies can be withheld, and whose connections can be cut. */
+async function connectThroughRelay(server) {
+  const url = new URL(server.apis.mongo);
+  const port = Number(url.port);
+  const sockets = new Set();
+  let onReply: (() => Promise<void>) | undefined;
+  let pause = Promise.resolve();
+  const listener = createServer(async (near) => {
+    near.on('error', () => undefined);
+    await pause;
+    const far = connect(port, '127.0.0.1').on('error', () => undefined);
+    sockets.add(near);
+    let isMarked = false;
+    near.on('data', (bytes) => {
+      isMarked = bytes.includes('txnNumber') && !bytes.includes('startTransaction');
+      far.write(bytes);
+    });
+    far.on('data', (bytes) => {
+      if (!isMarked || onReply === undefined) return near.write(bytes);
+      pause = onReply().then(() => void near.destroy());
+      onReply = undefined;
+    });
+    far.on('close', () => pause.then(() => near.destroy()));
+    near.on('close', () => far.destroy());
+  }).listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  url.host = `127.0.0.1:${listener.address().port}`;
+  const client = new MongoClient(url.href);
+  onTestFinished(async () => {
+    await client.close();
+    for (const socket of sockets) socket.destroy();
+    listener.close();
+  });
+  const loseNextReply = (meanwhile) => {
+    onReply = meanwhile;
+  };
+  return { client, loseNextReply };
+}
+
+test.each(['write', 'transaction'])(
+  'a %s that is retried in a restarted region counts once',
+  async (kind) => {
+    const { server, clients } = await start({ flags: ['--regions', 'A,B,C'] });
+    const faults = new FaultClient(server.management);
+    await clients[0].db('d').collection('c').insertOne({ _id: 1 });
+    await faults.quiesce();
+    for (const to of ['A', 'C']) await faults.add({ kind: 'delay', from: 'B', to, ms: 2_000 });
+    await faults.kill('A');
+    const { client, loseNextReply } = await connectThroughRelay(server);
+    const session = client.startSession();
+    const count = () =>
+      client
+        .db('d')
+        .collection('c')
+        .updateOne({ _id: 1 }, { $inc: { n: 1 } }, { session });
+    await count();
+    // B takes the first attempt. The global port then leads to A again, which lacks the write.
+    loseNextReply(() => faults.start('A'));
+    await (kind === 'write' ? count() : session.withTransaction(count));
+    await faults.healAll();
+    await faults.quiesce();
+    for (const one of clients) expect(await one.db('d').collection('c').findOne()).toEqual({ _id: 1, n: 2 });
+  },
+  60_000,
+);
+
+test('a commit that a restart interrupts is run again, with several shards and write regions', async () => {
+  const { server } = await start({ flags: ['--regions', 'A,B', '--workers', '2'] });
+  const client = new MongoClient(server.apis.mongo);
+  onTestFinished(() => client.close());
+  const collection = await client.db('d').createCollection('c');
+  const faults = new FaultClient(server.management);
+  let runs = 0;
+  const body = async (session) => {
+    await collection.updateOne({ _id: 1 }, { $inc: { n: 1 } }, { upsert: true, session });
+    if (++runs === 1) await faults.kill('A').then(() => faults.start('A'));
+  };
+  await client.startSession().withTransaction(body, { writeConcern: { w: 'majority' } });
+  expect([runs, await collection.findOne()]).toEqual([2, { _id: 1, n: 1 }]);
+}, 60_000);

@@ -125,11 +125,16 @@ export class ModelReads {
     const records = own.length > 0 ? own : handle.record.partitions;
     const parts = await this.#reach(handle, records, { kind: 'readRetry', request });
     if (!Array.isArray(parts)) return parts as RetryResult;
-    const rows = parts.flatMap(({ partition }) => {
+    const { retry, fence } = request;
+    const rows: Buffer[] = [];
+    for (const { partition } of parts) {
       partition.demandOpen();
-      const earlier = partition.retries.find(request.retry);
-      return typeof earlier === 'object' ? [asBuffer(earlier.result)] : [];
-    });
+      if (fence !== undefined) partition.attempts[fence](retry);
+      const earlier = fence === 'set' ? partition.retries.findAny(retry) : partition.retries.find(retry);
+      if (typeof earlier !== 'object') continue;
+      rows.push(asBuffer(earlier.result));
+      if (fence === 'set') await partition.settled(partition.applied.lsn);
+    }
     return { ...this.#headOf(handle, parts, 0), rows, continuation: undefined, metrics: undefined };
   }
 

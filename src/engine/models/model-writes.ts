@@ -1,8 +1,17 @@
 /** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
 import type { Directory } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
-import { etagOf, itemKey, type PutIntent, type StoredPut, type Transaction } from '../../partition/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  etagOf,
+  itemKey,
+  type PartitionWriter,
+  type PutIntent,
+  type StoredPut,
+  type Transaction,
+} from '../../partition/index.ts';
 import { CELLS_PRIORITY, checkTtl, ownTtl } from '../../resource/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -25,6 +34,7 @@ import { ResultError } from '../requests/result-error.ts';
 const NO_RESULT = Buffer.alloc(0);
 
 export interface ModelWritesOptions {
+  readonly runtime: Runtime;
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
@@ -50,7 +60,7 @@ export async function modifyBy(
 
 /** See `ModelOperations.transact`. */
 export function transact(
-  { directory, containers, items }: ModelWritesOptions,
+  { runtime, directory, containers, items }: ModelWritesOptions,
   scope: PartitionScope,
   body: (transaction: ItemTransaction) => void,
 ): Promise<Retried> {
@@ -71,6 +81,7 @@ export function transact(
       await partition.settled(partition.applied.lsn);
       return { ...head(LOOKUP_CHARGE), earlier };
     }
+    requireUnfenced(runtime, partition, scope);
     const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
     try {
       await transaction.run(body);
@@ -79,6 +90,22 @@ export function transact(
     }
     return head(transaction.charge);
   });
+}
+
+function requireUnfenced(
+  runtime: Runtime,
+  { attempts }: PartitionWriter,
+  { retry, preparedAgoMs, requestedAtMs }: PartitionScope,
+): void {
+  if (retry === undefined) return;
+  if (preparedAgoMs === undefined) {
+    if (attempts.stops(retry))
+      throw new DatabaseError('ServiceUnavailable', 'Another region has taken over this write.');
+    return;
+  }
+  const preparedMs = (requestedAtMs ?? runtime.monotonicMs()) - preparedAgoMs;
+  if (attempts.stops(retry) || !attempts.isCompleteSince(preparedMs))
+    throw new DatabaseError('PreconditionFailed', 'The transaction was interrupted, and has been aborted.');
 }
 
 function statusOf({ kind }: Change, exists: boolean): ItemResult['status'] {

@@ -69,10 +69,13 @@ export async function whereFound<R>(
   throw notFound;
 }
 
-/** The answer of the shard that has the retry record, if one does. */
-export async function readRetry(router: ShardRouter, { path, retry }: RetryRequest): Promise<RetryResult> {
-  const answers = await askAll(router, path, (one) => router.call('readRetry', { ...one, retry }));
-  return answers.reduce((a, b) => (a.rows.length > 0 ? a : b));
+/** The answer of the shard that has the retry record, if one does, with the session tokens of all. */
+export async function readRetry(router: ShardRouter, request: RetryRequest): Promise<RetryResult> {
+  const answers = await askAll(router, request.path, (one) =>
+    router.call('readRetry', { ...request, ...one }),
+  );
+  const sessionToken = answers.map((answer) => answer.sessionToken).join(',');
+  return { ...answers.reduce((a, b) => (a.rows.length > 0 ? a : b)), sessionToken };
 }
 
 /** Asks each shard for its own keys. */

@@ -59,6 +59,17 @@ export class RetryTable {
     return { writeCount: executed.writeCount, result: executed.result };
   }
 
+  /** Like `find`, for whichever statement of the command has been executed. */
+  findAny(key: RetryKey): EarlierOutcome | undefined {
+    const session = this.#sessions.get(key.session) ?? this.#load(key.session);
+    if (session?.sequence !== key.sequence) return undefined;
+    for (const statement of this.#executedIn(key.session, session).keys()) {
+      const outcome = this.find({ ...key, statement });
+      if (outcome !== undefined) return outcome;
+    }
+    return undefined;
+  }
+
   /** Takes the record of an applied entry; `change` is any of that entry's changes. */
   add(record: RetryRecord, { itemKey, operation: { dot, time } }: Change): void {
     const { session: id, sequence, statement, writeCount, result } = record;

@@ -2,10 +2,13 @@
  * The outcome of a commit whose transaction is not in memory. After an error with the label
  * TransientTransactionError a driver runs the whole transaction again, so no such error may follow a commit.
  */
+import { hasFeature } from '../../../account/index.ts';
+import type { Engine } from '../../../engine/index.ts';
 import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
+import { endEarlierAttempts } from './earlier-attempts.ts';
 
 /** Searches all collections for the commit's retry record. */
 export async function isCommitted(operation: Operation): Promise<boolean> {
@@ -22,26 +25,46 @@ export async function isCommitted(operation: Operation): Promise<boolean> {
   }
 }
 
-/** Whether an attempt since `sinceMs` may have committed although this region has no record of it. */
-export function mayLackRecord({ body, retry, services }: Operation, sinceMs: number): boolean {
-  // Drivers send every repeated commit with a write concern, so this is the first attempt.
-  if (!body.has('writeConcern')) return false;
-  const { account, region } = services.engine;
-  const { regions, failovers = [] } = account;
-  const isOnlyWriter = regions[0]?.name === region && (regions.length === 1 || !account.multipleWriteRegions);
-  const mayLackWrites =
-    account.handover !== null ||
-    regions.some(({ phase }) => phase !== undefined) ||
-    account.retiredOrigins.length > 0 ||
-    failovers.some(({ atMs }) => atMs >= sinceMs);
-  // With shards, the node that held the transaction may still deliver its commit to another node.
-  const hasShards = (account.shards?.length ?? account.shardCount ?? 1) > 1;
-  return retry === undefined || !isOnlyWriter || mayLackWrites || hasShards;
+/**
+ * Whether an earlier attempt has committed. If none has, none can any more.
+ * @throws MongoError 217 if a region that may hold the commit does not answer.
+ */
+export async function settleCommit(operation: Operation, sinceMs: number): Promise<boolean> {
+  if (await isCommitted(operation)) return true;
+  const { catalog, engine } = operation.services;
+  if (operation.retry === undefined || !hasFeature(engine.account, 'attemptFences')) throw unknownOutcome();
+  const regions = isOnlyWriter(engine, sinceMs)
+    ? [undefined]
+    : engine.account.regions.map(({ name }) => name);
+  const silent = await endEarlierAttempts(operation, {
+    collections: catalog.list(),
+    regions,
+    isPersistent: true,
+  });
+  if (await isCommitted(operation)) return true;
+  if (silent.length === 0) return false;
+  // The driver asks again, and a shard of this region gets a new leader by itself.
+  if (silent.every((region) => region === undefined))
+    throw new MongoError('HostUnreachable', 'A shard that may hold the commit does not answer');
+  throw unknownOutcome();
 }
 
-export function unknownOutcome(): MongoError {
+/** Whether this region has had all writes since `sinceMs`: a planned failover brings them along. */
+function isOnlyWriter({ account, region }: Engine, sinceMs: number): boolean {
+  const { regions, failovers = [], shards = [] } = account;
+  return (
+    regions[0]?.name === region &&
+    (regions.length === 1 || !account.multipleWriteRegions) &&
+    [account, ...shards].every(({ handover }) => handover === null) &&
+    shards.every(({ writer }) => writer === undefined) &&
+    !failovers.some(({ atMs }) => atMs >= sinceMs) &&
+    regions.every(({ phase }) => phase === undefined)
+  );
+}
+
+function unknownOutcome(): MongoError {
   return new MongoError(
     'IncompleteTransactionHistory',
-    'The outcome of this transaction is unknown in this region',
+    'The outcome of this transaction is unknown: a region that may hold its commit cannot be asked',
   );
 }

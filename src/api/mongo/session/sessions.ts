@@ -4,7 +4,8 @@ import { hasFeature } from '../../../account/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Command, Operation } from '../operation.ts';
-import { isCommitted, mayLackRecord, unknownOutcome } from './commit-outcome.ts';
+import { isCommitted, settleCommit } from './commit-outcome.ts';
+import { MovedSessions } from './moved-sessions.ts';
 import { noSuchTransaction, Transaction } from './transaction.ts';
 
 export const SESSION_TIMEOUT_MINUTES = 30;
@@ -20,10 +21,13 @@ interface Session {
   readonly written: Operation['written'];
   /** The latest attempt of a retryable write, which a retry waits for. */
   attempt: Promise<Doc> | undefined;
+  /** When the last command began whose earlier attempts are all known here; undefined if none did. */
+  knownMs: number | undefined;
 }
 
 export class Sessions {
   readonly #sessions = new Map<string, Session>();
+  readonly #moved = new MovedSessions();
   readonly #transactionMemory = { bytes: 0 };
 
   /** Runs a command that has a `txnNumber`. */
@@ -38,6 +42,9 @@ export class Sessions {
     operation.completed = session.completed;
     const attempt = async () => {
       try {
+        if (command.access === 'write' && this.#moved.mayHaveMoved(operation, session.knownMs))
+          await this.#moved.takeOver(operation);
+        session.knownMs = operation.startedMs;
         return await command.run(operation);
       } catch (error) {
         throw asRetryable(operation, error);
@@ -83,6 +90,7 @@ export class Sessions {
       written,
       completed: new Map(),
       attempt: undefined,
+      knownMs: known?.knownMs,
     };
     this.#sessions.set(id, session);
     return session;
@@ -109,9 +117,11 @@ async function runInTransaction(
 ): Promise<Doc> {
   const isCommit = operation.name === 'commitTransaction';
   if (transaction === undefined && isCommit) {
-    const isUncertain = mayLackRecord(operation, operation.startedMs - SESSION_TIMEOUT_MINUTES * 60_000);
-    if (await isCommitted(operation)) return new Map();
-    if (isUncertain) throw unknownOutcome();
+    // Drivers send every repeated commit with a write concern, so one without is the first attempt.
+    const outcome = operation.body.has('writeConcern')
+      ? settleCommit(operation, operation.startedMs - SESSION_TIMEOUT_MINUTES * 60_000)
+      : isCommitted(operation);
+    if (await outcome) return new Map();
   }
   if (transaction === undefined) throw noSuchTransaction();
   operation.transaction = transaction;

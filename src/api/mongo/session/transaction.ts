@@ -8,7 +8,7 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from '../write/retry.ts';
-import { isCommitted, unknownOutcome } from './commit-outcome.ts';
+import { settleCommit } from './commit-outcome.ts';
 
 const LIFETIME_MS = 60_000;
 const BYTES_MAX = 32 << 20;
@@ -36,6 +36,8 @@ export class Transaction {
   #writes: { entry: TransactionEntry; change: Change; document: Doc | undefined }[] = [];
   #bytes = 0;
   #isActive = true;
+  /** The monotonic time of the last read for an update, at which the partition to write was open. */
+  #preparedMs = 0;
   #commit: Promise<void> | undefined;
 
   constructor(startedMs: number, memory: { bytes: number }) {
@@ -74,6 +76,7 @@ export class Transaction {
       charge,
     } = await operation.services.engine.items.readMany({ path: collection.path, keys: [key] });
     operation.charge += charge;
+    this.#preparedMs = operation.services.runtime.monotonicMs();
     const entry =
       this.get(collection, key) ?? this.remember(collection, key, row, row && fromItemText(row.toString()));
     if (entry.etag !== (row && etagWithin(row))) throw writeConflict();
@@ -96,8 +99,8 @@ export class Transaction {
   commit(operation: Operation): Promise<void> {
     this.#commit =
       this.#commit?.catch(async (error: unknown) => {
-        if (!isEngineError(error, 'RequestTimeout', 'ServiceUnavailable')) throw error;
-        if (!(await isCommitted(operation))) throw unknownOutcome();
+        if (!isUndecided(error)) throw error;
+        if (!(await settleCommit(operation, this.#startedMs))) throw noSuchTransaction();
       }) ?? this.#apply(operation);
     return this.#commit;
   }
@@ -136,7 +139,9 @@ export class Transaction {
         }
       }
     };
-    const scope = collection.target(key, retry?.key);
+    const requestedAtMs = operation.services.runtime.monotonicMs();
+    const preparedAgoMs = requestedAtMs - this.#preparedMs;
+    const scope = { ...collection.target(key, retry?.key), requestedAtMs, preparedAgoMs };
     await operation.services.engine.items
       .transact(scope, body)
       .then((head) => recordAttempt(operation, scope, head))
@@ -153,6 +158,12 @@ export class Transaction {
         'A transaction may hold 32 MiB, and all of a region 256 MiB.',
       );
   }
+}
+
+function isUndecided(error: unknown): boolean {
+  if (error instanceof MongoError)
+    return ['HostUnreachable', 'IncompleteTransactionHistory'].includes(error.codeName);
+  return isEngineError(error, 'RequestTimeout', 'ServiceUnavailable');
 }
 
 function nameOf({ record }: Collection, { partitionKey, id }: DocumentKey): string {

@@ -140,14 +140,47 @@ describe('the commit of a transaction that the region does not hold', () => {
     for (const one of [commit, repeatedCommit]) await expect(run(one)).rejects.toMatchObject(aborted);
   });
 
-  test.each([
-    { regions: ['A'], error: aborted },
-    { regions: ['A', 'B'], error: { code: 217 } },
-  ])('gets $error.code if it is repeated, with the regions $regions', async ({ regions, error }) => {
-    await (await open({ regions, multipleWriteRegions: true })).run(write);
-    const { run } = await restart(0);
-    await expect(run(commit)).rejects.toMatchObject(aborted);
-    await expect(run(repeatedCommit)).rejects.toMatchObject(error);
+  test.each([[['A']], [['A', 'B']]])(
+    'is aborted if it is repeated, with the write regions %j',
+    async (regions) => {
+      await (await open({ regions, multipleWriteRegions: true })).run(write);
+      const { run } = await restart(0);
+      await expect(run(commit)).rejects.toMatchObject(aborted);
+      await expect(run(repeatedCommit)).rejects.toMatchObject(aborted);
+    },
+  );
+
+  test('is aborted for good: the region that holds the transaction cannot commit it later', async () => {
+    const { run, all } = await open({ multipleWriteRegions: true });
+    await run(write);
+    await expect((await connect('B')).run(repeatedCommit)).rejects.toMatchObject(aborted);
+    await expect(run(commit)).rejects.toMatchObject({ errorLabels: ['TransientTransactionError'] });
+    expect(await all()).toEqual([]);
+  });
+
+  test('succeeds if a write region has it that is restarting, and has not replicated it', async () => {
+    const { run } = await open({ multipleWriteRegions: true });
+    const { regions, crash } = deployment;
+    const other = await connect('B');
+    await run(write);
+    regions.isolate('A');
+    await run(commit);
+    crash('A');
+    const reply = other.client.run(repeatedCommit);
+    await regions.run(2_000);
+    await regions.start('A');
+    regions.heal();
+    expect(await regions.until(reply)).toMatchObject({ ok: 1 });
+    expect(await other.all()).toHaveLength(1);
+  });
+
+  test('has an unknown outcome only while another write region cannot be reached', async () => {
+    await (await open({ multipleWriteRegions: true })).run(write);
+    const { run } = await connect('B');
+    deployment.regions.isolate('A');
+    await expect(run(repeatedCommit)).rejects.toMatchObject({ code: 217 });
+    deployment.regions.heal();
+    await expect(run(repeatedCommit)).rejects.toMatchObject(aborted);
   });
 
   test('has an unknown outcome after a forced failover', async () => {
@@ -168,6 +201,40 @@ describe('the commit of a transaction that the region does not hold', () => {
     await expect(formerWriter.run(repeatedCommit)).rejects.toMatchObject({
       errorLabels: ['RetryableWriteError'],
     });
+  });
+});
+
+describe('with several write regions and a slow link', () => {
+  async function openSlow() {
+    const first = await open({ multipleWriteRegions: true });
+    await first.run({ create: 'c' });
+    await deployment.regions.run(1_000);
+    deployment.regions.network.setAllLinks({ delayMs: 400, jitterMs: 0, loss: 0, duplicate: 0, reorder: 0 });
+    return first;
+  }
+
+  test('a retry in another region gets its first reply', async () => {
+    const { run } = await openSlow();
+    const second = await connect('B');
+    for (const command of COMMANDS) {
+      const reply = await run(command);
+      expect(await second.run(command)).toEqual(reply);
+    }
+    await deployment.regions.run(10_000);
+    expect((await second.all())[0]).toMatchObject({ _id: 1, n: 3, l: [1] });
+  });
+
+  test('first attempts ask no other region, except once for a session that has been elsewhere', async () => {
+    const { run } = await openSlow();
+    const waits = async (id, txnNumber) => {
+      const startMs = deployment.endpoint('A').nowMs();
+      await run({ ...COMMANDS[9], lsid: { id }, txnNumber });
+      return deployment.endpoint('A').nowMs() - startMs > 400;
+    };
+    expect([await waits('new', 1), await waits('new', 2)]).toEqual([false, false]);
+    expect([await waits('moved', 7), await waits('moved', 8)]).toEqual([true, false]);
+    await deployment.regions.run(60_000);
+    expect(await waits('late', 7)).toBe(false);
   });
 });
 

@@ -1,0 +1,80 @@
+/** Attempts of a command that other shards or regions may have taken, or may still be running. */
+import { parseSessionTokens } from '../../../causality/index.ts';
+import type { RetryRequest, RetryResult } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { sleep } from '../../../runtime/index.ts';
+import { MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { Operation } from '../operation.ts';
+
+const WAIT_MS = 10_000;
+const POLL_MS = 50;
+
+export interface Search {
+  readonly collections: readonly Collection[];
+  /** Undefined stands for whichever region leads each shard for this one. */
+  readonly regions: readonly (string | undefined)[];
+  /** Whether to ask again while a region does not answer, as during its restart. */
+  readonly isPersistent: boolean;
+}
+
+/**
+ * Stops the attempts in `regions`, and waits until this region has what they wrote.
+ * Returns the regions that did not answer. @throws MongoError if their writes do not arrive in time.
+ */
+export async function endEarlierAttempts(
+  operation: Operation,
+  { collections, regions, isPersistent }: Search,
+): Promise<Search['regions']> {
+  const { runtime } = operation.services;
+  const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, operation.remainingMs);
+  const endIn = async (servedBy: string | undefined, collection: Collection): Promise<boolean> => {
+    for (;;) {
+      const forwardTimeoutMs = Math.max(POLL_MS, endMs - runtime.monotonicMs());
+      const answer = await ask(operation, collection, { fence: 'set', servedBy, forwardTimeoutMs });
+      if (answer?.rows.length) await awaitWrites(operation, collection, answer.sessionToken);
+      if (answer !== undefined) return true;
+      if (!isPersistent || runtime.monotonicMs() >= endMs) return false;
+      await sleep(runtime, 4 * POLL_MS);
+    }
+  };
+  const answers = await Promise.all(
+    regions.map((region) => Promise.all(collections.map((collection) => endIn(region, collection)))),
+  );
+  return regions.filter((_, at) => answers[at]?.includes(false));
+}
+
+/** Undefined without an answer. */
+export async function ask(
+  { retry, services }: Operation,
+  { path }: Collection,
+  options: Omit<RetryRequest, 'path' | 'retry'>,
+): Promise<RetryResult | undefined> {
+  try {
+    return (
+      retry &&
+      (await services.engine.items.readRetry({ path, retry: { ...retry, statement: 0 }, ...options }))
+    );
+  } catch (error) {
+    if (error instanceof DatabaseError) return undefined;
+    throw error;
+  }
+}
+
+async function awaitWrites(operation: Operation, collection: Collection, needed: string): Promise<void> {
+  const { runtime, catalog } = operation.services;
+  const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, operation.remainingMs);
+  for (; runtime.monotonicMs() < endMs; await sleep(runtime, POLL_MS)) {
+    const held = (await ask(operation, collection, {}))?.sessionToken;
+    const { partitions } = (catalog.find(collection.path) ?? collection).record;
+    const isCovered = ({ id, parents }: (typeof partitions)[number]) => {
+      const demand = parseSessionTokens(needed, [id, ...parents]);
+      return demand === undefined || parseSessionTokens(held ?? '', [id])?.coversAll(demand) === true;
+    };
+    if (held !== undefined && partitions.every(isCovered)) return;
+  }
+  throw new MongoError(
+    'HostUnreachable',
+    'Another region has executed this command, and its write has not arrived',
+  );
+}
