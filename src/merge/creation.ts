@@ -11,7 +11,7 @@ import { exactSum, termsOf } from './exact-sum.ts';
 import type { Incarnation } from './operation.ts';
 import type { PatchPut, PendingEdit } from './pending-edit.ts';
 
-/** The winning seed of a lineage, or the seed of one part. While it is pending, so are the lineage's edits. */
+/** The winning seed of a lineage, or that of one part. While it is pending, so are the lineage's edits. */
 export interface PendingSeed {
   readonly kind: 'seed';
   readonly base: Dot;
@@ -65,7 +65,7 @@ function compareSeeds(a: PendingSeed, b: PendingSeed): number {
   return a.time - b.time || a.dot.origin - b.dot.origin;
 }
 
-/** Adds the seed of a new part. An indivisible lineage keeps the earlier seed, and counts from its numbers. */
+/** Adds the seed of a new part. An indivisible lineage keeps the earlier seed, and counts from that. */
 export function withSeed(
   pending: readonly PendingEdit[],
   { dot, time, incarnation, body, patch: { base } }: PatchPut,

@@ -253,7 +253,7 @@ function mergePatches(state: ItemState): StoredPut {
   const seed = seedOf(own, patch.base);
   let shown = { dot, context: patch.context };
   if (seed !== undefined && (!isSeenBy(seed.dot, shown) || isOutdated(best, state))) {
-    // The body grew from a seed that lost, or includes a deleted part: every edit is applied to the winning seed.
+    // The body grew from a seed that lost, or includes a deleted part: it is built anew from the winner.
     item = structuredClone(seed.value);
     shown = { dot: patch.base, context: new VersionVector() };
   }

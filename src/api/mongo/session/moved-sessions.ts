@@ -1,5 +1,5 @@
 /**
- * With several write regions, a driver's retry can reach another region than its first attempt, and looks like a
+ * With several write regions, a retry can reach another region than its first attempt, and looks like a
  * first attempt there. Clients move when a region starts or another becomes the first. For a short time after
  * either, a session's first write here therefore asks the other regions. No other write pays for that.
  */
