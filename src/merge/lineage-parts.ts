@@ -65,7 +65,7 @@ export function withoutDeletedParts(state: ItemState, { incarnations, context }:
     if (!isHit(base) || edit.kind === 'deleted') return [edit];
     if (isLive(edit))
       return [edit.kind === 'placed' ? { ...edit, counters: edit.counters.filter(isLive) } : edit];
-    if (edit.kind !== 'seed' || part === undefined || !isNamed(part)) return [];
+    if (edit.kind !== 'seed' || part === undefined) return [];
     return [{ kind: 'deleted', base, path: [], dot: edit.dot, part }];
   });
   const stays = (head: StoredPut) => !isHit(head.patch?.base) || seedsSeenBy(head, left).length > 0;
