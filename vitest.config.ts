@@ -60,6 +60,7 @@ const SLOW: Record<string, string[]> = {
     'test/e2e/recovery.test.ts',
     'test/e2e/start-and-stop.test.ts',
     'test/e2e/store-damage.test.ts',
+    'test/e2e/store-damage-sweep.test.ts',
     'test/e2e/trimming.test.ts',
   ],
 };

@@ -49,8 +49,8 @@ for (let round = 0; round < 5; round++) {
     const snapshot = store.snapshot();
     await scan(snapshot, 0, RECORDS);
     for (const [row, [, calls, read]] of READS.entries()) {
-      // A block counts as verified for a second, from which the next row must not profit.
-      if (column === 0) await new Promise((resolve) => setTimeout(resolve, 1000));
+      // The stock engine trusts a verified block for a second, from which no row must profit.
+      await new Promise((resolve) => setTimeout(resolve, 1000));
       const before = process.cpuUsage();
       for (let call = 0; call < calls; call++) await read(snapshot);
       const { user, system } = process.cpuUsage(before);

@@ -1,6 +1,7 @@
 /** Lookups, snapshots and cursors of the store on disk. Each read passes the ReadVerifier. */
 import type { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
+import { asDamage } from './level-engine.ts';
 import type { KeySpan, ReadVerifier } from './read-verifier.ts';
 import type { ScanRange, StoreCursor, StoreSnapshot } from './store.ts';
 import type { StoreLife } from './store-life.ts';
@@ -34,7 +35,7 @@ export function readOne(
     const read = () => (options === undefined ? level.getSync(key) : level.getSync(key, options));
     return fromStoredIfAny(key, verifier.get(key, read));
   } catch (error) {
-    throw life.fail(error);
+    throw life.fail(asDamage(error));
   }
 }
 
@@ -48,7 +49,7 @@ async function readMany(
     const stored = await verifier.getMany(keys, () => level.getMany(keys as Uint8Array[], options));
     return keys.map((key, index) => fromStoredIfAny(key, stored[index]));
   } catch (error) {
-    throw life.fail(error);
+    throw life.fail(asDamage(error));
   }
 }
 
@@ -141,7 +142,7 @@ class LevelCursor implements StoreCursor {
     try {
       return await reading;
     } catch (error) {
-      throw this.#parts.life.fail(error);
+      throw this.#parts.life.fail(asDamage(error));
     } finally {
       this.#reading = undefined;
     }

@@ -13,6 +13,7 @@ import {
   StoreLockedError,
   StoreVersionError,
 } from './index.ts';
+import { STOCK_ENGINE } from './level-engine.ts';
 
 let directory: string;
 
@@ -204,13 +205,13 @@ test('thousands of writes hand on their mark', async () => {
   await again.close();
 });
 
-test.runIf(process.platform === 'linux')('a table that somebody else deletes can still be read', async () => {
+test.runIf(process.platform === 'linux')('a mapped table that is deleted can still be read', async () => {
   const value = randomBytes(1 << 20);
   const first = await openLevelStore({ directory });
   await first.write(Array.from({ length: 8 }, (_, i) => ({ key: key(i), value })));
   await first.close();
   // Opening makes one table of the write-ahead log. The engine maps it; who keeps it open is the store.
-  const store = await openLevelStore({ directory });
+  const store = await openLevelStore({ directory, engine: STOCK_ENGINE });
   const tables = () => openFilesIn(directory).filter((name) => name.endsWith('.ldb'));
   await expect.poll(tables, { timeout: 10_000 }).toHaveLength(1);
   await removeAll(/\.ldb$/);

@@ -4,18 +4,18 @@
  * An LSM tree, because index keys fall all over the key space and a B-tree would rewrite a page for each.
  * Every batch is synced: LevelDB's recovery skips damaged records, so after a power cut an unsynced position
  * key could be there while earlier batches are not. Whatever still gets lost in the middle, the marks tell
- * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, read-verifier.ts). On macOS the
+ * (write-marks.ts). Checksums find damaged bytes (stored-value.ts, level-engine.ts). On macOS the
  * store depends on both: LevelDB's plain fsync does not flush the drive's cache there.
  */
 import { join } from 'node:path';
-import { ClassicLevel } from 'classic-level';
 import { assert, compareBytes } from '../base/index.ts';
 import { createNodeDisk, createNodeRuntime, GradualDeletion, isDiskFull, sleep } from '../runtime/index.ts';
 import { type LevelBatch, LevelBatches } from './level-batches.ts';
+import { asDamage, bestEngine, type LevelEngine } from './level-engine.ts';
 import { ENCODINGS, type Level, type LevelParts, LevelSnapshot, readOne } from './level-reads.ts';
 import { clearRange } from './range-clearing.ts';
 import { type CompactedStore, compactRange, flush } from './range-compaction.ts';
-import { ReadVerifier } from './read-verifier.ts';
+import { BlockVerifier, NO_VERIFIER } from './read-verifier.ts';
 import {
   type Store,
   type StoreBatch,
@@ -67,6 +67,8 @@ export interface LevelStoreOptions {
   readonly writeBufferBytes?: number;
   /** Uncompressed blocks kept for reads. Default 8 MiB. */
   readonly cacheBytes?: number;
+  /** Default: the best for this platform. */
+  readonly engine?: LevelEngine;
 }
 
 /**
@@ -76,9 +78,10 @@ export interface LevelStoreOptions {
  */
 export async function openLevelStore(options: LevelStoreOptions): Promise<Store> {
   const files = { disk: createNodeDisk(), directory: options.directory };
-  // Before the engine opens: a compaction would copy damaged bytes into blocks with valid checksums.
+  const { ClassicLevel, verifiesBlocks } = options.engine ?? bestEngine();
+  // Before the engine opens: a compaction of the stock engine would give damaged bytes valid checksums.
   await verifyTables(files)
-    .then(() => limitMappings(files))
+    .then(() => (verifiesBlocks ? undefined : limitMappings(files)))
     .catch((error: unknown) => {
       throw error instanceof StoreFailedError ? error : openingError(error, options.directory);
     });
@@ -104,8 +107,11 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
     // Old links were verified above.
     await removeLinks(files, 'all');
     const life = new StoreLife();
-    const tables = await TableSet.open(files, (damage) => life.fail(damage));
-    store = new LevelStore({ level, life, tables, files }, last);
+    const tables = await TableSet.open(files, {
+      keepsLinks: !verifiesBlocks,
+      onDamage: (damage) => life.fail(damage),
+    });
+    store = new LevelStore({ level, life, tables, files, verifiesBlocks }, last);
     tables.refresh();
     await tables.linked();
     await settleFormat(store, reserved, options);
@@ -121,7 +127,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<Store>
 /** Removes the files, damaged or not; no error when there are none. @throws StoreLockedError when open. */
 export async function destroyLevelStore(directory: string): Promise<void> {
   try {
-    await ClassicLevel.destroy(directory);
+    await bestEngine().ClassicLevel.destroy(directory);
     // Links go last: after a crash they may be the only evidence of damage.
     await removeLinks({ disk: createNodeDisk(), directory }, 'all');
   } catch (error) {
@@ -175,6 +181,7 @@ async function settleFormat(
 interface OpenLevel extends Pick<LevelParts, 'level' | 'life'> {
   readonly tables: TableSet;
   readonly files: TableFiles;
+  readonly verifiesBlocks: boolean;
 }
 
 class LevelStore implements Store {
@@ -195,10 +202,10 @@ class LevelStore implements Store {
   #closing: Promise<void> | undefined;
 
   constructor(open: OpenLevel, lastBatch: number) {
-    const { level, life, tables, files } = open;
+    const { level, life, tables, files, verifiesBlocks } = open;
     this.#parts = {
       ...open,
-      verifier: new ReadVerifier(tables, this.#runtime),
+      verifier: verifiesBlocks ? NO_VERIFIER : new BlockVerifier(tables, this.#runtime),
       snapshots: new Set(),
       plant: (keys, then) => this.#turns.take(() => this.#plant(keys).then(then)),
       release: () => this.#replaced.release(),
@@ -207,7 +214,10 @@ class LevelStore implements Store {
     this.#life = life;
     this.#batches = new LevelBatches(level);
     this.#lastBatch = lastBatch;
-    this.#replaced = new ReplacedTables(files, tables, (damage) => life.fail(damage));
+    this.#replaced = new ReplacedTables(files, tables, {
+      mapsTables: !verifiesBlocks,
+      onDamage: (damage) => life.fail(damage),
+    });
     this.files = {
       damaged: life.damaged,
       sizeOf: (from, to) => this.#whileOpen(() => this.#sizeOf(from, to)),
@@ -376,7 +386,7 @@ class LevelStore implements Store {
       await batch.write();
       this.#lastBatch = n;
     } catch (error) {
-      if (!isDiskFull(error)) throw this.#life.fail(error);
+      if (!isDiskFull(error)) throw this.#life.fail(asDamage(error));
       this.#full = new StoreFailedError('the store failed: the disk is full', { cause: error });
       throw this.#full;
     }

@@ -1,11 +1,12 @@
 /**
- * Verifies the table blocks on which a read depends, which classic-level cannot ask LevelDB to do.
+ * Verifies the table blocks on which a read depends, for the stock engine (level-engine.ts).
  *
  * Blocks are verified before LevelDB reads them, because LevelDB aborts the process on some malformed ones.
  * Afterwards their files are checked for a change during the read. See decision 176.
  */
 import { compareBytes } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { StoreDamagedError } from './store.ts';
 import type { TableFile } from './table-file.ts';
 import { filterHash, firstWhere } from './table-index.ts';
 import type { Run, TableSet } from './table-set.ts';
@@ -32,8 +33,17 @@ interface Reach {
 
 const UNLIMITED: Reach = { records: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY };
 
+export type ReadVerifier = Pick<BlockVerifier, 'get' | 'getMany' | 'verifySpan'>;
+
+/** For an engine that verifies blocks itself. */
+export const NO_VERIFIER: ReadVerifier = {
+  get: (_key, read) => read(),
+  getMany: (_keys, read) => read(),
+  verifySpan: async () => undefined,
+};
+
 /** Every method throws StoreDamagedError, or the disk's error. */
-export class ReadVerifier {
+export class BlockVerifier {
   readonly #tables: TableSet;
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'soon'>;
   #refreshedMs = Number.NEGATIVE_INFINITY;
@@ -75,6 +85,7 @@ export class ReadVerifier {
       const isInReach = () => blocks < reach.records && bytes < reach.bytes;
       for (const table of tablesOver(run, span)) {
         if (!isInReach()) break;
+        if (reach === UNLIMITED) this.#verifyPresence(table);
         table.verifyIfChanged();
         const index = table.verifiedIndex(nowMs);
         if (index === undefined) continue;
@@ -87,6 +98,14 @@ export class ReadVerifier {
         }
       }
     }
+  }
+
+  /** An iterator skips a table that it cannot open, and reports that only at its end. */
+  #verifyPresence(table: TableFile): void {
+    if (table.isReplaced || !table.isMissing()) return;
+    // LevelDB records a compaction before it deletes the inputs.
+    this.#tables.refresh();
+    if (!table.isReplaced) throw new StoreDamagedError(`table ${table.record.name} is missing`);
   }
 
   /** Adds the tables that may hold `key` to `sources`. True if a block had to be read. */

@@ -92,6 +92,13 @@ export class TableFile {
     });
   }
 
+  /** Whether the table has lost the name by which LevelDB opens it. */
+  isMissing(): boolean {
+    const file = BlockingFile.open(this.#path);
+    file?.close();
+    return file === undefined;
+  }
+
   /** The next use opens the file again. */
   closeFile(): void {
     this.#file?.close();

@@ -1,5 +1,5 @@
 /**
- * A compaction copies damaged bytes into blocks with valid checksums, and deletes the table that showed the
+ * A compaction of the stock engine gives damaged bytes valid checksums, and deletes the table that showed the
  * damage. A hard link, made by TableSet, keeps each table until it is verified again, also across a crash.
  */
 import { join } from 'node:path';
@@ -12,6 +12,12 @@ import { LINK_SUFFIX, replacedTables, type TableFiles, verifyReplacedTable } fro
 
 const POLL_MS = 1000;
 
+interface ReplacedTablesOptions {
+  /** The engine maps tables, which table-mappings.ts limits as the store grows. */
+  readonly mapsTables: boolean;
+  readonly onDamage: (damage: StoreDamagedError) => void;
+}
+
 /** Verifies and frees the replaced tables of an open store, until it finds damage. */
 export class ReplacedTables {
   readonly #files: TableFiles;
@@ -20,10 +26,10 @@ export class ReplacedTables {
   readonly #passes = new SerialQueue();
   readonly #polling: Promise<void>;
 
-  constructor(files: TableFiles, tables: TableSet, onDamage: (damage: StoreDamagedError) => void) {
+  constructor(files: TableFiles, tables: TableSet, options: ReplacedTablesOptions) {
     this.#files = files;
     this.#tables = tables;
-    this.#polling = this.#poll(onDamage);
+    this.#polling = this.#poll(options);
   }
 
   /** Runs a pass now. The link to a damaged table stays, so the store cannot be opened again. */
@@ -47,13 +53,13 @@ export class ReplacedTables {
     await this.#polling;
   }
 
-  async #poll(onDamage: (damage: StoreDamagedError) => void): Promise<void> {
+  async #poll({ mapsTables, onDamage }: ReplacedTablesOptions): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       try {
         await sleepInBackground(POLL_MS, signal);
         this.#tables.refresh();
-        await limitMappings(this.#files);
+        if (mapsTables) await limitMappings(this.#files);
         await this.release();
       } catch (error) {
         // Another failure, such as a lack of descriptors, says nothing about the tables.

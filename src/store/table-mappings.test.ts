@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, onTestFinished, test } from 'vitest';
 import { openLevelStore } from './index.ts';
+import { STOCK_ENGINE } from './level-engine.ts';
 import { toStored } from './stored-value.ts';
 
 test.runIf(process.platform === 'linux')('a store of many tables is read without mapping them', async () => {
@@ -27,7 +28,7 @@ test.runIf(process.platform === 'linux')('a store of many tables is read without
     30,
   );
 
-  const store = await openLevelStore({ directory });
+  const store = await openLevelStore({ directory, engine: STOCK_ENGINE });
   onTestFinished(() => store.close());
   expect(await store.getMany(keys)).toEqual(keys);
   expect(await mapped()).toEqual([]);

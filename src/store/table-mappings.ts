@@ -1,5 +1,5 @@
 /**
- * Makes LevelDB read the tables of a large store with `pread` instead of mapping them (decision 173).
+ * Makes the stock engine read a large store with `pread` instead of mapping its tables (decision 173).
  *
  * Mapped tables count as resident memory, so only a few could stay open, and most random reads would have to
  * open one first. LevelDB maps 1,000 tables per process and reads any others with `pread`. That limit has no

@@ -12,6 +12,13 @@ const INDEXES_MAX = 2000;
 /** Tables in key order that do not overlap. */
 export type Run = readonly TableFile[];
 
+interface TableSetOptions {
+  /** Gives each table a hard link (table-links.ts). */
+  readonly keepsLinks: boolean;
+  /** Hears of damage that another program does, without waiting for a read. */
+  readonly onDamage: (damage: StoreDamagedError) => void;
+}
+
 /**
  * Follows the manifest of an open LevelDB, to know the tables on which a read can depend. A replaced table
  * stays among them until table-links.ts has verified it, because a compaction copies damage.
@@ -21,7 +28,7 @@ export class TableSet implements TableListener {
   runs: readonly Run[] = [];
   readonly #directory: string;
   readonly #manifest: BlockingFile;
-  readonly #onDamage: (damage: StoreDamagedError) => void;
+  readonly #options: TableSetOptions;
   readonly #tables = new Map<string, { readonly table: TableFile; readonly unwatch: Cancel }>();
   readonly #opened = new Set<TableFile>();
   readonly #loaded = new Set<TableFile>();
@@ -29,17 +36,16 @@ export class TableSet implements TableListener {
   #manifestBytes = 0;
   #linking = Promise.resolve();
 
-  /** `onDamage` hears of damage that another program does, before a compaction can meet it. */
-  static async open(files: TableFiles, onDamage: (damage: StoreDamagedError) => void): Promise<TableSet> {
-    return new TableSet(files.directory, (await currentManifest(files)) ?? 'MANIFEST', onDamage);
+  static async open(files: TableFiles, options: TableSetOptions): Promise<TableSet> {
+    return new TableSet(files.directory, (await currentManifest(files)) ?? 'MANIFEST', options);
   }
 
-  private constructor(directory: string, manifest: string, onDamage: (damage: StoreDamagedError) => void) {
+  private constructor(directory: string, manifest: string, options: TableSetOptions) {
     const file = BlockingFile.open(join(directory, manifest));
     if (file === undefined) throw new StoreDamagedError(`${directory} has lost its manifest`);
     this.#directory = directory;
     this.#manifest = file;
-    this.#onDamage = onDamage;
+    this.#options = options;
     this.#unwatchManifest = this.#watch(manifest, () => this.refresh());
   }
 
@@ -97,6 +103,7 @@ export class TableSet implements TableListener {
       table.verifyIfChanged();
     });
     this.#tables.set(record.name, { table, unwatch });
+    if (!this.#options.keepsLinks) return table;
     // The table may be gone already, and some file systems have no hard links.
     this.#linking = this.#linking.then(() => createHardLink(path, path + LINK_SUFFIX)).catch(() => undefined);
     return table;
@@ -113,7 +120,7 @@ export class TableSet implements TableListener {
         onChange();
       } catch (error) {
         // Another failure, such as a lack of descriptors, says nothing about the tables.
-        if (error instanceof StoreDamagedError) this.#onDamage(error);
+        if (error instanceof StoreDamagedError) this.#options.onDamage(error);
       }
     });
   }

@@ -12,6 +12,7 @@ import {
   type StoreSnapshot,
   scrubTables,
 } from './index.ts';
+import { STOCK_ENGINE } from './level-engine.ts';
 import { verifyTables } from './table-verification.ts';
 
 const KEY = Buffer.from('balance');
@@ -23,7 +24,9 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true }));
 
-const open = () => openLevelStore({ directory, cacheBytes: 0, writeBufferBytes: 64 << 10 });
+/** Only the stock engine needs links. */
+const open = () =>
+  openLevelStore({ directory, cacheBytes: 0, writeBufferBytes: 64 << 10, engine: STOCK_ENGINE });
 
 /** Writes or deletes KEY, and returns the table that the next opening makes of that. */
 async function writeTable(text: string | undefined): Promise<string> {
