@@ -37,6 +37,8 @@ export interface DeletedSeed {
   readonly path: readonly [];
   readonly dot: Dot;
   readonly part: Incarnation;
+  /** The concurrent deletes that ended it, sorted by dot. Not all of them need have named it. */
+  readonly by: readonly Dot[];
 }
 
 export const CREATION_ORIGIN = 0;

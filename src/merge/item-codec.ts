@@ -27,7 +27,7 @@ import { type Counter, inPart, makingParents, type PendingEdit, type PlacedEdit 
  *   referred (when flagged): number, (conflict, refers) of each
  *   buried (when flagged): see `encodeLosers`
  *   pending: kind, base, [part, when flagged], then a counter; or dot, index, context, priority, time, path,
- *     value, counters (each behind its part, when flagged); or dot, time, seed, [rid, self]; or a dot alone
+ *     value, counters (each behind its part, when flagged); or dot, time, seed, [rid, self]; or dot, deletes
  *   counter: [an empty path, if it makes its parents], path, terms, increments
  */
 const FLAG_SETTLED = 1;
@@ -314,7 +314,10 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
     return;
   }
   encodeDot(writer, edit.dot);
-  if (edit.kind === 'deleted') return;
+  if (edit.kind === 'deleted') {
+    encodeDots(writer, edit.by);
+    return;
+  }
   if (edit.kind === 'seed') {
     encodeSeed(writer.f64(edit.time), edit);
     if (edit.links !== undefined) writer.string(edit.links.rid).string(edit.links.self);
@@ -342,7 +345,7 @@ function decodePending(reader: ByteReader): PendingEdit {
   const dot = decodeDot(reader);
   if (kind === PENDING_DELETED) {
     assert(tag.part !== undefined, 'only a part is deleted');
-    return { kind: 'deleted', base, path: [], dot, part: tag.part };
+    return { kind: 'deleted', base, path: [], dot, part: tag.part, by: decodeDots(reader) };
   }
   if (kind === PENDING_SEED) {
     const seed = { base, path: [] as const, dot, time: reader.f64(), ...decodeSeed(reader) };

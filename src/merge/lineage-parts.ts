@@ -7,7 +7,7 @@
  * own incarnation is deleted: it may have replaced all heads of that part.
  */
 import type { Json } from '../base/index.ts';
-import { type Dot, sameDot } from '../causality/index.ts';
+import { compareDots, type Dot, sameDot } from '../causality/index.ts';
 import { valueAt } from '../resource/index.ts';
 import { isDivisible, type PendingSeed, seedOf, seedsOf } from './creation.ts';
 import { exactSum, termsOf } from './exact-sum.ts';
@@ -39,20 +39,20 @@ export function includesDeleted(head: StoredPut, mark: Tombstone, { pending = []
   const seed = pending.find((one) => one.kind === 'deleted' && one.part === mark.incarnation);
   if (seed?.kind !== 'deleted' || head.patch === undefined || !sameDot(seed.base, head.patch.base))
     return false;
-  return hasSeen(head, seed.dot) && !mark.deletes.some((dot) => hasSeen(head, dot));
+  return hasSeen(head, seed.dot) && !seed.by.some((dot) => hasSeen(head, dot));
 }
 
 /**
  * Drops the parts that a delete ends, and the heads that have seen no other part. An origin that has joined
  * the parts for good names only one of them, so a delete ends all parts that it has seen beside a named one.
  */
-export function withoutDeletedParts(state: ItemState, { incarnations, context }: Delete): ItemState {
+export function withoutDeletedParts(state: ItemState, { incarnations, context, dot }: Delete): ItemState {
   const { siblings, withdrawn = [], pending = [] } = state;
   const isNamed = (part: number | undefined) => part !== undefined && incarnations.includes(part);
   const heads = [...siblings, ...withdrawn.map(({ put }) => put)];
   const bases = [
     ...heads.flatMap(({ incarnation, patch }) => (isNamed(incarnation) && patch ? patch.base : [])),
-    ...pending.flatMap((one) => (one.kind === 'seed' && isNamed(one.part) ? one.base : [])),
+    ...pending.flatMap((one) => (isNamed(one.part) ? one.base : [])),
   ].filter(isDivisible);
   if (bases.length === 0) return state;
   const isHit = (base: Dot | undefined) => base !== undefined && bases.some((one) => sameDot(one, base));
@@ -62,11 +62,16 @@ export function withoutDeletedParts(state: ItemState, { incarnations, context }:
   const isLive = ({ part }: Pick<Counter, 'part'>) => live.includes(part);
   const left = pending.flatMap((edit): PendingEdit[] => {
     const { base, part } = edit;
-    if (!isHit(base) || edit.kind === 'deleted') return [edit];
+    if (!isHit(base)) return [edit];
+    if (edit.kind === 'deleted') {
+      const endsToo =
+        context.covers(edit.dot) && !edit.by.some((other) => context.covers(other) || sameDot(other, dot));
+      return [endsToo ? { ...edit, by: [...edit.by, dot].sort(compareDots) } : edit];
+    }
     if (isLive(edit))
       return [edit.kind === 'placed' ? { ...edit, counters: edit.counters.filter(isLive) } : edit];
     if (edit.kind !== 'seed' || part === undefined) return [];
-    return [{ kind: 'deleted', base, path: [], dot: edit.dot, part }];
+    return [{ kind: 'deleted', base, path: [], dot: edit.dot, part, by: [dot] }];
   });
   const stays = (head: StoredPut) => !isHit(head.patch?.base) || seedsSeenBy(head, left).length > 0;
   return {

@@ -69,16 +69,21 @@ const WEIGHTS = {
   },
   patches: { put: 1, patch: 9, delete: 0, renew: 0, expire: 0, settle: 1, refer: 0, deliver: 7, gossip: 3 },
 };
-const DELETES = {
-  put: 0,
-  patch: 14,
-  delete: 4,
-  renew: 0,
-  expire: 0,
-  settle: 0,
-  refer: 0,
-  deliver: 14,
-  gossip: 2,
+/** For lineages of upserts. Without whole writes and expiry, the test knows which increments must count. */
+const UPSERT_WEIGHTS = {
+  deletes: { patch: 14, delete: 4, deliver: 14, gossip: 2, collect: 3, meet: 1, forget: 2 },
+  parts: {
+    put: 3,
+    patch: 12,
+    delete: 4,
+    renew: 1,
+    expire: 1,
+    deliver: 16,
+    meet: 2,
+    agree: 1,
+    forget: 4,
+    suppress: 1,
+  },
 };
 const COMMON = { collect: 3, meet: 1, agree: 1, forget: 2, resolve: 1, replace: 1, suppress: 1 };
 
@@ -87,7 +92,7 @@ type Kind = keyof (typeof WEIGHTS)['even'] | keyof typeof COMMON;
 interface Profile {
   readonly regions: number;
   readonly mode: (typeof MODES)[number];
-  readonly weights: keyof typeof WEIGHTS | 'deletes';
+  readonly weights: keyof typeof WEIGHTS | keyof typeof UPSERT_WEIGHTS;
   /** How many places patches touch. */
   readonly places: number;
   readonly hasUniqueKeys: boolean;
@@ -208,9 +213,7 @@ class World {
     this.#profile = profile;
     this.#rules = rules;
     const weights = Object.entries(
-      profile.weights === 'deletes'
-        ? { ...DELETES, collect: 3, meet: 1, forget: 2 }
-        : { ...WEIGHTS[profile.weights], ...COMMON },
+      UPSERT_WEIGHTS[profile.weights] ?? { ...WEIGHTS[profile.weights], ...COMMON },
     );
     this.#table = weights.flatMap(([kind, weight]) => Array.from({ length: weight }, () => kind as Kind));
   }
@@ -574,6 +577,7 @@ test.each([
   { hasUpserts: true },
   { hasUpserts: true, isIndivisible: true },
   { hasUpserts: true, mode: 'rule', weights: 'deletes' },
+  { hasUpserts: true, mode: 'path', weights: 'parts' },
 ])('any history of everything, with %j', (traits) => {
   fc.assert(
     fc.property(profile, steps, draws, (of, history, rest) =>
