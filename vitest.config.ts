@@ -51,6 +51,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/workloads/transfers.test.ts',
   ],
   e2e: [
+    'test/e2e/missing-logs.test.ts',
     'test/e2e/log-keep.test.ts',
     'test/e2e/backup.test.ts',
     'test/e2e/cluster-nodes.test.ts',

@@ -11,7 +11,7 @@ import { recover } from './recovery.ts';
 import { Scrub } from './scrub.ts';
 import type { SealedSegment } from './sealed-segment.ts';
 import { SegmentFiles } from './segment-files.ts';
-import { markOf, segmentPath } from './segment-header.ts';
+import { markOf, segmentNumber, segmentPath } from './segment-header.ts';
 import { removeUnfinished, SegmentSupply } from './segment-supply.ts';
 import { StreamReader } from './stream-reader.ts';
 import { type ActiveSegment, activate, nextSegmentBytes, StreamWriter } from './stream-writer.ts';
@@ -71,6 +71,11 @@ export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
     await unlock();
     throw error;
   }
+}
+
+/** Whether `openFileLog` would find a log in the folder, instead of beginning one. */
+export async function hasFileLog(disk: Disk, directory: string): Promise<boolean> {
+  return (await disk.list(directory)).some((name) => segmentNumber(name) !== undefined);
 }
 
 /** What the parts of an open log are. */

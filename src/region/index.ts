@@ -23,3 +23,4 @@ export {
   slug,
 } from './storage/data-directory.ts';
 export { DiskReserve } from './storage/disk-reserve.ts';
+export { demandKnownLog } from './storage/known-logs.ts';

@@ -3,9 +3,11 @@ import { type BlobStore, createFileBlobStore, type FileLog, openFileLog } from '
 import { STORE_FORMAT } from '../partition/index.ts';
 import { retryWhenFull } from '../runtime/index.ts';
 import { destroyLevelStore, openLevelStore, type Store, StoreFailedError } from '../store/index.ts';
+import { originOf } from './account-facts.ts';
 import type { LocalRegionOptions } from './local-region.ts';
 import { DiskReserve } from './storage/disk-reserve.ts';
 import { DiskSpace } from './storage/disk-space.ts';
+import { demandKnownLog, noteKnownLog } from './storage/known-logs.ts';
 import type { StorageOptions } from './storage/storage-options.ts';
 
 const CHECKPOINT_BYTES = 16 << 20;
@@ -33,22 +35,14 @@ export function checkpointFolder(root: string): string {
   return `${root}/checkpoints`;
 }
 
-/** @throws as `openFileLog`. */
+/** @throws as `demandKnownLog` and `openFileLog`. */
 export async function openRegionDisk(options: LocalRegionOptions): Promise<RegionDisk> {
-  const { runtime, disk, paths, settings } = options;
+  const { disk, paths, settings } = options;
   const checkpointBytes = settings?.checkpointBytes ?? CHECKPOINT_BYTES;
   const reserve = paths.data === undefined ? undefined : new DiskReserve(disk, paths.data);
   await reserve?.spend('start');
   const space = new DiskSpace({ ...options, reserve, directory: paths.root });
-  const log =
-    options.media?.log ??
-    (await openFileLog({
-      runtime,
-      disk: retryWhenFull(disk, () => space.awaitRetry()),
-      isDiskFull: () => space.isFull,
-      directory: paths.log,
-      segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
-    }));
+  const log = options.media?.log ?? (await openOwnLog(options, space, checkpointBytes));
   await space.watch();
   const storage = {
     blobs: options.media?.blobs ?? createFileBlobStore(disk, checkpointFolder(paths.root)),
@@ -58,6 +52,29 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     space,
   };
   return { log, storage };
+}
+
+async function openOwnLog(
+  { runtime, disk, paths, directory: { state }, region }: LocalRegionOptions,
+  space: DiskSpace,
+  checkpointBytes: number,
+): Promise<FileLog> {
+  const identity = { paths, origin: originOf(state, region), shard: state.shard ?? 0 };
+  await demandKnownLog(disk, identity);
+  const log = await openFileLog({
+    runtime,
+    disk: retryWhenFull(disk, () => space.awaitRetry()),
+    isDiskFull: () => space.isFull,
+    directory: paths.log,
+    segmentBytes: Math.min(checkpointBytes, SEGMENT_BYTES_MAX),
+  });
+  try {
+    await noteKnownLog(disk, identity);
+  } catch (error) {
+    await log.close();
+    throw error;
+  }
+  return log;
 }
 
 /** The store is only a view: one that cannot be opened is deleted, and rebuilt when its partitions open. */

@@ -4,6 +4,7 @@ import {
   caughtUpOrigin,
   checkpointFolder,
   DataDirectory,
+  demandKnownLog,
   needsCatchingUp,
   type RegionPaths,
   shardPaths,
@@ -81,6 +82,8 @@ export class ImportSource {
       (await caughtUpOrigin(disk, this.#data.region(name).root)) !== origin
     )
       throw new ClusterError(`the region '${name}' has not caught up; run the server until it is ready`);
+    for (const shard of shardNumbers(this.account))
+      await demandKnownLog(disk, { paths: shardPaths(this.#data.region(name), shard), origin, shard });
   }
 
   async #copyShard(paths: RegionPaths, target: Leadership): Promise<void> {

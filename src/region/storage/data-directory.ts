@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/index.ts';
-import { type FileLog, LogLockedError, openFileLog } from '../../log/index.ts';
+import { type FileLog, hasFileLog, LogLockedError, openFileLog } from '../../log/index.ts';
 import type { Disk, Runtime } from '../../runtime/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 
@@ -9,6 +9,7 @@ import { DiskReserve } from './disk-reserve.ts';
  *
  *   format              version of this layout
  *   account/            log of the embedded directory; who has it open uses the whole data directory
+ *   account/known-logs  an empty file for each log that a region has begun
  *   *.reserve           space for a start and for deletions on a full disk
  *   service/            the resource provider's state and the audit log
  *   tenants/<id>/       a data directory for each further account
@@ -28,14 +29,19 @@ export class DataDirectory {
     this.#disk = disk;
   }
 
-  /** The account's log is to be opened next. @throws DataDirectoryError when a newer version wrote it. */
+  /**
+   * The account's log is to be opened next.
+   * @throws DataDirectoryError when a newer version wrote the directory, or the account's log is gone.
+   */
   static async open(disk: Disk, path: string): Promise<DataDirectory> {
     await disk.makeDirectory(path);
     if ((await disk.list(path)).includes(RESTORING))
       throw new DataDirectoryError(`the restore into ${path} has not finished; run it again`);
     await new DiskReserve(disk, path).spend('start');
     await ignoreInGit(disk, path);
-    return new DataDirectory(path, disk, await checkFormat(disk, path));
+    const format = await checkFormat(disk, path);
+    await demandAccountLog(disk, path);
+    return new DataDirectory(path, disk, format);
   }
 
   /** @throws DataDirectoryError unless `path` is new, empty, or holds only an unfinished restore. */
@@ -160,6 +166,22 @@ async function checkFormat(disk: Disk, path: string): Promise<number> {
     );
   }
   return format;
+}
+
+/** A new account would delete the regions' logs, which belong to none of its containers. */
+async function demandAccountLog(disk: Disk, path: string): Promise<void> {
+  // Read first: a server that is just starting makes the account's log before any region's.
+  const regions = await disk.list(`${path}/regions`);
+  if (await hasFileLog(disk, `${path}/account`)) return;
+  for (const name of regions) {
+    // A file of the user's, as with `--data .`, cannot be listed.
+    const entries = await disk.list(`${path}/regions/${name}`).catch((): string[] => []);
+    if (!entries.some((entry) => ['log', 'store', 'checkpoints', 'shards'].includes(entry))) continue;
+    throw new DataDirectoryError(
+      `the account's log in ${path}/account is missing, but ${path}/regions holds data; put the log back, ` +
+        'restore a backup, or use an empty directory',
+    );
+  }
 }
 
 /** A folder that also holds the user's files, as with `--data .`, is left visible. */

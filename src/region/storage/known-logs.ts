@@ -1,0 +1,43 @@
+/** A region that began a new log under its old origin would serve nothing, and reuse sequence numbers. */
+import type { Origin } from '../../causality/index.ts';
+import { hasFileLog, LogDamagedError } from '../../log/index.ts';
+import { type Disk, isDiskFull } from '../../runtime/index.ts';
+
+/** The log of one shard in one storage life of a region. */
+export interface LogIdentity {
+  readonly paths: { readonly root: string; readonly log: string; readonly data?: string };
+  readonly origin: Origin;
+  readonly shard: number;
+}
+
+/** Outside the region's folder, which may be lost whole. */
+const folderIn = (data: string) => `${data}/account/known-logs`;
+const nameOf = ({ origin, shard }: LogIdentity) => `${origin}-${shard}`;
+
+async function isKnown(disk: Disk, log: LogIdentity): Promise<boolean> {
+  const { data } = log.paths;
+  return data !== undefined && (await disk.list(folderIn(data))).includes(nameOf(log));
+}
+
+/** @throws LogDamagedError if the log existed once, and is gone. */
+export async function demandKnownLog(disk: Disk, log: LogIdentity): Promise<void> {
+  const { paths } = log;
+  if (await hasFileLog(disk, paths.log)) return;
+  // Earlier releases noted no log. They too made a region's log before its other folders.
+  const hasViews = (await disk.list(paths.root)).some((name) => name === 'store' || name === 'checkpoints');
+  if (hasViews || (await isKnown(disk, log)))
+    throw new LogDamagedError(`the log in ${paths.log} is missing; put it back unchanged if it was moved`);
+}
+
+/** Call once the log exists. On a full disk, a later start takes the note. */
+export async function noteKnownLog(disk: Disk, log: LogIdentity): Promise<void> {
+  if (log.paths.data === undefined || (await isKnown(disk, log))) return;
+  const folder = folderIn(log.paths.data);
+  try {
+    await disk.makeDirectory(folder);
+    await (await disk.open(`${folder}/${nameOf(log)}`, 'create')).close();
+    await disk.syncDirectory(folder);
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+  }
+}
