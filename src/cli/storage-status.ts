@@ -8,6 +8,7 @@ interface StorageRow {
   readonly checkpointBytes?: number;
   readonly trimHeldBy?: readonly string[];
   readonly logHolders?: readonly { readonly kind: string; readonly name: string }[];
+  readonly fullRanges?: readonly string[];
   readonly hasBackup?: boolean;
   readonly isDiskFull?: boolean;
   readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
@@ -41,12 +42,14 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       checkpointBytes = 0,
       trimHeldBy = [],
       logHolders = [],
+      fullRanges = [],
       hasBackup,
       isDiskFull,
       seeding,
     } = row;
     const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
     if (isDiskFull) parts.push('DISK FULL: writes are refused');
+    if (fullRanges.length > 0) parts.push(`LOG FULL: writes are refused in ${fullRanges.join(', ')}`);
     if (trimHeldBy.length > 0) parts.push(`trimming held back by ${trimHeldBy.join(', ')}`);
     if (hasBackup) parts.push('log kept for a backup');
     for (const [kind, text] of Object.entries(HOLDS)) {

@@ -112,6 +112,8 @@ export function lend({ log }: Leadership): FileLog {
     head: log.head.bind(log),
     read: log.read.bind(log),
     trim: log.trim.bind(log),
+    compact: async () => log.compact?.(),
+    hasRandomAccess: log.hasRandomAccess ?? false,
     startAt: log.startAt.bind(log),
     drop: log.drop.bind(log),
     // A region drops every log that belongs to no container.

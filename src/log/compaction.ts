@@ -26,8 +26,6 @@ import { composeGroup, type StreamWriter } from './stream-writer.ts';
 const READ_BYTES = 256 << 10;
 /** Scattered entries take one read each. A single reader would be slower than the clients that write. */
 const READERS = 16;
-/** One run examines segments of this total size, so that its caller's other work is not held up. */
-const RUN_BYTES_MAX = 512 << 20;
 /** A compacted segment absorbs its predecessor if that is smaller by this factor than the original. */
 const ABSORB_RATIO = 16;
 
@@ -64,14 +62,12 @@ export class Compaction {
   async run(): Promise<void> {
     const { writer, table, isOpen } = this.#parts;
     await writer.settled();
-    let budgetBytes = RUN_BYTES_MAX;
     for (const segment of [...writer.sealed]) {
       const awaitsFooter = segment.points !== undefined;
-      if (!isOpen() || budgetBytes <= 0 || awaitsFooter) return;
+      if (!isOpen() || awaitsFooter) return;
       // While all of a segment's partitions retain entries in it, the next trim is likely to free it whole.
       const partitions = segment.retained(table).length;
       if (segment.isDiscarding || partitions === (this.#examined.get(segment) ?? segment.rowCount)) continue;
-      budgetBytes -= segment.sizeBytes;
       if (!(await this.#compact(segment))) this.#examined.set(segment, partitions);
     }
   }

@@ -88,8 +88,8 @@ export interface Log {
    */
   trim(partition: PartitionNumber, lsn: Lsn): Promise<void>;
   /**
-   * Reclaims the space of discarded entries that lie among retained ones. Call it after a series of trims.
-   * A rejection loses nothing. Engines that store each partition apart do not have it.
+   * Reclaims the space that discarded entries still take. Call it after a series of trims.
+   * A rejection loses nothing. Engines whose trims free all space at once do not have it.
    */
   compact?(): Promise<void>;
   /**

@@ -22,6 +22,8 @@ export interface StorageStatus {
   readonly trimHeldBy: readonly string[];
   /** Absent from the cluster nodes of older releases. */
   readonly logHolders?: readonly LogHolder[];
+  /** The ranges that refuse writes, because their logs are at twice `--log-keep`. Older nodes omit it. */
+  readonly fullRanges?: readonly string[];
   /** Whether entries are kept until a running backup has copied them. */
   readonly hasBackup: boolean;
   readonly isDiskFull: boolean;

@@ -89,6 +89,13 @@ export class RemoteLog extends StreamView implements Log {
     return this.#commits.drop(partition);
   }
 
+  /** Resolves when the engine has deleted what was trimmed before this call, or has failed to. */
+  async compact(): Promise<void> {
+    await this.#purging;
+    if (this.#isPurgeDue && this.#commits.isOpen) this.#purging ??= this.#purge();
+    await this.#purging;
+  }
+
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {
     return this.#commits.onDurable(listener);
   }

@@ -28,6 +28,10 @@ export interface PartitionHostOptions
     partition: PartitionNumber,
     entries: readonly Uint8Array[],
   ) => Promise<void> | undefined;
+  /** Resolves when trimming has caught up enough for another write; undefined when it has. */
+  readonly awaitTrim?: () => Promise<void> | undefined;
+  /** Called with the size of each append to a partition's log. */
+  readonly onAppend?: (bytes: number) => void;
   /** Called with what a write of this region would change; throws to refuse it. */
   readonly admitEntry?: (partition: PartitionNumber, changes: readonly Change[]) => void;
   readonly clock: HybridClock;

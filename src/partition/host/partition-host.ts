@@ -128,7 +128,7 @@ export class PartitionHost implements PartitionTable {
     { descent, uniqueKeys, keepsHistory = false }: PartitionRules,
   ): Promise<Growing> {
     const { store, clock, runtime } = this.#options;
-    const log = new PartitionLog(this.#options.log, number, descent?.ancestors);
+    const log = new PartitionLog(this.#options.log, number, descent?.ancestors, this.#options.onAppend);
     const history = new PartitionHistory(log, this.#options.checkpoints);
     await recoverViews(history, {
       store,
@@ -150,7 +150,7 @@ export class PartitionHost implements PartitionTable {
       vectorViews: { runtime, memory: this.#vectorMemory },
       onBehind: (behind) => this.#flusher.markBehind(behind),
       onDirty: (...change) => this.#flusher.markDirty(...change),
-      backpressure: (entries) => this.#options.awaitSpace?.(number, entries) ?? this.#flusher.backpressure(),
+      backpressure: (entries) => this.#options.awaitSpace?.(number, entries) ?? this.backpressure(),
       turn: this.#dependencies.turn,
       admitWrite: this.#options.admitWrite,
       admitEntry: this.#options.admitEntry,
@@ -390,9 +390,9 @@ export class PartitionHost implements PartitionTable {
     }
   }
 
-  /** Resolves when the store has caught up enough for another write; undefined when it has. */
+  /** Resolves when trimming and the store have caught up enough for a write; undefined when they have. */
   backpressure(): Promise<void> | undefined {
-    return this.#flusher.backpressure();
+    return this.#options.awaitTrim?.()?.then(() => this.backpressure()) ?? this.#flusher.backpressure();
   }
 
   /** Not to be written to; see `SourceView`. */

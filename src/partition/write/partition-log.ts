@@ -31,8 +31,15 @@ export class PartitionLog {
   #inherited: Lsn | undefined;
   /** What `appendedBytes` was at some LSNs, oldest first. */
   readonly #marks: { readonly lsn: Lsn; readonly appendedBytes: number }[] = [];
+  readonly #onAppend: ((bytes: number) => void) | undefined;
 
-  constructor(log: Log, number: PartitionNumber, ancestors: readonly PartitionNumber[] = []) {
+  constructor(
+    log: Log,
+    number: PartitionNumber,
+    ancestors: readonly PartitionNumber[] = [],
+    onAppend?: (bytes: number) => void,
+  ) {
+    this.#onAppend = onAppend;
     this.#log = log;
     this.#number = number;
     this.#ancestors = ancestors;
@@ -152,7 +159,10 @@ export class PartitionLog {
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');
     if (this.#marks.length === 0) this.#marks.push({ lsn: expectedTail, appendedBytes: 0 });
-    for (const entry of entries) this.appendedBytes += entry.length;
+    let bytes = 0;
+    for (const entry of entries) bytes += entry.length;
+    this.appendedBytes += bytes;
+    this.#onAppend?.(bytes);
     return this.#log.append(this.#number, expectedTail - this.#inherited, entries);
   }
 }

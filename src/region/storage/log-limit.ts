@@ -1,4 +1,5 @@
-import { LogDamagedError, type Lsn } from '../../log/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { LogDamagedError, type Lsn, type PartitionNumber } from '../../log/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import type { StorageContext } from './storage-options.ts';
 
@@ -6,6 +7,18 @@ import type { StorageContext } from './storage-options.ts';
 const KEEP_BYTES = 1 << 30;
 /** By default the disk must have room for this many times the kept log, which a returning region copies. */
 const ROOM_FACTOR = 4;
+/** A range that may not trim refuses writes at this many times the limit. */
+const FULL_FACTOR = 2;
+/** A connected region that only lags is kept from trimming for less than this. */
+const STUCK_MS = 5_000;
+
+/** A log that is over the limit, and that the directory does not let this region trim. */
+interface Stuck {
+  readonly partition: PartitionReader;
+  readonly sinceMs: number;
+  /** Names the range while it refuses writes. */
+  readonly fullRange: string | undefined;
+}
 
 interface Measurement {
   readonly head: Lsn;
@@ -17,6 +30,7 @@ interface Measurement {
 export class LogLimit {
   readonly #context: StorageContext;
   readonly #held = new Map<PartitionReader, Measurement>();
+  readonly #stuck = new Map<PartitionNumber, Stuck>();
 
   constructor(context: StorageContext) {
     this.#context = context;
@@ -24,12 +38,52 @@ export class LogLimit {
 
   release(partition: PartitionReader): void {
     this.#held.delete(partition);
+    this.unstick(partition);
+  }
+
+  /** The directory is not what keeps the partition's log any more. */
+  unstick({ number }: PartitionReader): void {
+    this.#stuck.delete(number);
+  }
+
+  /** The partition is over the limit, and could not be trimmed. `range` names it for people. */
+  noteStuck(partition: PartitionReader, range: string): void {
+    const { runtime, warn } = this.#context;
+    const known = this.#stuck.get(partition.number);
+    const sinceMs = known?.sinceMs ?? runtime.monotonicMs();
+    const isFull = runtime.monotonicMs() - sinceMs >= STUCK_MS && this.#exceeds(partition, FULL_FACTOR);
+    if (isFull && known?.fullRange === undefined)
+      warn(`${range} refuses writes: its log has passed twice --log-keep, and may not be trimmed yet`);
+    this.#stuck.set(partition.number, { partition, sinceMs, fullRange: isFull ? range : undefined });
+  }
+
+  fullRanges(): string[] {
+    return [...this.#stuck.values()].flatMap(({ partition, fullRange }) =>
+      partition.isEnded ? [] : (fullRange ?? []),
+    );
+  }
+
+  /** @throws DatabaseError `ServiceUnavailable` while the log may neither grow nor be trimmed. */
+  admitWrite(partition: PartitionNumber): void {
+    const range = this.#stuck.get(partition)?.fullRange;
+    if (range === undefined) return;
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `The region '${this.#context.region}' holds as many unreplicated writes to ${range} as --log-keep ` +
+        'allows. It accepts more once it reaches the other regions again.',
+    );
   }
 
   /** Counts the partition's log as held. True if the sum is over the limit, and this log is a large one. */
   async isExceededBy(partition: PartitionReader): Promise<boolean> {
     if (this.#held.get(partition)?.head !== partition.history.log.head())
       this.#held.set(partition, await measure(partition));
+    const isExceeded = this.#exceeds(partition, 1);
+    if (!isExceeded) this.unstick(partition);
+    return isExceeded;
+  }
+
+  #exceeds(partition: PartitionReader, factor: number): boolean {
     let [total, own] = [0, 0];
     for (const [held, { offsetBytes }] of this.#held) {
       const bytes = offsetBytes + held.history.log.appendedBytes;
@@ -38,7 +92,7 @@ export class LogLimit {
       if (held === partition) own = bytes;
     }
     // Trimming a small log would free little, and cost the absent region a whole copy of its partition.
-    return this.#isOver(total) && this.#isOver(own * this.#held.size);
+    return this.#isOver(total / factor) && this.#isOver((own * this.#held.size) / factor);
   }
 
   #isOver(bytes: number): boolean {

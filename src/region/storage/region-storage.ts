@@ -23,11 +23,14 @@ import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
 import type { StorageContext, StorageOptions } from './storage-options.ts';
 import { listed, TrimAnnouncer } from './trim-announcer.ts';
+import { TrimPacer } from './trim-pacer.ts';
 import { Trimmer } from './trimmer.ts';
 
 const TICK_MS = 1000;
 /** With less room than this on the disk, a few seconds of writes could fill it, so ticks come sooner. */
 const TIGHT = { roomBytes: 512 << 20, tickMs: 250 };
+/** The least growth of the log that one pass admits. A smaller one would slow writers on a fast disk. */
+const PASS_QUOTA_BYTES = 64 << 20;
 /** Time for the other partitions that need a seed to become known. */
 const GATHER_MS = 100;
 /** After this many ticks without seeding, unfinished copies will not be resumed. */
@@ -49,12 +52,19 @@ interface Jobs {
 
 /** Runs a region's checkpoints, trimming and seeding, and serves its backups. See decision 140. */
 export class RegionStorage {
-  readonly hostOptions: Pick<PartitionHostOptions, 'checkpoints' | 'dropLog' | 'awaitSpace' | 'admitEntry'>;
+  readonly hostOptions: Pick<
+    PartitionHostOptions,
+    'checkpoints' | 'dropLog' | 'awaitSpace' | 'admitEntry' | 'awaitTrim' | 'onAppend'
+  >;
   readonly skews: SkewHistory;
   readonly #options: RegionOptions;
   readonly #storage: StorageOptions;
   readonly #catalog: CheckpointCatalog;
   readonly #hold: BackupHold;
+  readonly #pacer: TrimPacer;
+  /** The log of earlier processes, until a pass has worked through it. */
+  #inheritedBytes: number;
+  #isSeeding = false;
   #openJobs: Jobs | undefined;
   #moves: ShardMoves | undefined;
   #running: Promise<void> | undefined;
@@ -74,7 +84,16 @@ export class RegionStorage {
     });
     this.#hold = new BackupHold(options.runtime, storage.blobs);
     this.skews = new SkewHistory(storage.blobs);
+    this.#inheritedBytes = storage.initialLogBytes ?? 0;
+    const onDue = () => {
+      if (this.#running === undefined) this.#schedule(0);
+    };
+    // On a full disk a pass may wait for room, which deletions make.
+    const isExempt = () => this.#isStopped || this.#isSeeding || storage.space?.isFull === true;
+    this.#pacer = new TrimPacer({ runtime: options.runtime, onDue, isExempt }, this.#passQuotaBytes());
     this.hostOptions = {
+      awaitTrim: this.#pacer.backpressure,
+      onAppend: this.#pacer.noteAppend,
       checkpoints: this.#catalog,
       dropLog: (number) => {
         void storage.space?.spendReserve();
@@ -87,6 +106,15 @@ export class RegionStorage {
   get #jobs(): Jobs {
     assert(this.#openJobs !== undefined, 'storage is opened before the rest of its region');
     return this.#openJobs;
+  }
+
+  /** A pass takes longer the more it has to copy and read, so writers get more room for it. */
+  #passQuotaBytes(): number {
+    const { checkpointBytes, passQuotaBytes = PASS_QUOTA_BYTES } = this.#storage;
+    const host = this.#openJobs?.context.host;
+    let itemBytes = 0;
+    for (const number of host?.numbers() ?? []) itemBytes += host?.get(number)?.applied.itemBytes ?? 0;
+    return Math.max(passQuotaBytes, 4 * checkpointBytes, itemBytes, this.#inheritedBytes);
   }
 
   /** Reads what earlier processes left. */
@@ -137,9 +165,11 @@ export class RegionStorage {
     );
   }
 
-  /** @throws as `Seeder.admitWrite`. */
+  /** @throws as `Seeder.admitWrite` and `LogLimit.admitWrite`. */
   admitWrite(partition: PartitionNumber): void {
-    this.#jobs.seeder.admitWrite(partition);
+    const { seeder, trimmer } = this.#jobs;
+    seeder.admitWrite(partition);
+    trimmer.limit.admitWrite(partition);
   }
 
   /** Answers the shard to which a partition is moving. */
@@ -152,16 +182,25 @@ export class RegionStorage {
     if (this.#isStopped) return;
     this.#cancel = this.#options.runtime.after(delayMs, () => {
       this.#running = this.#tick()
-        .catch((error: unknown) => this.#jobFailed(error))
+        .catch((error: unknown) => {
+          this.#jobFailed(error);
+          this.#pacer.endPass();
+        })
         .finally(() => {
           this.#running = undefined;
-          this.#schedule(this.#storage.space?.hasRoomFor(TIGHT.roomBytes) === false ? TIGHT.tickMs : TICK_MS);
+          this.#schedule(this.#pauseMs());
         });
     });
   }
 
+  #pauseMs(): number {
+    if (this.#pacer.isDue) return 0;
+    return this.#storage.space?.hasRoomFor(TIGHT.roomBytes) === false ? TIGHT.tickMs : TICK_MS;
+  }
+
   async #tick(): Promise<void> {
     const { context, seeder, checkpointer, trimmer } = this.#jobs;
+    this.#pacer.beginPass(this.#passQuotaBytes());
     if (context.replication() === undefined) return;
     if (seeder.isDue) await this.#seed();
     if (this.#isStopped) return;
@@ -177,26 +216,32 @@ export class RegionStorage {
       const of = listed(context, partition);
       if (of !== undefined) await trimmer.trim(of);
     });
+    this.#inheritedBytes = 0;
     if (!this.#isStopped) this.#compactLog();
     if (!this.#isStopped) await this.skews.save();
   }
 
-  /** Runs beside the ticks: one after the other, checkpoints and compaction fall behind sustained writes. */
+  /** Ends a pass. Runs beside the next tick, so that sustained writes need not wait for both in turn. */
   #compactLog(): void {
-    this.#compacting ??= this.#jobs.context.log
+    const { log } = this.#jobs.context;
+    if (log.compact === undefined) this.#pacer.endPass();
+    this.#compacting ??= log
       .compact?.()
       .catch((error: unknown) => this.#jobFailed(error))
       .finally(() => {
         this.#compacting = undefined;
+        this.#pacer.endPass();
       });
   }
 
   async #seed(): Promise<void> {
     const { context, seeder } = this.#jobs;
     this.#ticksSinceSeeding = 0;
+    this.#isSeeding = true;
     try {
       if (await seeder.run()) this.#reopen(new SeedsReadyError('checkpoints of other regions are copied'));
     } finally {
+      this.#isSeeding = false;
       // A source sends nothing more of a partition that it could not serve, until the next session.
       if (!this.#isStopped) context.replication()?.restart('a log could not be followed');
     }
@@ -279,6 +324,7 @@ export class RegionStorage {
       checkpointBytes: checkpoints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       trimHeldBy: trimmer.holders.reported.flatMap(({ kind, name }) => (kind === 'region' ? name : [])),
       logHolders: trimmer.holders.reported,
+      fullRanges: trimmer.limit.fullRanges(),
       hasBackup: this.#hold.isActive,
       isDiskFull: this.#storage.space?.isFull ?? false,
       seeding: seeder.progress,
@@ -288,6 +334,7 @@ export class RegionStorage {
   /** Starts nothing more. Work under way ends when the partitions do. */
   stop(): void {
     this.#isStopped = true;
+    this.#pacer.endPass();
     this.#cancel?.();
     this.#openJobs?.seeder.stop();
     this.#moves?.stop();

@@ -1,4 +1,4 @@
-import type { ContainerRecord } from '../../account/index.ts';
+import { type ContainerRecord, hasFeature } from '../../account/index.ts';
 import type { LogHolder } from '../../api/management/index.ts';
 import { VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
@@ -21,7 +21,6 @@ export class Trimmer {
   readonly #context: StorageContext;
   readonly #backups: BackupHold;
   readonly #announcer: TrimAnnouncer;
-  readonly #limit: LogLimit;
   /** Not always the base yet: a sibling may still need the log of an ancestor. */
   readonly #trimmedTo = new WeakSet<Checkpoint>();
   readonly #pinnedUntilMs = new WeakMap<Checkpoint, number>();
@@ -30,12 +29,13 @@ export class Trimmer {
   /** The logs that are kept only for a backup, each with a revision of the account that no longer has it. */
   readonly deleted = new Map<PartitionNumber, number>();
   readonly holders: LogHolders;
+  readonly limit: LogLimit;
 
   constructor(context: StorageContext, backups: BackupHold, announcer: TrimAnnouncer) {
     this.#context = context;
     this.#backups = backups;
     this.#announcer = announcer;
-    this.#limit = new LogLimit(context);
+    this.limit = new LogLimit(context);
     this.holders = new LogHolders(context);
   }
 
@@ -172,18 +172,20 @@ export class Trimmer {
   /** Beyond `--log-keep`, stops keeping the log for silent backups and for regions. See decision 142. */
   async #enforceLimit(of: ListedPartition): Promise<void> {
     const { container, record, partition } = of;
-    const { origin, warn } = this.#context;
+    const { directory, origin, warn } = this.#context;
     const wanted = this.#candidates(container, partition).at(-1);
-    if (wanted === undefined || !this.#isHeld(partition, wanted)) return this.#limit.release(partition);
-    if (!(await this.#limit.isExceededBy(partition)) || partition.isEnded) return;
+    if (wanted === undefined || !this.#isHeld(partition, wanted)) return this.limit.release(partition);
+    if (!(await this.limit.isExceededBy(partition)) || partition.isEnded) return;
     if (await this.#backups.releaseSilent(partition.number, this.#ownLsn(partition, wanted)))
       warn('the log has passed --log-keep, and is no longer kept for a backup that has stopped reporting');
-    if (!this.#awaitsRegions(partition, wanted) || !this.#announcer.isFinal(partition, wanted)) return;
+    const mayAnnounce = hasFeature(directory.state, 'logLimit') && this.#announcer.isFinal(partition, wanted);
+    if (!mayAnnounce || !this.#awaitsRegions(partition, wanted)) return this.limit.unstick(partition);
     const blockers = this.#announcer.blockers(record, origin, partition.vector);
     for (const name of blockers) this.holders.note({ kind: 'handover', name });
-    if (blockers.length > 0 || !(await this.#announcer.announce(of, wanted.position.vector))) return;
+    if (blockers.length > 0 || !(await this.#announcer.announce(of, wanted.position.vector)))
+      return this.limit.noteStuck(partition, `range ${record.id} of ${this.#nameOf(container)}`);
     this.#announced.add(wanted);
-    this.#limit.release(partition);
+    this.limit.release(partition);
   }
 
   /** Keeps the base, the next checkpoint to trim to, and the newest; at least two where there are two. */
@@ -211,9 +213,8 @@ export class Trimmer {
     const awaited = new VersionVector(this.#announcer.own(record)?.base ?? []);
     if (wanted !== undefined && wanted.position.lsn > history.base.lsn) {
       awaited.join(wanted.position.vector);
-      const name = `${directory.state.databases[container.databaseRid]?.id}/${container.definition.id}`;
       const kind = this.#containerHold(container, partition, wanted);
-      if (kind !== undefined) this.holders.note({ kind, name });
+      if (kind !== undefined) this.holders.note({ kind, name: this.#nameOf(container) });
       for (const id of this.#backups.lacking(number, this.#ownLsn(partition, wanted)))
         this.holders.note({ kind: 'backup', name: id });
     }
@@ -222,6 +223,10 @@ export class Trimmer {
       const hasAll = region.origin === origin || reports(number)?.get(region.origin)?.coversAll(awaited);
       if (!hasAll) this.holders.note({ kind: 'region', name: region.name });
     }
+  }
+
+  #nameOf({ databaseRid, definition }: ContainerRecord): string {
+    return `${this.#context.directory.state.databases[databaseRid]?.id}/${definition.id}`;
   }
 
   #containerHold(

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
+import { DatabaseError } from '../../../src/errors/index.ts';
 import { createFileBlobStore } from '../../../src/log/index.ts';
 import { PATH, RegionDeployment } from '../../kit/region-deployment.ts';
 import { wrapped } from '../../kit/wrapped.ts';
@@ -13,7 +14,12 @@ let deployment: RegionDeployment;
 let seeded: string[];
 let warnings: string[];
 
-async function open({ wrapLog = (log) => log, storage = { logKeepBytes: 25_000 }, ...options } = {}) {
+async function open({
+  wrapLog = (log) => log,
+  wrapDirectory = (directory) => directory,
+  storage = { logKeepBytes: 25_000 },
+  ...options
+} = {}) {
   const disks = {};
   seeded = [];
   warnings = [];
@@ -31,7 +37,7 @@ async function open({ wrapLog = (log) => log, storage = { logKeepBytes: 25_000 }
         if (to.endsWith('.seed')) seeded.push(region);
       };
       return {
-        directory,
+        directory: wrapDirectory(directory),
         log: wrapLog(log),
         warn: (line) => warnings.push(line),
         storage: { blobs: { ...blobs, rename }, checkpointBytes: 1, ...storage },
@@ -177,7 +183,7 @@ test.each([[['A', 'B']], [['A', 'B', 'C']]])(
     const patch = Buffer.from('{"operations":[{"op":"incr","path":"/value","value":1}]}');
     for (const region of regions)
       await deployment.until(deployment.items(region).patch({ ...KEY, id: 'counter' }, patch));
-    await churn(regions);
+    await churn(regions, 6);
     const [{ region: first }, ...more] = container().partitions[0].trims;
     expect(more).toEqual([]);
     for (const region of regions.filter((name) => name !== first))
@@ -187,22 +193,73 @@ test.each([[['A', 'B']], [['A', 'B', 'C']]])(
   },
 );
 
+/** Writes in each region for `seconds`, and gives the last acknowledged values and the refusals. */
+async function press(regions, seconds) {
+  const [acknowledged, refusals] = [{}, new Set()];
+  for (let n = 0; n < seconds * BURST; n++) {
+    for (const region of regions) {
+      const value = `${n}`.padEnd(1000);
+      const code = await deployment.refusal(deployment.write(region, region, value));
+      if (code === undefined) acknowledged[region] = value;
+      else refusals.add(`${region} ${code}`);
+    }
+    if (n % BURST === BURST - 1) await run(1_000);
+  }
+  return { acknowledged, refusals: [...refusals] };
+}
+
+const fullRanges = (region) => deployment.region(region).storage.status().fullRanges;
+
+test('the second side of a cut refuses writes to the range at twice the limit, until the sides meet', async () => {
+  await open({ storage: { logKeepBytes: 50_000 } });
+  deployment.isolate('B');
+  const { acknowledged, refusals } = await press(['A', 'B'], 30);
+  const [{ region: first }] = container().partitions[0].trims;
+  const second = first === 'A' ? 'B' : 'A';
+  expect(refusals).toEqual([`${second} ServiceUnavailable`]);
+  expect(kept(second)).toBeGreaterThanOrEqual(10 * BURST);
+  expect(kept(second)).toBeLessThanOrEqual(12 * BURST);
+  expect([fullRanges(first), fullRanges(second)]).toEqual([[], ['range 0 of d/c']]);
+  expect(warnings.filter((line) => line.includes('refuses writes'))).toHaveLength(1);
+  deployment.heal();
+  await expectEverywhere(acknowledged);
+  expect(fullRanges(second)).toEqual([]);
+  expect((await press(['A', 'B'], 1)).refusals).toEqual([]);
+});
+
+test('a region that cannot announce a trim refuses writes until the directory answers', async () => {
+  let isReached = false;
+  const wrapDirectory = (directory) =>
+    wrapped(directory, {
+      execute: (command) =>
+        isReached
+          ? directory.execute(command)
+          : Promise.reject(new DatabaseError('ServiceUnavailable', 'cut')),
+    });
+  await open({ wrapDirectory });
+  deployment.crash('B');
+  expect((await press(['A'], 15)).refusals).toEqual(['A ServiceUnavailable']);
+  isReached = true;
+  await run(2_000);
+  expect((await press(['A'], 10)).refusals).toEqual([]);
+});
+
 test('two connected regions both trim past a third, through a split and the loss of one of them', async () => {
   await open({ regions: ['A', 'B', 'C'] });
   deployment.isolate('C');
-  for (const region of deployment.names) await write(region, region, 1);
+  for (const region of deployment.names) await write(region, `own ${region}`, 1);
   await churn(['A', 'B']);
   for (const region of ['A', 'B']) expect(kept(region)).toBeLessThanOrEqual(6 * BURST);
   await deployment.until(
     deployment.directory.execute({ kind: 'beginSplit', containerRid: container().rid, rangeId: '0' }),
   );
-  await churn(['C']);
+  const { acknowledged } = await press(['C'], 10);
   expect(container().partitions).toHaveLength(2);
   deployment.crash('A');
   await deployment.wipe('A');
   deployment.heal();
   await deployment.start('A');
-  await expectEverywhere({ A: 1, B: 1, C: 1 });
+  await expectEverywhere({ ...acknowledged, 'own A': 1, 'own B': 1, 'own C': 1 });
 });
 
 test.each([

@@ -1,0 +1,95 @@
+import type { Cancel, Runtime } from '../../runtime/index.ts';
+
+/** After a pass has kept writers waiting for this long, they have had half of the quota's second half. */
+const PACE_MS = 10_000;
+/** Waiting writers notice an exemption within this time. */
+const RECHECK_MS = 250;
+
+export interface TrimPacerOptions {
+  readonly runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
+  /** Called once the log has grown by a quarter of the quota since the last pass began. */
+  readonly onDue: () => void;
+  /** True while a pass may be waiting for something that writes bring about, or that takes its own time. */
+  readonly isExempt: () => boolean;
+}
+
+/**
+ * Limits how much the log grows from the end of one pass of checkpoints, trims and compaction to the end of
+ * the next. Half of the quota is free. The rest is admitted ever more slowly, so that a long pass slows
+ * writers without stopping them. A pass renews the quota even if it freed nothing, so writers never wait for
+ * a holder of the log. See decision 142.
+ */
+export class TrimPacer {
+  readonly #options: TrimPacerOptions;
+  #quotaBytes: number;
+  #usedBytes = 0;
+  #bytesUntilDue: number;
+  #pacedSinceMs: number | undefined;
+  #waiting: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
+  #cancel: Cancel | undefined;
+
+  constructor(options: TrimPacerOptions, quotaBytes: number) {
+    this.#options = options;
+    this.#quotaBytes = quotaBytes;
+    this.#bytesUntilDue = quotaBytes / 4;
+  }
+
+  get isDue(): boolean {
+    return this.#bytesUntilDue <= 0;
+  }
+
+  readonly noteAppend = (bytes: number): void => {
+    const wasDue = this.isDue;
+    this.#usedBytes += bytes;
+    this.#bytesUntilDue -= bytes;
+    if (!wasDue && this.isDue) this.#options.onDue();
+  };
+
+  beginPass(quotaBytes: number): void {
+    this.#quotaBytes = quotaBytes;
+    this.#bytesUntilDue = quotaBytes / 4;
+  }
+
+  /** Renews the quota, and lets every waiting writer go on. */
+  endPass(): void {
+    this.#usedBytes = 0;
+    this.#pacedSinceMs = undefined;
+    this.#release();
+  }
+
+  /** Resolves when the log may take another write; undefined when it may now. */
+  readonly backpressure = (): Promise<void> | undefined => {
+    if (2 * this.#usedBytes <= this.#quotaBytes) return undefined;
+    if (this.#waiting === undefined && this.#delayMs() > 0) {
+      let end: () => void = () => undefined;
+      const ended = new Promise<void>((resolve) => {
+        end = resolve;
+      });
+      this.#waiting = { ended, end };
+      this.#recheck();
+    }
+    return this.#waiting?.ended;
+  };
+
+  /** After `t` of pacing, the share `t / (t + PACE_MS)` of the quota's second half is admitted. */
+  #delayMs(): number {
+    const { runtime, isExempt } = this.#options;
+    if (isExempt()) return 0;
+    const share = (2 * this.#usedBytes) / this.#quotaBytes - 1;
+    if (share >= 1) return Number.POSITIVE_INFINITY;
+    this.#pacedSinceMs ??= runtime.monotonicMs();
+    return this.#pacedSinceMs + (PACE_MS * share) / (1 - share) - runtime.monotonicMs();
+  }
+
+  #recheck(): void {
+    const delayMs = Math.min(Math.ceil(this.#delayMs()), RECHECK_MS);
+    if (delayMs <= 0) this.#release();
+    else this.#cancel = this.#options.runtime.after(delayMs, () => this.#recheck());
+  }
+
+  #release(): void {
+    this.#cancel?.();
+    this.#waiting?.end();
+    this.#waiting = undefined;
+  }
+}
