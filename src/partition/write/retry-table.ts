@@ -28,8 +28,8 @@ interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'> {
 interface Session {
   readonly sequence: number;
   time: HybridTime;
-  /** By statement; undefined while only the store has them. */
-  executed: Map<number, Executed> | undefined;
+  /** Sparse, by statement: a map for each command costs more. Undefined while only the store has them. */
+  executed: Executed[] | undefined;
 }
 
 /** The encoded sessions that one flush writes. */
@@ -54,7 +54,7 @@ export class RetryTable {
     const session = this.#sessions.get(id) ?? this.#load(id);
     if (session === undefined || session.sequence < sequence) return undefined;
     if (session.sequence > sequence) return 'superseded';
-    const executed = this.#executedIn(id, session).get(statement);
+    const executed = this.#executedIn(id, session)[statement];
     if (executed === undefined || isFenced(this.#fences(), executed.itemKey, executed.dot)) return undefined;
     return { writeCount: executed.writeCount, result: executed.result };
   }
@@ -63,8 +63,8 @@ export class RetryTable {
   findAny(key: RetryKey): EarlierOutcome | undefined {
     const session = this.#sessions.get(key.session) ?? this.#load(key.session);
     if (session?.sequence !== key.sequence) return undefined;
-    for (const statement of this.#executedIn(key.session, session).keys()) {
-      const outcome = this.find({ ...key, statement });
+    for (const statement of Object.keys(this.#executedIn(key.session, session))) {
+      const outcome = this.find({ ...key, statement: Number(statement) });
       if (outcome !== undefined) return outcome;
     }
     return undefined;
@@ -75,8 +75,8 @@ export class RetryTable {
     const { session: id, sequence, statement, writeCount, result } = record;
     const known = this.#sessions.get(id) ?? this.#load(id);
     if ((known !== undefined && known.sequence > sequence) || isFenced(this.#fences(), itemKey, dot)) return;
-    const session = known?.sequence === sequence ? known : { sequence, time, executed: new Map() };
-    this.#executedIn(id, session).set(statement, { writeCount, result, dot, itemKey });
+    const session = known?.sequence === sequence ? known : { sequence, time, executed: [] };
+    this.#executedIn(id, session)[statement] = { writeCount, result, dot, itemKey };
     session.time = Math.max(session.time, time);
     this.#sessions.set(id, session);
     this.#dirty.set(id, session);
@@ -126,8 +126,8 @@ export class RetryTable {
     return session;
   }
 
-  #executedIn(id: string, session: Session): Map<number, Executed> {
-    session.executed ??= this.#stored(id)?.executed ?? new Map();
+  #executedIn(id: string, session: Session): Executed[] {
+    session.executed ??= this.#stored(id)?.executed ?? [];
     return session.executed;
   }
 
@@ -140,22 +140,22 @@ export class RetryTable {
 /** Time, sequence, then to the end: statement, write count, result, origin, n, effective partition key. */
 function encodeSession({ time, sequence, executed }: Session): Buffer {
   const writer = new ByteWriter(64).f64(time).uint(sequence);
-  for (const [statement, { writeCount, result, dot, itemKey }] of executed ?? []) {
+  executed?.forEach(({ writeCount, result, dot, itemKey }, statement) => {
     writer.uint(statement).uint(writeCount).bytes(result);
     writer.uint(dot.origin).uint(dot.n).string(epkOf(itemKey));
-  }
+  });
   return writer.finish();
 }
 
 function decodeSession(reader: ByteReader): Session {
-  const session = { time: reader.f64(), sequence: reader.uint(), executed: new Map<number, Executed>() };
+  const session = { time: reader.f64(), sequence: reader.uint(), executed: [] as Executed[] };
   while (reader.remaining > 0) {
-    session.executed.set(reader.uint(), {
+    session.executed[reader.uint()] = {
       writeCount: reader.uint(),
       result: reader.bytes(),
       dot: { origin: reader.uint(), n: reader.uint() },
       itemKey: `${reader.string()}/`,
-    });
+    };
   }
   return session;
 }

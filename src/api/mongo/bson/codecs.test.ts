@@ -212,3 +212,7 @@ test('deep nesting is refused', () => {
   expect(() => decodeDocument(bytes)).toThrow(/nested deeper/);
   expect(() => parseExtendedJson('['.repeat(300) + ']'.repeat(300))).toThrow(/nested deeper/);
 });
+
+test('the key of binary data stays as item ids and retry records have stored it', () => {
+  expect(keyOf(new Binary(Buffer.from('01ff', 'hex'), 4))).toBe('r7[2,4,s4:01ff]');
+});

@@ -131,6 +131,11 @@ export function keyOf(given: MaybeValue, collation?: Collation): string {
   if (isNumeric(value)) return numberKey(value);
   if (value instanceof ObjectId) return `o${value.hex}`;
   if (value instanceof DateTime) return `t${value.exact}`;
+  // The general case below gives the same text, more slowly. Every retryable write has a binary session id.
+  if (value instanceof Binary) {
+    const { bytes, subtype } = value;
+    return `r${rankOf(value)}[${bytes.length},${subtype},s${2 * bytes.length}:${bytes.toString('hex')}]`;
+  }
   if (Array.isArray(value)) return `[${value.map((element) => keyOf(element, collation))}]`;
   if (isDoc(value))
     return `{${[...value].map(([name, field]) => `${keyOf(name)}=${keyOf(field, collation)}`)}}`;
