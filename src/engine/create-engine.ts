@@ -13,6 +13,7 @@ import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
 import type { Engine, Items } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
+import { AttemptFences } from './models/attempt-fences.ts';
 import { SnapshotServer } from './remote/snapshot-server.ts';
 import { timedConflicts, withDeadlines } from './requests/deadline-layer.ts';
 import { Deadlines } from './requests/deadlines.ts';
@@ -47,6 +48,8 @@ export interface EngineParts {
   prepareSplits(record: ContainerRecord): Promise<string[]>;
   /** Applies to the copy of a moving partition what its log has so far. Only while the move lasts. */
   growCopy(move: MoveRecord): Promise<Partition>;
+  /** The target of a move adopts those of the source. */
+  readonly attempts: AttemptFences;
   /** Closes a partition that has moved to another shard. */
   retire(partition: number): Promise<void>;
   /** Forgets a container that the account has no more, with all its items. */
@@ -103,6 +106,7 @@ export function createEngine(options: EngineOptions): EngineParts {
     },
     prepareSplits: (record) => partitions.prepareSplits(record, containers.policiesNow(record).indexer),
     growCopy: (move) => partitions.growCopy(move, (record) => containers.policiesNow(record).indexer),
+    attempts: shared.attempts,
     retire: (number) => partitions.retire(number),
     async drop(record) {
       hub.forget(record);
@@ -118,6 +122,7 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
   const containers = new Containers(directory, partitions, options.settings?.strict);
   return {
     containers,
+    attempts: new AttemptFences(runtime),
     seal: new TokenSeal(directory.state.tokenSecret),
     news: new RangeBarrier({ runtime, directory, timeoutMs: options.sessionTimeoutMs }),
     snapshots: new SnapshotServer({

@@ -14,6 +14,7 @@ import { Feeds } from './feeds/feeds.ts';
 import { runBatch } from './items/item-batch.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
+import type { AttemptFences } from './models/attempt-fences.ts';
 import { ModelReads } from './models/model-reads.ts';
 import { modifyBy, transact } from './models/model-writes.ts';
 import type { ReadName } from './operations.ts';
@@ -26,6 +27,7 @@ import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
 export interface SharedParts {
   readonly containers: Containers;
   readonly seal: TokenSeal;
+  readonly attempts: AttemptFences;
   readonly news: RangeBarrier;
   readonly snapshots: SnapshotServer;
   readonly openSource: ScriptTransactionOptions['openSource'];
@@ -40,7 +42,7 @@ interface ItemParts {
 /** Without `forwarder`, the operations never ask another region. */
 export function createItems(options: EngineOptions, shared: SharedParts, forwarder?: Forwarder): ItemParts {
   const { runtime, region, directory, host, gate, runner, rolledBack, operationTimeoutMs } = options;
-  const { containers, seal, openSource } = shared;
+  const { containers, seal, attempts, openSource } = shared;
   const items = new ItemOperations({
     runtime,
     region,
@@ -54,7 +56,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     backpressureTimeoutMs: options.backpressureTimeoutMs,
     backpressure: () => options.readyToWrite?.() ?? host.backpressure(),
   });
-  const context = { runtime, region, directory, host, containers, items, operationTimeoutMs };
+  const context = { runtime, region, directory, host, containers, items, attempts, operationTimeoutMs };
   const scripts = new ScriptOperations({ ...context, runner, seal, openSource });
   const guard = new ConsistencyGuard({
     runtime,
@@ -78,6 +80,7 @@ interface ItemContext
   extends Pick<EngineOptions, 'runtime' | 'region' | 'directory' | 'host' | 'operationTimeoutMs'> {
   readonly containers: Containers;
   readonly items: ItemOperations;
+  readonly attempts: AttemptFences;
 }
 
 function coreReads(

@@ -65,6 +65,7 @@ export type {
   ScanRequest,
   ScanResult,
 } from './model-operations.ts';
+export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
 export { isReadOperation } from './operations.ts';
 export type { OperationCounts } from './requests/meter.ts';

@@ -47,7 +47,7 @@ export interface PartitionScope extends RequestContext {
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
   readonly retry?: RetryKey | undefined;
   /**
-   * For a commit: how long before `requestedAtMs` its transaction last used the partition. A partition that
+   * For a commit: how long before `requestedAtMs` its transaction last used the partition. A shard that
    * has been opened since may have lost a fence, and refuses the commit with `PreconditionFailed`.
    */
   readonly preparedAgoMs?: number;

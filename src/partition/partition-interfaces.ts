@@ -23,7 +23,6 @@ import type { DueItems } from './ttl/due-items.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
-import type { AttemptFences } from './write/attempt-fences.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import type { RetryTable } from './write/retry-table.ts';
 import type { Rollback } from './write/rollback.ts';
@@ -60,7 +59,6 @@ export interface PartitionReader
   /** The expired items that are still in the store. */
   readonly due: DueItems;
   readonly retries: RetryTable;
-  readonly attempts: AttemptFences;
   readonly isEnded: boolean;
   /** @throws DatabaseError the reason why the partition has ended, if it has. */
   demandOpen(): void;

@@ -37,7 +37,6 @@ import { DueItems } from './ttl/due-items.ts';
 import { ExpiryRule } from './ttl/expiry.ts';
 import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
-import { AttemptFences } from './write/attempt-fences.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './write/cascaded-deletes.ts';
 import { deliverable } from './write/delivery.ts';
 import { DurableLog } from './write/durable-log.ts';
@@ -78,7 +77,6 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly modelKeys: UniqueKeyChanges;
   readonly due: DueItems;
   readonly retries: RetryTable;
-  readonly attempts: AttemptFences;
   /** Whether entries say what they replaced. */
   keepsHistory = false;
   #ended: DatabaseError | undefined;
@@ -106,7 +104,6 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     });
     this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
     this.retries = new RetryTable(options.store, options.number, () => this.rollback.fences);
-    this.attempts = new AttemptFences(options.vectorViews.runtime);
     this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;

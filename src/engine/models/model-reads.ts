@@ -28,6 +28,7 @@ import type {
 import { scanCharge } from '../requests/charge.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
+import type { AttemptFences } from './attempt-fences.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
@@ -44,6 +45,7 @@ import { scanUnordered } from './unordered-scan.ts';
 
 export interface ModelReadsOptions {
   readonly runtime: Runtime;
+  readonly attempts: AttemptFences;
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
@@ -126,10 +128,10 @@ export class ModelReads {
     const parts = await this.#reach(handle, records, { kind: 'readRetry', request });
     if (!Array.isArray(parts)) return parts as RetryResult;
     const { retry, fence } = request;
+    if (fence !== undefined) this.#options.attempts[fence](retry);
     const rows: Buffer[] = [];
     for (const { partition } of parts) {
       partition.demandOpen();
-      if (fence !== undefined) partition.attempts[fence](retry);
       const earlier = fence === 'set' ? partition.retries.findAny(retry) : partition.retries.find(retry);
       if (typeof earlier !== 'object') continue;
       rows.push(asBuffer(earlier.result));

@@ -2,14 +2,7 @@
 import type { Directory } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import {
-  etagOf,
-  itemKey,
-  type PartitionWriter,
-  type PutIntent,
-  type StoredPut,
-  type Transaction,
-} from '../../partition/index.ts';
+import { etagOf, itemKey, type PutIntent, type StoredPut, type Transaction } from '../../partition/index.ts';
 import { CELLS_PRIORITY, checkTtl, ownTtl } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
@@ -30,11 +23,13 @@ import type {
 } from '../model-operations.ts';
 import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
+import type { AttemptFences } from './attempt-fences.ts';
 
 const NO_RESULT = Buffer.alloc(0);
 
 export interface ModelWritesOptions {
   readonly runtime: Runtime;
+  readonly attempts: AttemptFences;
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
@@ -60,7 +55,7 @@ export async function modifyBy(
 
 /** See `ModelOperations.transact`. */
 export function transact(
-  { runtime, directory, containers, items }: ModelWritesOptions,
+  { runtime, attempts, directory, containers, items }: ModelWritesOptions,
   scope: PartitionScope,
   body: (transaction: ItemTransaction) => void,
 ): Promise<Retried> {
@@ -81,7 +76,7 @@ export function transact(
       await partition.settled(partition.applied.lsn);
       return { ...head(LOOKUP_CHARGE), earlier };
     }
-    requireUnfenced(runtime, partition, scope);
+    requireUnfenced(runtime, attempts, scope);
     const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
     try {
       await transaction.run(body);
@@ -94,7 +89,7 @@ export function transact(
 
 function requireUnfenced(
   runtime: Runtime,
-  { attempts }: PartitionWriter,
+  attempts: AttemptFences,
   { retry, preparedAgoMs, requestedAtMs }: PartitionScope,
 ): void {
   if (retry === undefined) return;

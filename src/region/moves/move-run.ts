@@ -15,7 +15,7 @@ import type { StorageContext } from '../storage/storage-options.ts';
 import { type CopyRequest, type CopyResponse, PartitionCopy } from './partition-copy.ts';
 
 /** The parts of an open shard that a move uses. */
-export interface MoveContext extends StorageContext, Pick<EngineParts, 'growCopy' | 'retire'> {
+export interface MoveContext extends StorageContext, Pick<EngineParts, 'growCopy' | 'retire' | 'attempts'> {
   readonly directory: Directory;
   /** Asks the source shard of this region; undefined if it does not answer. */
   readonly askSource: (move: MoveRecord, request: CopyRequest) => Promise<CopyResponse | undefined>;
@@ -153,7 +153,10 @@ export class MoveRun {
     }
     // True by the time the copy serves. BoundedStaleness would otherwise count all earlier writes as lag.
     partition.horizon.hear({ vector: goal, origins: directory.state.regions.map((region) => region.origin) });
-    if (!move.ready.includes(origin)) await this.#report(move);
+    if (move.ready.includes(origin)) return;
+    const fences = await this.#copy.fences();
+    if (fences !== undefined) this.#context.attempts.adopt(fences);
+    await this.#report(move);
   }
 
   async #report({ copy, step }: MoveRecord, sealedAt?: VersionVector): Promise<void> {

@@ -1,5 +1,6 @@
 /** Copies a partition's checkpoints and log between two shards of a region. Every entry keeps its LSN. */
 import type { ListedCheckpoint } from '../../api/management/index.ts';
+import type { EngineParts, FenceCopy } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { parseCheckpointName, renamedCheckpoint } from '../../partition/index.ts';
@@ -8,7 +9,7 @@ import type { StorageContext } from '../storage/storage-options.ts';
 
 /** What the target asks of the source. */
 export type CopyRequest =
-  | { readonly kind: 'describe' }
+  | { readonly kind: 'describe' | 'fences' }
   | { readonly kind: 'entries'; readonly fromLsn: Lsn }
   | { readonly kind: 'checkpoint'; readonly name: string; readonly offset: number };
 
@@ -21,6 +22,8 @@ export interface CopyResponse {
   /** Oldest first. */
   readonly checkpoints: readonly (ListedCheckpoint & { readonly lsn: Lsn })[];
   readonly pieces: readonly Uint8Array[];
+  /** Only if asked for, and not from an older release. */
+  readonly fences?: FenceCopy;
 }
 
 /** The source no longer has what the copy needs, or the target cannot store it. */
@@ -30,12 +33,18 @@ class CopyFailedError extends Error {
 
 /** The source's side. @throws DatabaseError `ServiceUnavailable` while the partition is not open. */
 export async function serveCopy(
-  { host, blobs, stableIn }: StorageContext,
+  {
+    host,
+    blobs,
+    stableIn,
+    attempts,
+  }: StorageContext & { readonly attempts: EngineParts['attempts'] | undefined },
   source: PartitionNumber,
   request: CopyRequest,
 ): Promise<CopyResponse> {
   const partition = host.get(source);
-  if (partition === undefined) throw new DatabaseError('ServiceUnavailable', 'The partition is not open.');
+  if (partition === undefined || attempts === undefined)
+    throw new DatabaseError('ServiceUnavailable', 'The partition is not open.');
   const { history } = partition;
   const state = {
     head: history.log.head(),
@@ -45,6 +54,7 @@ export async function serveCopy(
       .checkpoints()
       .map(({ name, sizeBytes, position }) => ({ name, sizeBytes, lsn: position.lsn })),
   };
+  if (request.kind === 'fences') return { ...state, pieces: [], fences: attempts.copy() };
   if (request.kind === 'checkpoint')
     return { ...state, pieces: [await blobs.read(request.name, request.offset, PIECE_BYTES)] };
   const hasEntries = request.kind === 'entries' && request.fromLsn >= state.head;
@@ -90,6 +100,11 @@ export class PartitionCopy {
     const first = await this.#copyPiece();
     while (this.#context.log.tail(this.#number) < first.tail) await this.#copyPiece();
     return first;
+  }
+
+  /** The source's attempt fences. Those of the partition are final once it is sealed. */
+  async fences(): Promise<FenceCopy | undefined> {
+    return (await this.#ask({ kind: 'fences' })).fences;
   }
 
   async #copyPiece(): Promise<CopyResponse> {

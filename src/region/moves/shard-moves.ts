@@ -37,6 +37,10 @@ export class ShardMoves {
     if (directory.state.shard === 0) this.#balance(new Balancer(runtime, account));
   }
 
+  get attempts(): MoveContext['attempts'] {
+    return this.#context.attempts;
+  }
+
   stop(): void {
     for (const cancel of this.#cancels) cancel();
   }

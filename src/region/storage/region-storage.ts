@@ -156,11 +156,11 @@ export class RegionStorage {
   }
 
   /** Lets a shard take part in moves. Call after `open`; see ShardMoves for `cleared`. */
-  joinMoves({ growCopy, retire }: EngineParts, cleared: Promise<void>): void {
+  joinMoves({ growCopy, retire, attempts }: EngineParts, cleared: Promise<void>): void {
     const { moves, directory, onFailed } = this.#options;
     if (moves === undefined) return;
     this.#moves = new ShardMoves(
-      { ...this.#jobs.context, ...moves, directory, onFailed, growCopy, retire },
+      { ...this.#jobs.context, ...moves, directory, onFailed, growCopy, retire, attempts },
       cleared,
     );
   }
@@ -174,7 +174,7 @@ export class RegionStorage {
 
   /** Answers the shard to which a partition is moving. */
   serveCopy(partition: PartitionNumber, request: CopyRequest): Promise<CopyResponse> {
-    return serveCopy(this.#jobs.context, partition, request);
+    return serveCopy({ ...this.#jobs.context, attempts: this.#moves?.attempts }, partition, request);
   }
 
   #schedule(delayMs: number): void {

@@ -1,25 +1,33 @@
 /**
  * Stops late attempts of a command whose retry has gone elsewhere (decision 132). A fence lives in memory
- * only, so the partition also refuses a commit that was prepared before the oldest fence that it would know.
+ * only, so a shard also refuses a commit that was prepared before the oldest fence that it would know.
  */
+
+import type { RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { RetryKey } from '../codec/retry-record.ts';
 
 const RETENTION_MS = 5 * 60_000;
 
+/** One shard's fences, as the target of a move gets them. */
+export interface FenceCopy {
+  readonly fences: readonly Omit<RetryKey, 'statement'>[];
+  /** For how long the source has known every fence. */
+  readonly completeForMs: number;
+}
+
 export class AttemptFences {
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
-  readonly #openedMs: number;
+  #completeMs: number;
   /** By session, oldest first. */
   readonly #fences = new Map<string, { readonly sequence: number; readonly setMs: number }>();
 
   constructor(runtime: Pick<Runtime, 'monotonicMs'>) {
     this.#runtime = runtime;
-    this.#openedMs = runtime.monotonicMs();
+    this.#completeMs = runtime.monotonicMs();
   }
 
   /** Stops the session's commands up to this one. */
-  set({ session, sequence }: RetryKey): void {
+  set({ session, sequence }: Omit<RetryKey, 'statement'>): void {
     const setMs = this.#runtime.monotonicMs();
     for (const [id, fence] of this.#fences) {
       if (setMs - fence.setMs <= RETENTION_MS) break;
@@ -40,8 +48,21 @@ export class AttemptFences {
     return this.#fences.size > 0 && sequence <= (this.#fences.get(session)?.sequence ?? -1);
   }
 
+  copy(): FenceCopy {
+    const nowMs = this.#runtime.monotonicMs();
+    const fences = [...this.#fences].flatMap(([session, { sequence, setMs }]) =>
+      nowMs - setMs > RETENTION_MS ? [] : { session, sequence },
+    );
+    return { fences, completeForMs: nowMs - this.#completeMs };
+  }
+
+  adopt({ fences, completeForMs }: FenceCopy): void {
+    for (const fence of fences) this.set(fence);
+    this.#completeMs = Math.max(this.#completeMs, this.#runtime.monotonicMs() - completeForMs);
+  }
+
   /** Whether every fence that was set since this monotonic time is still here. */
   isCompleteSince(timeMs: number): boolean {
-    return timeMs >= Math.max(this.#openedMs, this.#runtime.monotonicMs() - RETENTION_MS);
+    return timeMs >= Math.max(this.#completeMs, this.#runtime.monotonicMs() - RETENTION_MS);
   }
 }

@@ -22,3 +22,18 @@ test('the fences are not complete for times before the opening, or before one wa
   fences.set(key(1, 'other'));
   expect([fences.stops(key(1)), fences.isCompleteSince(1_000)]).toEqual([false, false]);
 });
+
+test("the target of a move takes over the source's fences, and its gap", () => {
+  let nowMs = 0;
+  const target = new AttemptFences({ monotonicMs: () => nowMs });
+  nowMs = 500;
+  const source = new AttemptFences({ monotonicMs: () => nowMs + 7_000 });
+  source.set(key(2));
+  nowMs = 900;
+  target.adopt(source.copy());
+  expect([target.stops(key(2)), target.isCompleteSince(499), target.isCompleteSince(500)]).toEqual([
+    true,
+    false,
+    true,
+  ]);
+});
