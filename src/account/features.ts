@@ -10,6 +10,7 @@ export const FEATURES: readonly Feature[] = [
   'attemptFences',
   'logLimit',
   'exactPatches',
+  'exactIntegers',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

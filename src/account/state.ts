@@ -297,4 +297,5 @@ export type Feature =
   | 'divisibleUpserts'
   | 'attemptFences'
   | 'logLimit'
-  | 'exactPatches';
+  | 'exactPatches'
+  | 'exactIntegers';

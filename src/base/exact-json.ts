@@ -16,14 +16,19 @@ function exactNumber(text: string): Json {
 
 /** As `JSON.parse`, with each number as `exactNumber` returns it. @throws SyntaxError */
 export function parseExact(text: string): Json {
+  return DOUBTFUL_NUMBER.test(text) ? parseNumbersWith(text, exactNumber) : (JSON.parse(text) as Json);
+}
+
+/** As `JSON.parse`, with each number as `convert` makes it from its literal. @throws SyntaxError */
+export function parseNumbersWith(text: string, convert: (literal: string) => Json): Json {
   const root: JsonObject = { value: JSON.parse(text) as Json };
-  const quoted = DOUBTFUL_NUMBER.test(text) ? withQuotedNumbers(text) : text;
+  const quoted = withQuotedNumbers(text, convert);
   // A loop, because nobody has checked the depth of the text yet.
   const pairs: [JsonObject, JsonObject][] = quoted === text ? [] : [[root, { value: JSON.parse(quoted) }]];
   for (const [parent, twin] of pairs) {
     for (const key of Object.keys(parent)) {
       const [value, spelled] = [parent[key], twin[key]];
-      if (typeof value === 'number' && typeof spelled === 'string') parent[key] = exactNumber(spelled);
+      if (typeof value === 'number' && typeof spelled === 'string') parent[key] = convert(spelled);
       else if (typeof value === 'object' && value !== null)
         pairs.push([value as JsonObject, spelled as JsonObject]);
     }
@@ -31,11 +36,11 @@ export function parseExact(text: string): Json {
   return root.value as Json;
 }
 
-/** Turns the numbers that need a `NumberText` into strings. */
-function withQuotedNumbers(text: string): string {
+/** Turns the numbers that `convert` does not make doubles into strings. */
+function withQuotedNumbers(text: string, convert: (literal: string) => Json): string {
   let isInString = false;
   return text.replace(TOKEN, (token) => {
-    if (token !== '"') return isInString || typeof exactNumber(token) === 'number' ? token : `"${token}"`;
+    if (token !== '"') return isInString || typeof convert(token) === 'number' ? token : `"${token}"`;
     isInString = !isInString;
     return token;
   });
@@ -44,6 +49,7 @@ function withQuotedNumbers(text: string): string {
 /** The nearest double; undefined unless the value is a number. */
 export function doubleOf(value: Json | undefined): number | undefined {
   if (value instanceof NumberText) return value.toJSON();
+  if (typeof value === 'bigint') return Number(value);
   return typeof value === 'number' ? value : undefined;
 }
 
@@ -52,7 +58,7 @@ export function integerOf(value: Json | undefined): bigint | undefined {
   const double = doubleOf(value);
   if (double === undefined) return undefined;
   if (Number.isSafeInteger(double)) return BigInt(double);
-  const text = value instanceof NumberText ? value.text : String(double);
+  const text = value instanceof NumberText ? value.text : String(value);
   return LONG_INTEGER.test(text) ? BigInt(text) : undefined;
 }
 

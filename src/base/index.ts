@@ -28,6 +28,18 @@ export {
   valueIn,
 } from './json-text.ts';
 export { type Logger, type LogLevel, loggerOf } from './logger.ts';
+export {
+  compareNumeric,
+  integerOfNumber,
+  isLong,
+  isNumeric,
+  isSharedDouble,
+  numberOfInteger,
+  numberOfText,
+  parseWithLongs,
+  rounded,
+  stringifyWithLongs,
+} from './long-integers.ts';
 export { fmix32, type Hash128, hashText, murmur3x64Hash128, murmur3x86Hash32 } from './murmur3.ts';
 export { sameSecret } from './same-secret.ts';
 export { SerialQueue } from './serial-queue.ts';

@@ -24,21 +24,24 @@ export function isJsonObject(value: unknown): value is JsonObject {
   );
 }
 
-/** As `JSON.stringify`, but keeps each `NumberText`, and -0, which as a partition key differs from 0. */
+/** As `JSON.stringify`, but keeps each `NumberText` and long, and -0, which as a partition key differs from 0. */
 export function stringifyJson(value: Json): string {
   return hasSpecialNumber(value) ? exactText(value) : JSON.stringify(value);
 }
 
 function hasSpecialNumber(value: Json): boolean {
-  if (typeof value !== 'object' || value === null) return Object.is(value, -0);
+  if (typeof value !== 'object' || value === null) return Object.is(value, -0) || typeof value === 'bigint';
   if (value instanceof NumberText) return true;
   return (Array.isArray(value) ? value : Object.values(value)).some(hasSpecialNumber);
 }
 
 function exactText(value: Json): string {
   if (value instanceof NumberText) return value.text;
+  if (typeof value === 'bigint') return String(value);
   if (Array.isArray(value)) return `[${value.map(exactText).join()}]`;
   if (!isJsonObject(value)) return Object.is(value, -0) ? '-0' : JSON.stringify(value);
-  const members = Object.entries(value).map(([name, one]) => `${JSON.stringify(name)}:${exactText(one)}`);
+  const members = Object.entries(value)
+    .filter(([, one]) => one !== undefined)
+    .map(([name, one]) => `${JSON.stringify(name)}:${exactText(one)}`);
   return `{${members.join()}}`;
 }

@@ -1,7 +1,7 @@
 import type { Json } from '../base/index.ts';
 import { type IndexingPolicy, splitPath } from '../resource/index.ts';
 import { compositePathId, type PathStep } from './path-id.ts';
-import { encodeIndexValue, TAG_NUMBER, TAG_STRING } from './value-encoding.ts';
+import { encodeIndexValue, isSharedNumberAt, TAG_NUMBER, TAG_STRING } from './value-encoding.ts';
 
 /** One path of a composite index. */
 export interface CompositePart {
@@ -94,8 +94,8 @@ export function compositeValue(places: readonly Buffer[], { parts }: Pick<Compos
 }
 
 /**
- * How far an entry tells where its item stands: up to the end of the first value that is cut, since what
- * follows decides only among equal ones. Undefined when it tells all.
+ * How far an entry tells where its item stands: up to the end of the first value that is cut or rounded,
+ * since what follows decides only among equal ones. Undefined when it tells all.
  */
 export function toldLength(value: Uint8Array, { parts }: Pick<CompositeIndex, 'parts'>): number | undefined {
   let at = 0;
@@ -103,7 +103,10 @@ export function toldLength(value: Uint8Array, { parts }: Pick<CompositeIndex, 'p
     const mask = isDescending ? 0xff : 0;
     const tag = (value[at] as number) ^ mask;
     at += 1;
-    if (tag === TAG_NUMBER) at += 8;
+    if (tag === TAG_NUMBER) {
+      if (isSharedNumberAt(value, at - 1)) return at + 8;
+      at += 8;
+    }
     if (tag !== TAG_STRING) continue;
     // UTF-8 has no byte FF, and 00 is escaped: the first of either ends the payload.
     while (at < value.length && value[at] !== mask && value[at] !== (mask ^ CUT)) at += 1;

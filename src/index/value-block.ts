@@ -2,7 +2,14 @@
 import { PATH_ID_BYTES } from './path-id.ts';
 import type { TermBytes } from './postings/posting-block.ts';
 import { reserve, type ScratchBuffer } from './postings/signed-numbers.ts';
-import { decodeIndexValue, decodeNumber, isExact, isPlainAscii, TAG_NUMBER } from './value-encoding.ts';
+import {
+  decodeIndexValue,
+  decodeNumber,
+  isExact,
+  isPlainAscii,
+  isSharedNumberAt,
+  TAG_NUMBER,
+} from './value-encoding.ts';
 
 /** Plain data. Both lists of offsets have one element more than the block has values. */
 export interface ValueBlock {
@@ -17,7 +24,7 @@ export interface ValueBlock {
 /** A value that an index holds completely; undefined for a missing property. */
 export type IndexedValue = string | number | boolean | null | undefined;
 
-/** Stands for a value that an index does not hold completely: an array, an object or a truncated string. */
+/** Stands for a value that an index does not hold completely: an array, object, long or truncated string. */
 export const OPAQUE = Symbol('opaque');
 
 /** The values of a block, in order. Its strings may share one allocation of the size of `bytes`. */
@@ -27,7 +34,8 @@ export function decodeValues({ bytes, valueOffsets }: ValueBlock): (IndexedValue
   for (let at = 1; at < valueOffsets.length; at++) {
     const from = valueOffsets[at - 1] as number;
     const to = valueOffsets[at] as number;
-    if (bytes[from] === TAG_NUMBER) values[at - 1] = decodeNumber(bytes, from);
+    if (bytes[from] === TAG_NUMBER)
+      values[at - 1] = isSharedNumberAt(bytes, from) ? OPAQUE : decodeNumber(bytes, from);
     else if (isPlainAscii(bytes, from, to)) {
       text ??= bytes.toString('latin1');
       values[at - 1] = text.slice(from + 1, to - 1);

@@ -110,11 +110,11 @@ describe('encoding', () => {
     });
   });
 
-  test('exact values come back, inexact ones do not', () => {
+  test('exact values and doubles come back, other values do not', () => {
     check(value, value, (a) => {
       const encoded = encodeIndexValue(a);
       const whole = typeof a !== 'object' || a === null ? (a === 0 ? 0 : a) : undefined;
-      expect(decodeIndexValue(encoded)).toBe(isExact(encoded) ? whole : undefined);
+      expect(decodeIndexValue(encoded)).toBe(isExact(encoded) || typeof a === 'number' ? whole : undefined);
     });
     expect(Object.is(decodeIndexValue(encodeIndexValue(-0)), 0)).toBe(true);
   });

@@ -8,10 +8,12 @@
  *   string 50, payload, 00: the payload is UTF-8 with 00 and 01 written as 01 01 and 01 02
  *   string 50, payload, FF: the payload is longer than PAYLOAD_MAX and cut there
  *
+ * A long has the place of its nearest double, which it shares with its neighbours.
+ *
  * The order of strings is that of code points. Lone surrogates, which JSON text may hold as escapes, are
  * encoded like other code points, so they keep their place and come back.
  */
-import { asBuffer, assert, copyBytes, type Json, valueIn } from '../base/index.ts';
+import { asBuffer, assert, copyBytes, isLong, type Json, valueIn } from '../base/index.ts';
 
 export const TAG_UNDEFINED = 0x10;
 export const TAG_NULL = 0x20;
@@ -72,6 +74,7 @@ export function indexValueAt(place: Buffer): Buffer {
 export function writeIndexValue(sink: ByteSink, value: Json | undefined): void {
   if (typeof value === 'string') writeString(sink, value);
   else if (typeof value === 'number') writeNumber(sink, value);
+  else if (isLong(value)) writeNumber(sink, Number(value));
   else sink.bytes[sink.length++] = bareTag(value);
 }
 
@@ -205,14 +208,25 @@ export function encodedValueLength(bytes: Uint8Array, offset: number): number {
   return end + 1 - offset;
 }
 
-/** Whether the bytes tell the value whole: false for long strings, arrays and objects. */
+/** Whether the bytes tell the value whole: false for long strings, longs, arrays and objects. */
 export function isExact(encoded: Uint8Array): boolean {
   const tag = encoded[0];
   if (tag === TAG_STRING) return encoded[encodedValueLength(encoded, 0) - 1] === STRING_END;
+  if (tag === TAG_NUMBER) return !isSharedNumberAt(encoded, 0);
   return tag !== TAG_ARRAY && tag !== TAG_OBJECT;
 }
 
-/** The scalar at the front of the bytes; undefined also for what is not exact (see `isExact`). */
+/**
+ * Whether the number whose tag is at `offset` has a magnitude from 2^53 to about 2^64, where several integers
+ * share a place. Flipping all its bits does not change the answer.
+ */
+export function isSharedNumberAt(bytes: Uint8Array, offset: number): boolean {
+  const high = ((bytes[offset + 1] as number) << 8) | (bytes[offset + 2] as number);
+  const magnitude = (high >= 0x8000 ? high : ~high) & 0x7fff;
+  return magnitude >= 0x4340 && magnitude <= 0x43f0;
+}
+
+/** The scalar at the front of the bytes; a long is rounded, and all else that is not exact is undefined. */
 export function decodeIndexValue(encoded: Uint8Array): Exclude<Json, object> | null | undefined {
   switch (encoded[0]) {
     case TAG_NULL:

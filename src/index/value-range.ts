@@ -1,4 +1,4 @@
-import { compareBytes, type Json, prefixEnd } from '../base/index.ts';
+import { compareBytes, type Json, prefixEnd, rounded } from '../base/index.ts';
 import {
   encodeIndexValue,
   isExact,
@@ -59,7 +59,7 @@ export function rangeAbove(value: Json | undefined, inclusive: boolean): IndexRa
   if (!isOrdered(value)) return EMPTY;
   const bound = encodeIndexValue(value);
   const exact = isExact(bound);
-  // A bound that was cut shares its place with values on both sides of it.
+  // A bound that was cut or rounded shares its place with values on both sides of it.
   return { from: inclusive || !exact ? bound : after(bound), to: typeBounds(value).to, exact };
 }
 
@@ -115,7 +115,7 @@ function isOrdered(value: Json | undefined): value is null | boolean | number | 
 }
 
 function typeBounds(value: null | boolean | number | string): IndexRange {
-  return typeRange(value === null ? 'null' : (typeof value as 'boolean' | 'number' | 'string'));
+  return typeRange(value === null ? 'null' : (typeof rounded(value) as 'boolean' | 'number' | 'string'));
 }
 
 /** The first bytes after everything that starts with `encoded`; its tag is never FF, so there are some. */

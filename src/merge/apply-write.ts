@@ -39,7 +39,7 @@ export function applyWrite(state: ItemState, operation: Write): ItemState {
   if (operation.kind === 'delete') return applyDelete(state, operation);
   const { priority, incarnation, context } = operation;
   assert(
-    priority === undefined || Number.isFinite(priority) || priority === CELLS_PRIORITY,
+    priority === undefined || Number.isFinite(Number(priority)) || priority === CELLS_PRIORITY,
     'a priority is a finite number',
   );
   const grave = state.tombstones.find((mark) => mark.incarnation === incarnation);

@@ -9,9 +9,11 @@ export { applyFenced, type Fence, isFenced } from './fence.ts';
 export {
   decodeItemState,
   decodeLosers,
+  decodePriority,
   decodePutHead,
   encodeItemState,
   encodeLosers,
+  encodePriority,
   encodePutHead,
 } from './item-codec.ts';
 export {

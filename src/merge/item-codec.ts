@@ -1,4 +1,12 @@
-import { assert, type ByteReader, type ByteWriter, parseExact, stringifyJson } from '../base/index.ts';
+import {
+  assert,
+  type ByteReader,
+  type ByteWriter,
+  isLong,
+  numberOfText,
+  parseExact,
+  stringifyJson,
+} from '../base/index.ts';
 import { type Dot, VersionVector } from '../causality/index.ts';
 import { decodePath, decodeSeed, encodePath, encodeSeed } from '../resource/index.ts';
 import type { PutMarks } from './apply-write.ts';
@@ -230,6 +238,17 @@ export function decodeLosers(reader: ByteReader): Loser[] {
   return losers;
 }
 
+/** A double; or, for a long, NaN and its digits. Only accounts with `exactIntegers` write those. */
+export function encodePriority(writer: ByteWriter, priority: number): void {
+  if (isLong(priority)) writer.f64(Number.NaN).string(String(priority));
+  else writer.f64(priority);
+}
+
+export function decodePriority(reader: ByteReader): number {
+  const double = reader.f64();
+  return Number.isNaN(double) ? numberOfText(reader.string()) : double;
+}
+
 /** What a put is beside its incarnation and its body. */
 export type PutHead = Omit<StoredPut, 'incarnation' | 'body'>;
 
@@ -257,7 +276,7 @@ export function encodePutHead(writer: ByteWriter, put: PutHead): void {
   );
   encodeDot(writer, dot);
   writer.f64(time);
-  if (priority !== undefined) writer.f64(priority);
+  if (priority !== undefined) encodePriority(writer, priority);
   if (ttl !== undefined) writer.uint(ttl + 1);
   if (patch === undefined) return;
   encodeDot(writer, patch.base);
@@ -270,7 +289,7 @@ export function decodePutHead(reader: ByteReader): PutHead {
   const flags = reader.u8();
   const dot = decodeDot(reader);
   const time = reader.f64();
-  const priority = (flags & PUT_PRIORITY) !== 0 ? reader.f64() : undefined;
+  const priority = (flags & PUT_PRIORITY) !== 0 ? decodePriority(reader) : undefined;
   const ttl = (flags & PUT_TTL) !== 0 ? reader.uint() - 1 : undefined;
   const patch = (flags & PUT_PATCH) !== 0 ? decodePatch(reader, flags) : undefined;
   const head = { dot, time, priority, ttl, patch };
@@ -326,7 +345,7 @@ function encodePending(writer: ByteWriter, edit: PendingEdit): void {
   writer.uint(edit.index);
   edit.context.encode(writer);
   writer.u8(edit.priority === undefined ? 0 : 1);
-  if (edit.priority !== undefined) writer.f64(edit.priority);
+  if (edit.priority !== undefined) encodePriority(writer, edit.priority);
   writer.f64(edit.time);
   encodePath(writer, edit.path);
   if (edit.value !== undefined) writer.string(stringifyJson(edit.value));
@@ -353,7 +372,7 @@ function decodePending(reader: ByteReader): PendingEdit {
   }
   const index = reader.uint();
   const context = VersionVector.decode(reader);
-  const priority = reader.u8() === 1 ? reader.f64() : undefined;
+  const priority = reader.u8() === 1 ? decodePriority(reader) : undefined;
   const time = reader.f64();
   const path = decodePath(reader);
   const value = kind === PENDING_REMOVED ? undefined : parseExact(reader.string());

@@ -1,6 +1,7 @@
 import {
   asBuffer,
   assert,
+  compareNumeric,
   type JsonObject,
   murmur3x64Hash128,
   parseExact,
@@ -142,7 +143,7 @@ export function compareWinners(a: Ranked, b: Ranked): number {
   if (a.priority !== b.priority) {
     if (a.priority === undefined) return -1;
     if (b.priority === undefined) return 1;
-    return a.priority > b.priority ? 1 : -1;
+    return compareNumeric(a.priority, b.priority) > 0 ? 1 : -1;
   }
   return a.time - b.time || a.dot.origin - b.dot.origin || a.dot.n - b.dot.n;
 }

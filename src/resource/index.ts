@@ -154,4 +154,4 @@ export type {
   PartitionKeyDefinition,
   Throughput,
 } from './types.ts';
-export { shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
+export { roundedUniqueText, shortText, type UniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject } from '../base/index.ts';
-import { checkUniqueKeys, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
+import { type JsonObject, parseWithLongs } from '../base/index.ts';
+import { checkUniqueKeys, roundedUniqueText, uniqueKeysOf, uniqueTexts } from './unique-keys.ts';
 
 const policy = (...keys: string[][]): JsonObject => ({
   uniqueKeyPolicy: { uniqueKeys: keys.map((paths) => ({ paths })) },
@@ -32,7 +32,7 @@ describe('the unique keys of a container', () => {
 
 describe('what items have at unique keys', () => {
   const keys = [[['a']], [['b', 'c'], ['d']]];
-  const texts = (item: JsonObject) => uniqueTexts(keys, item);
+  const texts = (item: JsonObject) => uniqueTexts(keys, item, () => item);
   const long = 'x'.repeat(1000);
 
   test.each<[string, JsonObject, JsonObject]>([
@@ -65,4 +65,11 @@ describe('what items have at unique keys', () => {
 
 test.each(['/_etag', '/"_etag"', '/"\\_rid"'])('the system property %s is no unique key', (path) => {
   expect(() => checkUniqueKeys({ uniqueKeys: [{ paths: [path] }] })).toThrow('set by the system');
+});
+
+test('the text under which a long is stored is that of its double, as in older data', () => {
+  const body = '{"t":638676324052177511}';
+  const [text] = uniqueTexts([[['t']]], JSON.parse(body), () => parseWithLongs(body));
+  expect(text).toContain('638676324052177511');
+  expect(roundedUniqueText(text)).toBe('0:638676324052177500');
 });

@@ -1,5 +1,11 @@
 import { createHash } from 'node:crypto';
-import { isJsonObject, type Json, type JsonObject } from '../base/index.ts';
+import {
+  isJsonObject,
+  isSharedDouble,
+  type Json,
+  type JsonObject,
+  stringifyWithLongs,
+} from '../base/index.ts';
 import { listAt, objectAt, objectsAt, plainPath, refuse } from './body-shape.ts';
 import { SYSTEM_PROPERTIES } from './item-text.ts';
 import { splitPath } from './partition-key.ts';
@@ -53,13 +59,32 @@ export function uniqueKeysOf({ others }: Pick<ContainerDefinition, 'others'>): U
 
 /**
  * What an item has at each of the unique keys, as short texts: two items have the same text exactly when they
- * have the same values there. A missing value is null; members of objects have no order.
+ * have the same values there. A missing value is null; members of objects have no order. Where integers that
+ * differ share a double, the text goes on behind `EXACT_MARK` with their digits, from `exactItem`.
  */
-export function uniqueTexts(keys: UniqueKeys, item: JsonObject): string[] {
+export function uniqueTexts(keys: UniqueKeys, item: JsonObject, exactItem: () => JsonObject): string[] {
   return keys.map((paths, place) => {
-    const values = paths.map((path) => canonicalText(valueAt(item, path) ?? null)).join();
-    return `${place}:${shortText(values)}`;
+    const valuesIn = (one: JsonObject): Json[] => paths.map((path) => valueAt(one, path) ?? null);
+    const values = valuesIn(item);
+    const text = `${place}:${shortText(values.map(canonicalText).join())}`;
+    return values.some(hasSharedDouble)
+      ? text + EXACT_MARK + shortText(canonicalText(valuesIn(exactItem())))
+      : text;
   });
+}
+
+/** JSON text has this character only escaped. */
+const EXACT_MARK = '\u0001';
+
+/** A text that ends with one of `uniqueTexts`, without the digits that doubles lack. */
+export function roundedUniqueText(text: string): string {
+  const at = text.indexOf(EXACT_MARK);
+  return at < 0 ? text : text.slice(0, at);
+}
+
+function hasSharedDouble(value: Json): boolean {
+  if (typeof value === 'number') return isSharedDouble(value);
+  return typeof value === 'object' && value !== null && Object.values(value).some(hasSharedDouble);
 }
 
 /** The text of unique values, or its hash if it is long. */
@@ -69,7 +94,7 @@ export function shortText(values: string): string {
 
 function canonicalText(value: Json): string {
   if (Array.isArray(value)) return `[${value.map(canonicalText).join()}]`;
-  if (!isJsonObject(value)) return JSON.stringify(value);
+  if (!isJsonObject(value)) return stringifyWithLongs(value);
   const names = Object.keys(value).sort();
   return `{${names.map((name) => `${JSON.stringify(name)}:${canonicalText(value[name] ?? null)}`).join()}}`;
 }

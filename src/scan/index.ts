@@ -36,7 +36,7 @@ export {
   consumedIn,
   IndexEntries,
   type IsConsumed,
-  isCutString,
+  isLossy,
   type KeyedItem,
   type OrderedEntries,
   type OrderedEntry,

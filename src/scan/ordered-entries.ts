@@ -54,10 +54,10 @@ export function sortKeyed(
 }
 
 /**
- * Whether strings that differ can have this encoded value; arrays and objects are equal to each other
- * anyway.
+ * Whether values that sort apart can have this encoded value: cut strings and rounded integers. Arrays and
+ * objects are equal to each other anyway.
  */
-export function isCutString(value: Buffer): boolean {
+export function isLossy(value: Buffer): boolean {
   return value.length > 1 && !isExact(value);
 }
 
@@ -65,7 +65,7 @@ export function isCutString(value: Buffer): boolean {
 function entriesOf(sorted: readonly KeyedItem[], isConsumed: IsConsumed | undefined): OrderedEntry[] {
   const entries = sorted.map(({ number, key, item }): OrderedEntry => {
     const value = encodePlace(key);
-    const told = isCutString(value) ? { number, value, key } : { number, value };
+    const told = isLossy(value) ? { number, value, key } : { number, value };
     return item === undefined ? told : { ...told, item };
   });
   return isConsumed === undefined ? entries : entries.filter((entry) => !isConsumed(entry));
@@ -76,7 +76,7 @@ export type IsConsumed = (entry: OrderedEntry) => boolean;
 
 /**
  * Undefined when there was no earlier page. `known`: the last of its items that is still as it was. When
- * there is none, and long strings leave it open who came first, rows may come twice rather than not at all.
+ * there is none, and lossy values leave it open who came first, rows may come twice rather than not at all.
  */
 export function consumedIn(
   { after, order }: OrderedStart,
@@ -88,7 +88,7 @@ export function consumedIn(
   return ({ value, number, key }) => {
     const side = sign * compareBytes(value, order.value);
     if (side !== 0) return side < 0;
-    if (!isCutString(value)) return sign * (number - after) <= 0;
+    if (!isLossy(value)) return sign * (number - after) <= 0;
     return known !== undefined && sign * (compareForOrder(key, known.keys[0]) || number - known.number) <= 0;
   };
 }
@@ -107,8 +107,8 @@ export interface IndexOrder {
 }
 
 /**
- * Reads the index in its own order. Strings that are too long for it stand side by side there and are
- * sorted here.
+ * Reads the index in its own order. Strings and integers that are too long for it stand side by side there
+ * and are sorted here.
  */
 export class IndexEntries implements OrderedEntries {
   readonly #order: IndexOrder;
@@ -117,7 +117,7 @@ export class IndexEntries implements OrderedEntries {
   #postings: Posting[] = [];
   #place = 0;
   #isExhausted = false;
-  /** Entries of cut strings, to be given next. */
+  /** Lossy entries, to be given next. */
   #sorted: OrderedEntry[] = [];
 
   constructor(order: IndexOrder) {
@@ -130,7 +130,7 @@ export class IndexEntries implements OrderedEntries {
       position && (isDescending ? position.compare(range.to) >= 0 : position.compare(range.from) < 0);
     if (position === undefined || isBefore) {
       this.#cursor = source.scanIndex({ ...scan, range });
-    } else if (isCutString(position)) {
+    } else if (isLossy(position)) {
       // The whole group is needed once more, to sort it. The place may lie before the range: a client that
       // goes on from a token of its own narrows the condition, and sends the place of an earlier page.
       const end = prefixEnd(position) ?? range.to;
@@ -151,7 +151,7 @@ export class IndexEntries implements OrderedEntries {
       }
       if (this.#place >= this.#postings.length && !(await this.#read(count))) break;
       const { value, number } = this.#postings[this.#place] as Posting;
-      if (isCutString(value)) await this.#sortCutStrings(count);
+      if (isLossy(value)) await this.#sortLossy(count);
       else {
         entries.push({ number, value });
         this.#place++;
@@ -170,8 +170,8 @@ export class IndexEntries implements OrderedEntries {
     return this.#postings.length > 0;
   }
 
-  /** Sorts the cut strings that come next, as many as were read and all that are alike with the last one. */
-  async #sortCutStrings(count: number): Promise<void> {
+  /** Sorts the lossy entries that come next, as many as were read and all that are alike with the last one. */
+  async #sortLossy(count: number): Promise<void> {
     const { isDescending, readKeys, isConsumed, meter } = this.#order;
     const numbers: ItemNumber[] = [];
     let last: Buffer | undefined;
@@ -182,7 +182,7 @@ export class IndexEntries implements OrderedEntries {
         isReadFurther = true;
       }
       const { value, number } = this.#postings[this.#place] as Posting;
-      if (isReadFurther ? last?.equals(value) !== true : !isCutString(value)) break;
+      if (isReadFurther ? last?.equals(value) !== true : !isLossy(value)) break;
       numbers.push(number);
       last = value;
       this.#place++;

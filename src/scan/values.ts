@@ -1,6 +1,14 @@
-import { isHigh, isJsonObject, isLow, type Json } from '../base/index.ts';
+import {
+  compareNumeric,
+  isHigh,
+  isJsonObject,
+  isLow,
+  isNumeric,
+  type Json,
+  stringifyWithLongs,
+} from '../base/index.ts';
 
-/** What an expression yields: JSON, or undefined for "there is no such thing". */
+/** What an expression yields: JSON, or undefined for "there is no such thing". A number may be a long. */
 export type Value = Json | undefined;
 
 /** Rank of a type in the total order of the language; see `compareForOrder`. */
@@ -11,6 +19,7 @@ function typeRank(value: Value): number {
     case 'boolean':
       return 2;
     case 'number':
+    case 'bigint':
       return 3;
     case 'string':
       return 4;
@@ -72,6 +81,7 @@ export function compareRelational(a: Value, b: Value): number | undefined {
   if (typeof a === 'number' && typeof b === 'number') return a - b;
   if (typeof a === 'string' && typeof b === 'string') return compareStrings(a, b);
   if (typeof a === 'boolean' && typeof b === 'boolean') return Number(a) - Number(b);
+  if (isNumeric(a) && isNumeric(b)) return compareNumeric(a, b);
   return a === null && b === null ? 0 : undefined;
 }
 
@@ -92,7 +102,7 @@ export function isPrimitive(value: Value): value is null | boolean | number | st
 
 /** The same text for equal values, whatever the order of members: for sets of deep values. */
 export function canonicalText(value: Json): string {
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  if (typeof value !== 'object' || value === null) return stringifyWithLongs(value);
   if (Array.isArray(value)) return `[${value.map(canonicalText).join(',')}]`;
   const names = Object.keys(value).sort();
   const members = names.map((name) => `${JSON.stringify(name)}:${canonicalText(value[name] as Json)}`);

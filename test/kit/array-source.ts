@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { compareBytes, type Json, type JsonObject } from '../../src/base/index.ts';
+import { compareBytes, type Json, type JsonObject, stringifyWithLongs } from '../../src/base/index.ts';
 import {
   allRange,
   compileIndexingPolicy,
@@ -54,8 +54,8 @@ export class ArraySource implements QuerySource {
     objects.forEach((object, index) => {
       const number = 3 + index * 2;
       const epk = String(object.pk ?? '');
-      this.items.set(number, { number, epk, object, text: Buffer.from(JSON.stringify(object)) });
-      for (const term of this.indexer.termsOf(Buffer.from(JSON.stringify(object))).texts()) {
+      this.items.set(number, { number, epk, object, text: Buffer.from(stringifyWithLongs(object)) });
+      for (const term of this.indexer.termsOf(Buffer.from(stringifyWithLongs(object))).texts()) {
         const key = term.slice(0, 8);
         const list = this.#postings.get(key) ?? [];
         this.#postings.set(key, list);

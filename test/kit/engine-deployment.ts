@@ -14,6 +14,8 @@ import { createInProcessRunner } from '../../src/script/index.ts';
 import { createMemoryStore, MemoryStoreState } from '../../src/store/index.ts';
 
 export interface EngineDeploymentOptions {
+  /** Those of the account, where it lacks some of this release. */
+  readonly features?: readonly string[];
   /** Two unless given. */
   readonly regions?: readonly string[];
   /** On unless given. */
@@ -72,7 +74,11 @@ export class EngineDeployment {
       multipleWriteRegions: options.multipleWriteRegions ?? true,
       consistency: { level: 'Session', stalenessOperations: 100_000, stalenessSeconds: 300 },
     });
-    const directory = await openEmbeddedDirectory({ runtime, log, initial });
+    const directory = await openEmbeddedDirectory({
+      runtime,
+      log,
+      initial: { ...initial, features: options.features ?? initial.features },
+    });
     const deployment = new EngineDeployment(directory, log, options);
     for (const region of deployment.regions) await region.listen();
     return deployment;

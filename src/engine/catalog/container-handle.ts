@@ -1,5 +1,5 @@
 import type { ContainerRecord, DatabaseRecord, PartitionRecord } from '../../account/index.ts';
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { isJsonObject, isSharedDouble, type Json, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { compileIndexingPolicy, type Indexer } from '../../index/index.ts';
 import {
@@ -9,6 +9,7 @@ import {
   effectivePartitionKey,
   MODEL_ID_BYTES_MAX,
   type PartitionKey,
+  type ReadItem,
   requireKey,
   type SearchPolicies,
   searchPolicies,
@@ -35,6 +36,8 @@ export interface ContainerHandle {
   readonly keyPaths: readonly (readonly string[])[];
   /** Where the number stands that decides between concurrent writes; undefined for the hybrid time. */
   readonly priorityPath: readonly string[] | undefined;
+  /** Set while nodes of an older release remain, which compare integers as doubles. */
+  readonly roundsIntegers: true | undefined;
   /** Whether a write with an invalid `ttl` is refused. */
   readonly checksTtl: boolean;
   /** What a write has to know of its item. */
@@ -78,7 +81,11 @@ function indexerFor(record: ContainerRecord): Indexer {
 export function prepareContainer(
   database: DatabaseRecord,
   record: ContainerRecord,
-  { hasOneWriter, isStrict = false }: { readonly hasOneWriter: boolean; readonly isStrict?: boolean },
+  {
+    hasOneWriter,
+    isStrict = false,
+    roundsIntegers = false,
+  }: { readonly hasOneWriter: boolean; readonly isStrict?: boolean; readonly roundsIntegers?: boolean },
 ): ContainerHandle {
   const { definition } = record;
   const { conflictResolutionPath: priority, conflictResolutionProcedure: procedure } =
@@ -92,6 +99,7 @@ export function prepareContainer(
     selfLink: selfLink(record.rid),
     keyPaths,
     priorityPath,
+    roundsIntegers: roundsIntegers || undefined,
     checksTtl: definition.defaultTtl !== undefined || (isStrict && definition.model === undefined),
     idBytesMax: definition.model === undefined ? undefined : MODEL_ID_BYTES_MAX,
     wanted: wantedMembers([...keyPaths, priorityPath ?? []]),
@@ -133,12 +141,20 @@ export function computedPropertiesOf(definition: ContainerDefinition): ComputedP
   return compileComputedProperties(properties);
 }
 
-/** The number that ranks this item among concurrent writes; undefined when it has none. */
-export function priorityOf(handle: ContainerHandle, item: JsonObject): number | undefined {
-  if (handle.priorityPath === undefined) return undefined;
+/** The number, which may be a long, that ranks this item among concurrent writes; undefined for none. */
+export function priorityOf(handle: ContainerHandle, { members, text }: ReadItem): number | undefined {
+  const { priorityPath: path, roundsIntegers } = handle;
+  if (path === undefined) return undefined;
+  const value = memberAt(members, path);
+  if (typeof value !== 'number' || !Number.isFinite(value)) return undefined;
+  if (roundsIntegers || !isSharedDouble(value)) return value;
+  return memberAt(parseWithLongs(text.toString()), path) as number;
+}
+
+function memberAt(item: Json, path: readonly string[]): Json | undefined {
   let value: Json | undefined = item;
-  for (const segment of handle.priorityPath) value = isJsonObject(value) ? value[segment] : undefined;
-  return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
+  for (const segment of path) value = isJsonObject(value) ? value[segment] : undefined;
+  return value;
 }
 
 /** The effective key of the logical partition that a request names. */

@@ -2,6 +2,7 @@ import {
   type ContainerRecord,
   type DatabaseRecord,
   type Directory,
+  hasFeature,
   type PartitionRecord,
   PROBE_DATABASE_RID,
 } from '../../account/index.ts';
@@ -66,13 +67,17 @@ export class Containers {
       this.#handles.clear();
     }
     const known = this.#handles.get(record.rid);
-    if (known?.record === record) return known;
+    // A feature is never disabled, so the usual request does not ask.
+    if (known?.record === record && known.roundsIntegers === undefined) return known;
+    const roundsIntegers = !hasFeature(this.#directory.state, 'exactIntegers');
+    if (known?.record === record && roundsIntegers) return known;
     // Not as a reference: another database may have this rid for its name.
     const database = databases[record.databaseRid];
     if (database === undefined) throw ownerNotFound();
     const handle = prepareContainer(database, record, {
       hasOneWriter: !multipleWriteRegions,
       isStrict: this.#isStrict,
+      roundsIntegers,
     });
     this.#handles.set(record.rid, handle);
     return handle;

@@ -4,7 +4,15 @@
  * atomically against the newest state, and what is wrong with it is thrown as a DatabaseError.
  */
 import { isUtf8 } from 'node:buffer';
-import { asBuffer, assert, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
+import {
+  asBuffer,
+  assert,
+  type Json,
+  type JsonObject,
+  parseExact,
+  parseWithLongs,
+  stringifyJson,
+} from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type Intent, type PutIntent, type Stamp, type StoredPut } from '../../partition/index.ts';
@@ -82,7 +90,7 @@ export function decidePatch(
     const current = requireVisible(visible);
     checkMatch(current, conditions);
     const text = asBuffer(current.body).toString();
-    condition?.require(JSON.parse(text) as JsonObject, etagOf(current));
+    condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
     const exact = applyPatch(parseExact(text) as JsonObject, patch.operations);
     const { item: changed, edits }: typeof exact = isExact
       ? exact
@@ -134,14 +142,16 @@ export function requireVisible(visible: StoredPut | undefined): StoredPut {
 /** The write of a whole item, under the container's policies. */
 export function putIntent(
   handle: ContainerHandle,
-  { members, text }: ReadItem,
+  item: ReadItem,
   choice: IndexingChoice,
   ttlOf = itemTtl,
 ): PutIntent {
+  const { members, text } = item;
   const { rid } = handle.record;
   return {
     kind: 'put',
-    priority: priorityOf(handle, members),
+    priority: priorityOf(handle, item),
+    roundsIntegers: handle.roundsIntegers,
     keeps: handle.keepsConflicts,
     contestsDeletes: handle.contestsDeletes,
     // Without the rule it is a property like any other; but the container may get the rule later.

@@ -1,5 +1,7 @@
-import { AssertionError } from '../../base/index.ts';
+import { hasFeature } from '../../account/index.ts';
+import { AssertionError, stringifyWithLongs } from '../../base/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
+import type { QuerySpec } from '../../sql/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
 import { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
@@ -42,7 +44,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     },
     region,
     resources,
-    items: routedItems(router),
+    items: routedItems(router, directory),
     access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
     scripts: {
       ...createScriptResources({ ...options, containers }),
@@ -61,13 +63,18 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   };
 }
 
-function routedItems(router: ShardRouter): Items {
+function routedItems(router: ShardRouter, directory: ShardRouterOptions['directory']): Items {
   const call = router.call.bind(router) as (name: keyof Items, ...all: unknown[]) => Promise<ResultHead>;
   return {
     ...defineItems((name) => call.bind(undefined, name)),
     async query(request) {
       demandShallow(request.spec.parameters);
-      return router.call('query', request);
+      if (hasFeature(directory.state, 'exactIntegers')) return router.call('query', request);
+      // The shard may run an older release, which knows only doubles.
+      return router.call('query', {
+        ...request,
+        spec: JSON.parse(stringifyWithLongs(request.spec)) as QuerySpec,
+      });
     },
     async scan(request) {
       demandShallow(request.filter);

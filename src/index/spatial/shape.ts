@@ -1,4 +1,12 @@
-import { finish, isJsonObject, type Json, StepCounter, type Steps } from '../../base/index.ts';
+import {
+  finish,
+  isJsonObject,
+  isNumeric,
+  type Json,
+  rounded,
+  StepCounter,
+  type Steps,
+} from '../../base/index.ts';
 import { boxesSteps, SegmentTree, somePairSteps } from './segment-tree.ts';
 import {
   type Box,
@@ -181,14 +189,12 @@ class ShapeReader {
   }
 
   #position(value: Json | undefined): Position {
-    const [x, y, ...rest] = arrayOf(value);
+    const [first, second, ...rest] = arrayOf(value);
+    const [x, y] = [rounded(first), rounded(second)];
     this.#counter.add();
     if (this.#counter.total > POSITIONS_MAX) refuse(`A geometry has at most ${POSITIONS_MAX} positions.`);
     const isPosition =
-      typeof x === 'number' &&
-      typeof y === 'number' &&
-      rest.length <= 1 &&
-      rest.every((each) => typeof each === 'number');
+      typeof x === 'number' && typeof y === 'number' && rest.length <= 1 && rest.every(isNumeric);
     if (!isPosition) refuse('A position must be an array of two or three numbers.');
     const fault = this.#surface.faultOf(x, y);
     return fault === undefined ? this.#surface.position(x, y) : refuse(fault);

@@ -1,4 +1,4 @@
-import type { Json } from '../../base/index.ts';
+import { isNumeric, type Json } from '../../base/index.ts';
 import type { VectorDistanceFunction } from '../../resource/index.ts';
 
 /** Longest vector that is compared. */
@@ -7,7 +7,8 @@ export const DIMENSIONS_MAX = 4096;
 /** The numbers of a vector; undefined for anything but an array of finite numbers, at least one. */
 export function readVector(value: Json | undefined): readonly number[] | undefined {
   if (!Array.isArray(value) || value.length === 0 || value.length > DIMENSIONS_MAX) return undefined;
-  for (const element of value) if (typeof element !== 'number') return undefined;
+  for (const element of value)
+    if (typeof element !== 'number') return value.every(isNumeric) ? value.map(Number) : undefined;
   return value as number[];
 }
 

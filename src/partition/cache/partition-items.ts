@@ -57,7 +57,7 @@ export class PartitionItems {
     const { uniqueKeys, store, number, applied } = options;
     this.#options = options;
     this.dirty = new DirtyItems(options.cache);
-    this.unique = loadUniqueIndex(uniqueKeys, store, number);
+    this.unique = loadUniqueIndex(uniqueKeys, store, number, this.#candidateOf);
     this.#storedKeys = new StoredKeys({ store, number, count: () => applied.itemCount + applied.unsettled });
     this.unsettled = new UnsettledItems(applied.unsettled);
     this.#isStoreEmpty = applied.lsn === 0;
@@ -65,9 +65,11 @@ export class PartitionItems {
 
   /** The unique index, which is created with a model's first unique key. */
   openUnique(): UniqueIndex {
-    this.unique ??= new UniqueIndex([], this.#options.store, this.#options.number);
+    this.unique ??= new UniqueIndex([], this.#options.store, this.#options.number, this.#candidateOf);
     return this.unique;
   }
+
+  readonly #candidateOf = (key: ItemKey): StoredPut | undefined => candidateOf(this.lookup(key));
 
   lookup(key: ItemKey): HeldItem | undefined {
     const dirty = this.dirty.get(key);
@@ -137,7 +139,7 @@ export class PartitionItems {
   judge(suspects?: readonly ItemKey[]): void {
     if (this.unique === undefined) return;
     const { lsn } = this.#options.applied;
-    for (const [key, isLosing] of this.unique.judge((each) => candidateOf(this.lookup(each)), suspects)) {
+    for (const [key, isLosing] of this.unique.judge(suspects)) {
       const item = this.lookup(key);
       assert(item !== undefined, 'what claims a unique value is there');
       if (isSuppressed(item) === isLosing) continue;

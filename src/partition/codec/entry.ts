@@ -1,7 +1,13 @@
 import { assert, ByteReader, ByteSlabs, ByteWriter } from '../../base/index.ts';
 import { type Dot, type HybridTime, VersionVector } from '../../causality/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
-import { decodeLosers, encodeLosers, type ItemOperation } from '../../merge/index.ts';
+import {
+  decodeLosers,
+  decodePriority,
+  encodeLosers,
+  encodePriority,
+  type ItemOperation,
+} from '../../merge/index.ts';
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
 import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
 
@@ -167,7 +173,7 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
     (operation.isUnindexed === true ? FLAG_UNINDEXED : 0) |
     (operation.contestsDeletes === true ? FLAG_CONTESTS_DELETES : 0);
   writer.uint(incarnation).u8(flags);
-  if (priority !== undefined) writer.f64(priority);
+  if (priority !== undefined) encodePriority(writer, priority);
   if (ttl !== undefined) writer.uint(ttl + 1);
   if (patch !== undefined) {
     writer.uint(patch.base.origin).uint(patch.base.n);
@@ -292,7 +298,7 @@ function decodeFields(reader: ByteReader, kind: number, head: EntryHead): ItemOp
   if (kind !== KIND_PUT) throw new LogDamagedError(`a change in a log entry has unknown kind ${kind}`);
   const incarnation = reader.uint();
   const flags = reader.u8();
-  const priority = (flags & FLAG_PRIORITY) !== 0 ? reader.f64() : undefined;
+  const priority = (flags & FLAG_PRIORITY) !== 0 ? decodePriority(reader) : undefined;
   const ttl = (flags & FLAG_TTL) !== 0 ? reader.uint() - 1 : undefined;
   const patch = (flags & FLAG_PATCH) !== 0 ? decodePatch(reader) : undefined;
   const losers = (flags & FLAG_LOSERS) !== 0 ? decodeLosers(reader) : undefined;

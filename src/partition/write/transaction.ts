@@ -147,7 +147,7 @@ export class Transaction {
     const put = this.#render(touched, created, intent);
     const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);
     if (bytes > ENTRY_BYTES_MAX) throw tooLarge();
-    this.#takeValues(key, put, touched);
+    this.#takeValues(key, put, touched, intent.roundsIntegers === true);
     this.#writtenBytes = bytes;
     // Patches of one item add up; with a whole write among them they are part of a whole write.
     const isPatch = intent.edits !== undefined && hasSeed(intent.edits) === isCreation && !touched.endsOld;
@@ -225,10 +225,10 @@ export class Transaction {
    * transaction.
    * @throws DatabaseError `Conflict` when another item has one of them, and then nothing changes.
    */
-  #takeValues(key: ItemKey, put: StoredPut, { intent }: Touched): void {
+  #takeValues(key: ItemKey, put: StoredPut, { intent }: Touched, isRounded: boolean): void {
     const { unique } = this.#host;
     if (unique === undefined) return;
-    const values = unique.valuesOf(key, put.body);
+    const values = unique.valuesToTake(key, put.body, isRounded);
     for (const value of values) {
       const holder = this.#holderOf(value, unique) ?? key;
       if (holder !== key) throw new UniqueViolation(unique.keyNameOf(value), idIn(holder));
@@ -308,7 +308,8 @@ export class Transaction {
       if (touched.intent === undefined) continue;
       touched.shown = this.#render(touched, touched.created, touched.intent);
       const { unique } = this.#host;
-      const values = unique?.valuesOf(key, touched.shown.body) ?? [];
+      const values =
+        unique?.valuesToTake(key, touched.shown.body, touched.intent.roundsIntegers === true) ?? [];
       if (unique !== undefined && values.some((value) => this.#isTaken(value, unique))) return false;
     }
     return true;

@@ -4,13 +4,19 @@
  * Every item that would be visible if it were alone claims its values, those that lost them included: whoever
  * took a value from it may lose to somebody else later. Which of the claimants are shown is merge's verdict
  * (see unique-claims.ts); here the claims that bear on a change are found, without a scan. Like items, claims
- * are in memory until the store has them.
+ * are in memory until the store has them. They are filed under the rounded value, so items whose long
+ * integers share a double share a record, and their bodies tell them apart.
  */
 
-import { ByteReader, ByteWriter } from '../../base/index.ts';
+import { asBuffer, ByteReader, ByteWriter, type JsonObject, parseWithLongs } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Claim, losingClaims, type StoredPut } from '../../merge/index.ts';
-import { type ModelUniqueKey, type UniqueKeys, uniqueTexts } from '../../resource/index.ts';
+import {
+  type ModelUniqueKey,
+  roundedUniqueText,
+  type UniqueKeys,
+  uniqueTexts,
+} from '../../resource/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import { parseBody } from '../cache/dirty-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
@@ -23,6 +29,9 @@ export type UniqueValue = string;
 /** Those who claim a value, by the value: what the store does not have yet. Empty: nobody does any more. */
 export type ClaimChanges = ReadonlyMap<UniqueValue, readonly ItemKey[]>;
 
+/** What an item would show if it were alone. */
+type CandidateOf = (key: ItemKey) => StoredPut | undefined;
+
 const NOBODY: readonly ItemKey[] = [];
 /** In place of claimants, this record lists the model keys whose claims are complete, as JSON. */
 const MODEL_KEYS_RECORD: UniqueValue = '';
@@ -32,8 +41,9 @@ export function loadUniqueIndex(
   keys: UniqueKeys | undefined,
   store: Pick<Store, 'get'>,
   partition: PartitionNumber,
+  candidateOf: CandidateOf,
 ): UniqueIndex | undefined {
-  const index = new UniqueIndex(keys ?? [], store, partition);
+  const index = new UniqueIndex(keys ?? [], store, partition, candidateOf);
   return keys === undefined && index.modelKeys.length === 0 ? undefined : index;
 }
 
@@ -41,6 +51,7 @@ export class UniqueIndex {
   readonly #keys: UniqueKeys;
   readonly #store: Pick<Store, 'get'>;
   readonly #partition: PartitionNumber;
+  readonly #candidateOf: CandidateOf;
   readonly #changes = new Map<UniqueValue, readonly ItemKey[]>();
   /** Bodies are never changed in place, and most are asked for again. */
   #known = new WeakMap<Uint8Array, readonly UniqueValue[]>();
@@ -50,8 +61,14 @@ export class UniqueIndex {
   /** Keys whose claims are being built, and their values that have had several claimants. */
   #building: { readonly keys: readonly ModelKey[]; readonly contested: Set<UniqueValue> } | undefined;
 
-  constructor(keys: UniqueKeys, store: Pick<Store, 'get'>, partition: PartitionNumber) {
+  constructor(
+    keys: UniqueKeys,
+    store: Pick<Store, 'get'>,
+    partition: PartitionNumber,
+    candidateOf: CandidateOf,
+  ) {
     this.#keys = keys;
+    this.#candidateOf = candidateOf;
     this.#store = store;
     this.#partition = partition;
     this.#modelKeys = this.claimants(MODEL_KEYS_RECORD).map(
@@ -130,6 +147,26 @@ export class UniqueIndex {
 
   /** All items that have a value, those that lost it too. */
   claimants(value: UniqueValue): readonly ItemKey[] {
+    const filed = this.#filedAs(value);
+    if (filed === value) return this.#filedUnder(value);
+    return this.#filedUnder(filed).filter((key) => {
+      const put = this.#candidateOf(key);
+      return put !== undefined && this.valuesOf(key, put.body).includes(value);
+    });
+  }
+
+  /** The values that a write must find free. With `isRounded`, each stands for all that round to it. */
+  valuesToTake(key: ItemKey, body: Uint8Array, isRounded: boolean): readonly UniqueValue[] {
+    const values = this.valuesOf(key, body);
+    return isRounded ? values.map((value) => this.#filedAs(value)) : values;
+  }
+
+  /** The values of model keys have a form of their own, and a container has only one kind. */
+  #filedAs(value: UniqueValue): UniqueValue {
+    return this.#keys.length === 0 ? value : roundedUniqueText(value);
+  }
+
+  #filedUnder(value: UniqueValue): readonly ItemKey[] {
     const changed = this.#changes.get(value);
     if (changed !== undefined) return changed;
     const stored = this.#store.get(claimsKey(this.#partition, value));
@@ -153,30 +190,28 @@ export class UniqueIndex {
 
   /** Returns how many items claim the value now. */
   #claim(value: UniqueValue, key: ItemKey): number {
-    const keys = [...this.claimants(value).filter((other) => other !== key), key].sort();
-    this.#changes.set(value, keys);
+    const filed = this.#filedAs(value);
+    const keys = [...this.#filedUnder(filed).filter((other) => other !== key), key].sort();
+    this.#changes.set(filed, keys);
     return keys.length;
   }
 
   #release(value: UniqueValue, key: ItemKey): void {
+    const filed = this.#filedAs(value);
     this.#changes.set(
-      value,
-      this.claimants(value).filter((other) => other !== key),
+      filed,
+      this.#filedUnder(filed).filter((other) => other !== key),
     );
   }
 
   /**
    * Every item that what was noted since the last call may have bearing on, and whether it has to give way.
-   * `candidateOf`: what an item would show if it were alone.
    * `suspects`: further items to judge, after a change of keys.
    */
-  judge(
-    candidateOf: (key: ItemKey) => StoredPut | undefined,
-    suspects = NOBODY,
-  ): readonly [key: ItemKey, isLosing: boolean][] {
+  judge(suspects = NOBODY): readonly [key: ItemKey, isLosing: boolean][] {
     const claims = new Map<ItemKey, Claim>();
     const include = (key: ItemKey) => {
-      const put = claims.has(key) ? undefined : candidateOf(key);
+      const put = claims.has(key) ? undefined : this.#candidateOf(key);
       if (put === undefined) return;
       const values = this.valuesOf(key, put.body);
       claims.set(key, { key, put, values });
@@ -209,8 +244,9 @@ function valuesUnder(
 ): readonly UniqueValue[] {
   if (policy.length + model.length === 0) return NOBODY;
   const item = parseBody(body);
+  const exactItem = () => parseWithLongs(asBuffer(body).toString()) as JsonObject;
   const epk = epkOf(key);
-  return [...uniqueTexts(policy, item), ...model.flatMap((each) => each.textsOf(item))].map(
+  return [...uniqueTexts(policy, item, exactItem), ...model.flatMap((each) => each.textsOf(item))].map(
     (text) => `${epk}/${text}`,
   );
 }

@@ -2,7 +2,6 @@ import { assert, StepCounter, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { type Aggregate, findAggregate } from '../eval/aggregates.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
-import type { ItemDigits, Origin } from '../eval/item-digits.ts';
 import type { LongWork } from '../eval/long-work.ts';
 import type { FunctionCalls } from '../eval/user-functions.ts';
 import type { BuiltInFunction } from '../functions/built-in-function.ts';
@@ -27,12 +26,6 @@ export interface Frame {
   readonly environment: QueryEnvironment;
   readonly functions: FunctionCalls;
   readonly work: LongWork;
-  /** The stored text of the item, while a row is written. */
-  itemText?: Buffer | undefined;
-  /** Of the last item that had a long integer in a row. */
-  digits?: ItemDigits;
-  /** By slot: where an alias that holds a long integer got it from. */
-  origins?: Origin[];
 }
 
 export type Evaluator = (frame: Frame) => Value;

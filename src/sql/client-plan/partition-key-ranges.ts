@@ -1,4 +1,4 @@
-import { type JsonObject, StepCounter, type Steps, sortSteps } from '../../base/index.ts';
+import { type JsonObject, rounded, StepCounter, type Steps, sortSteps } from '../../base/index.ts';
 import {
   effectivePartitionKey,
   isKeyText,
@@ -157,8 +157,9 @@ class KeyFinder {
     const value = yield* this.#valueSteps(literal);
     return yield* this.#keysOf(operand, () => {
       if (!isMagnitude) return [value];
-      if (typeof value !== 'number' || value < 0) return [];
-      return value === 0 ? [0] : [value, -value];
+      const magnitude = rounded(value);
+      if (typeof magnitude !== 'number' || magnitude < 0) return [];
+      return magnitude === 0 ? [0] : [magnitude, -magnitude];
     });
   }
 
@@ -209,7 +210,7 @@ class KeyFinder {
       if (typeof value === 'string' && !isKeyText(value)) continue;
       // Items with an array or an object there live under the key "undefined". The two zeros are equal and no
       // two keys: clients send the other one.
-      const key = isPrimitive(value) ? value : undefined;
+      const key = isPrimitive(value) ? rounded(value) : undefined;
       keys.push(new Map([[component, key === 0 ? 0 : key]]));
     }
     return keys;

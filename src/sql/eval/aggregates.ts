@@ -1,4 +1,4 @@
-import { type Json, SpreadMap } from '../../base/index.ts';
+import { isLong, type Json, SpreadMap } from '../../base/index.ts';
 import { canonicalText, compareForOrder, isPrimitive, type Value } from '../../scan/index.ts';
 import { type MemoryCount, sizeOf } from '../execution/query-memory.ts';
 
@@ -60,7 +60,7 @@ class Sum implements Accumulator {
 
   add(value: Value): void {
     if (value === undefined) return;
-    this.#sum += typeof value === 'number' ? value : Number.NaN;
+    this.#sum += typeof value === 'number' ? value : isLong(value) ? Number(value) : Number.NaN;
     this.#count++;
   }
 

@@ -1,5 +1,12 @@
-import { assert, finish, type Json, type Steps, unreachable } from '../../base/index.ts';
-import { elementOf, emptyObject, isInheritedName, isPrimitive, memberOf } from '../../scan/index.ts';
+import { assert, finish, isNumeric, type Json, type Steps, unreachable } from '../../base/index.ts';
+import {
+  elementOf,
+  emptyObject,
+  isInheritedName,
+  isPrimitive,
+  memberOf,
+  type Value,
+} from '../../scan/index.ts';
 import { type Binder, type Evaluator, type Frame, ITEM_SLOT } from '../binder/binder.ts';
 import { faultOfCall } from '../binder/call-faults.ts';
 import { pathOf } from '../binder/document-path.ts';
@@ -23,7 +30,6 @@ import {
 import { isAggregateName } from './aggregates.ts';
 import { NO_ENVIRONMENT } from './environment.ts';
 import { callOf, onceInExecution, userCallOf } from './function-call.ts';
-import { aliasAt, asChild } from './item-digits.ts';
 import { compileLike, likeEffort, likeSteps, matchesLike } from './like-pattern.ts';
 import { EFFORT_OF_LARGE, LATER, LongWork } from './long-work.ts';
 import {
@@ -35,7 +41,6 @@ import {
   negate,
 } from './operators.ts';
 import { NO_FUNCTIONS } from './user-functions.ts';
-import { arrayOf, constantOf, literalArrayOf, literalOf, objectOf } from './whole-numbers.ts';
 
 /** Whether a row is kept: the expression is exactly true. */
 export type Predicate = (frame: Frame) => boolean;
@@ -49,7 +54,7 @@ export function compileExpression(expression: Expression, binder: Binder): Evalu
   const prepared = binder.preparedOf(expression);
   if (prepared !== undefined) return prepared;
   binder.steps.add();
-  if (expression.kind === 'constant') return literalOf(expression);
+  if (expression.kind === 'constant') return always(expression.value);
   const array = expression.kind === 'array' ? arrayInText(expression) : undefined;
   // Shared by all rows: nothing changes a value.
   if (array !== undefined) return array;
@@ -60,7 +65,12 @@ export function compileExpression(expression: Expression, binder: Binder): Evalu
   // What takes long is worked out once for each execution, while others have their turn. So is what may be
   // large: there its memory counts, and it is not kept with the text.
   if (value === LATER || frame.work.effort > EFFORT_OF_LARGE) return onceInExecution(evaluator, binder);
-  return constantOf(evaluator, value, frame);
+  return always(value);
+}
+
+// A function of its own, so that the closure keeps nothing else alive.
+function always(value: Value): Evaluator {
+  return () => value;
 }
 
 /** For what needs no row and no parameter. */
@@ -165,7 +175,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       if (isInfinite(expression, binder)) return () => undefined;
       const slot = binder.slotOf(expression.name, expression.location);
       if (slot === ITEM_SLOT) binder.touched = undefined;
-      return aliasAt(slot);
+      return (frame) => frame.slots[slot];
     }
     case 'member': {
       const { touched } = binder;
@@ -173,7 +183,7 @@ function compileNode(expression: Exclude<Expression, ConstantNode>, binder: Bind
       const path = pathOf(expression, { has: (name) => binder.isItem(name) });
       // Of what the object is only this member is looked at.
       if (path !== undefined) binder.touched = withPath(touched, path);
-      return asChild(compileMember(object, expression.name), object, expression.name);
+      return compileMember(object, expression.name);
     }
     case 'element':
       if (!isPlainIndex(expression.index)) {
@@ -268,27 +278,25 @@ function compileMember(object: Evaluator, name: string): Evaluator {
 function isPlainIndex(index: Expression): boolean {
   if (index.kind === 'parameter') return true;
   if (index.kind === 'unary' && index.operator === '-') return index.operand.kind === 'constant';
-  return index.kind === 'constant' && (typeof index.value === 'number' || typeof index.value === 'string');
+  return index.kind === 'constant' && (isNumeric(index.value) || typeof index.value === 'string');
 }
 
 function compileElement(object: Evaluator, index: Evaluator): Evaluator {
-  const evaluate: Evaluator = (frame) => {
+  return (frame) => {
     const value = object(frame);
     const key = index(frame);
     if (typeof key === 'string') return memberOf(value, key);
     return typeof key === 'number' ? elementOf(value, key) : undefined;
   };
-  return asChild(evaluate, object, index);
 }
 
 function compileUnary(node: UnaryNode, binder: Binder): Evaluator {
-  if (node.operator === '-' && node.operand.kind === 'constant' && node.operand.digits !== undefined)
-    return literalOf({ kind: 'constant', value: -Number(node.operand.digits), digits: -node.operand.digits });
   const operand = compileExpression(node.operand, binder);
+  // Each of these operators gives a long of a long, unless `evaluate` rounds it.
   const ofNumber = (evaluate: (x: number) => number): Evaluator => {
     return (frame) => {
       const x = operand(frame);
-      return typeof x === 'number' ? evaluate(x) : undefined;
+      return isNumeric(x) ? evaluate(x as number) : undefined;
     };
   };
   switch (node.operator) {
@@ -299,7 +307,7 @@ function compileUnary(node: UnaryNode, binder: Binder): Evaluator {
     case '+':
       return ofNumber((x) => x);
     case '~':
-      return ofNumber((x) => ~x);
+      return ofNumber((x) => ~Number(x));
     default:
       return unreachable(node.operator);
   }
@@ -408,12 +416,12 @@ function arrayInText({ elements }: ArrayNode): Evaluator | undefined {
   const constants = constantsOf(elements);
   if (constants === undefined) return undefined;
   const array = constants.includes(undefined) ? constants.filter((value) => value !== undefined) : constants;
-  return literalArrayOf(array as Json[], elements);
+  return always(array as Json[]);
 }
 
 function compileArray(list: readonly Expression[], binder: Binder): Evaluator {
   const elements = list.map((element) => compileExpression(element, binder));
-  const evaluate = (frame: Frame) => {
+  return (frame) => {
     const array: Json[] = [];
     for (const element of elements) {
       const value = element(frame);
@@ -421,7 +429,6 @@ function compileArray(list: readonly Expression[], binder: Binder): Evaluator {
     }
     return array;
   };
-  return arrayOf(evaluate, elements, binder);
 }
 
 /** The values, when all are in the text. */
@@ -432,7 +439,7 @@ function constantsOf(list: readonly Expression[]): ConstantNode['value'][] | und
     const literal = isNegative ? item.operand : item;
     if (literal.kind !== 'constant') return undefined;
     if (!isNegative) values.push(literal.value);
-    else if (typeof literal.value === 'number') values.push(-literal.value);
+    else if (isNumeric(literal.value)) values.push(-(literal.value as number));
     else return undefined;
   }
   return values;
@@ -443,7 +450,7 @@ function compileObject(
   binder: Binder,
 ): Evaluator {
   const compiled = members.map(({ name, value }) => ({ name, evaluate: compileExpression(value, binder) }));
-  const evaluate = (frame: Frame) => {
+  return (frame) => {
     const object = emptyObject();
     for (const { name, evaluate } of compiled) {
       const value = evaluate(frame);
@@ -451,5 +458,4 @@ function compileObject(
     }
     return object;
   };
-  return objectOf(evaluate, compiled, binder);
 }

@@ -1,5 +1,5 @@
 /** Calls of functions as closures. */
-import { assert, finish, type Json } from '../../base/index.ts';
+import { assert, finish, type Json, rounded, stringifyWithLongs } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import type {
@@ -11,39 +11,37 @@ import type {
 } from '../functions/built-in-function.ts';
 import { effortOf, jsonSteps } from './long-values.ts';
 import { EFFORT_AT_ONCE } from './long-work.ts';
-import { exactWriterOf, integerCallOf, textCallOf, withDigitsOf } from './whole-numbers.ts';
 
 /** For what depends on no row; frames are made for one execution. */
 export function onceInExecution(evaluator: Evaluator, binder: Binder): Evaluator {
   const slot = binder.newSlot();
-  return withDigitsOf(evaluator, (frame) => {
+  return (frame) => {
     const known = frame.slots[slot];
     if (Array.isArray(known)) return known[0];
     const value = evaluator(frame);
     frame.work.keepConstant(value);
     frame.slots[slot] = value === undefined ? [] : [value];
     return value;
-  });
+  };
 }
 
 /** Calls with few operands are spelt out: gathering operands would cost more than most functions do. */
 export function callOf(
   found: BuiltInFunction,
-  operands: readonly Evaluator[],
+  given: readonly Evaluator[],
   call: CallSite,
   site: number,
 ): Evaluator {
+  const operands = found.takesLongs === true ? given : given.map(withDoubles);
   if (found.volatility !== 'immutable') return callIn(found, operands, call, site);
-  const [first] = operands;
-  const write = found.isText === true && first !== undefined ? exactWriterOf(first) : undefined;
-  if (write !== undefined) return write;
   const evaluate = found.bind();
-  if (found.long !== undefined) {
-    const long = longCallOf(evaluate, found.long(), operands, site);
-    return found.isText === true && first !== undefined ? textCallOf(long, first) : long;
-  }
-  const plain = plainCallOf(evaluate, operands);
-  return found.integers === undefined ? plain : integerCallOf(plain, found.integers, operands);
+  return found.long === undefined
+    ? plainCallOf(evaluate, operands)
+    : longCallOf(evaluate, found.long(), operands, site);
+}
+
+function withDoubles(operand: Evaluator): Evaluator {
+  return (frame) => rounded(operand(frame));
 }
 
 function plainCallOf(evaluate: Evaluate, operands: readonly Evaluator[]): Evaluator {
@@ -162,7 +160,7 @@ export function userCallOf(name: string, operands: readonly Evaluator[], site: n
 /** `FunctionCall.text`; of large values it is written in pieces. */
 function textOfOperands(operands: readonly Value[], site: number, { work }: Frame): string {
   const given: Json = operands.map((operand) => (operand === undefined ? [] : [operand]));
-  const write = () => JSON.stringify(given);
+  const write = () => stringifyWithLongs(given);
   if (operands.every(isSmall)) return write();
   const effort = effortOf(given);
   if (effort <= EFFORT_AT_ONCE) {

@@ -1,5 +1,5 @@
 /** JSON of a megabyte and more, read in pieces: what is between two places is parsed natively. */
-import type { Json, Steps } from '../../base/index.ts';
+import { type Json, parseWithLongs, type Steps } from '../../base/index.ts';
 import { VALUE_DEPTH_MAX } from '../../scan/index.ts';
 import { NameList } from './long-objects.ts';
 
@@ -37,9 +37,9 @@ export function* textSteps(bytes: Uint8Array): Steps<string> {
   return parts.join('');
 }
 
-/** As `JSON.parse`. @throws SyntaxError when it is none. */
+/** As `parseWithLongs`. @throws SyntaxError when it is none. */
 export function* parseSteps(text: string): Steps<Json> {
-  if (text.length <= PIECE) return JSON.parse(text) as Json;
+  if (text.length <= PIECE) return parseWithLongs(text);
   const reader = new JsonReader(text);
   return yield* reader.wholeSteps();
 }
@@ -67,7 +67,7 @@ class JsonReader {
       return yield* this.#containerSteps(depth);
     }
     this.#at = this.#endOfValue(from, this.#text.length);
-    return JSON.parse(this.#text.slice(from, this.#at)) as Json;
+    return parseWithLongs(this.#text.slice(from, this.#at));
   }
 
   *#containerSteps(depth: number): Steps<Json> {
@@ -77,8 +77,8 @@ class JsonReader {
     const names = new NameList();
     const take = (from: number, to: number) => {
       const part = this.#text.slice(from, to);
-      if (isArray) for (const element of JSON.parse(`[${part}]`) as Json[]) list.push(element);
-      else addMembers(object, names, JSON.parse(`{${part}}`) as { [name: string]: Json });
+      if (isArray) for (const element of parseWithLongs(`[${part}]`) as Json[]) list.push(element);
+      else addMembers(object, names, parseWithLongs(`{${part}}`) as { [name: string]: Json });
     };
     this.#at++;
     this.#skipSpace();

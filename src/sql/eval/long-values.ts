@@ -8,6 +8,7 @@ import {
   type JsonObject,
   StepCounter,
   type Steps,
+  stringifyWithLongs,
 } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { canonicalText, deepEqual, VALUE_DEPTH_MAX, type Value } from '../../scan/index.ts';
@@ -184,7 +185,7 @@ function* quotedSteps(text: string, meter: TextMeter): Steps<string> {
 }
 
 function* textOf(value: Json, isCanonical: boolean, meter: TextMeter): Steps<string> {
-  const whole = (part: Json) => meter.add(isCanonical ? canonicalText(part) : JSON.stringify(part));
+  const whole = (part: Json) => meter.add(isCanonical ? canonicalText(part) : stringifyWithLongs(part));
   if (typeof value === 'string' && value.length > CHARACTERS_PER_TURN)
     return yield* quotedSteps(value, meter);
   if (typeof value !== 'object' || value === null) return whole(value);

@@ -1,5 +1,5 @@
 /** What operators make of the values beside them. */
-import { assert, type Json } from '../../base/index.ts';
+import { assert, isNumeric, type Json } from '../../base/index.ts';
 import { compareRelational, deepEqual, isPrimitive, type Value } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { copyingEffort, finite, joined } from '../functions/built-in-function.ts';
@@ -42,7 +42,8 @@ export function isArithmetic(operator: BinaryOperator): boolean {
 }
 
 function calculated(arithmetic: Arithmetic, x: Value, y: Value): Value {
-  return typeof x === 'number' && typeof y === 'number' ? finite(arithmetic(x, y)) : undefined;
+  if (typeof x === 'number' && typeof y === 'number') return finite(arithmetic(x, y));
+  return isNumeric(x) && isNumeric(y) ? finite(arithmetic(Number(x), Number(y))) : undefined;
 }
 
 /** `first + a - b …`, from left to right. It may have thousands of operators: no call waits in another. */

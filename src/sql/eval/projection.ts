@@ -7,7 +7,6 @@ import { queryError } from '../syntax/syntax-error.ts';
 import { expressionSteps } from './evaluate.ts';
 import { checkRowLength } from './long-values.ts';
 import { rowText } from './row-text.ts';
-import { writerOf } from './whole-numbers.ts';
 
 /** Makes the output row of what a frame holds; undefined when the row has no value and is left out. */
 export interface Projection {
@@ -38,7 +37,7 @@ export function* projectionSteps(
     selection.kind === 'star' ? starSlot === ITEM_SLOT : isItem(selection.expression, itemNames);
   if (isWholeItem) binder.selectItem(touched);
   const site = binder.newSite();
-  if (!isWholeItem) return { isWholeItem, value, project: withItemText(writerOf(value, site)) };
+  if (!isWholeItem) return { isWholeItem, value, project: writerOf(value, site) };
   return {
     isWholeItem,
     value,
@@ -46,16 +45,9 @@ export function* projectionSteps(
   };
 }
 
-/** Only rows get the digits of long integers. Filters compare doubles, as the index does. */
-function withItemText(project: Projection['project']): Projection['project'] {
-  return (frame, itemText) => {
-    frame.itemText = itemText;
-    try {
-      return project(frame, itemText);
-    } finally {
-      frame.itemText = undefined;
-    }
-  };
+/** Writes what the evaluator gives, for a row's text. `site`: see `rowText`. */
+function writerOf(evaluate: Evaluator, site: number): OutputMember['write'] {
+  return (frame) => rowText(evaluate(frame), site, frame);
 }
 
 /** Whether these are the outputs of a query whose rows a client merges into one order. */
@@ -64,8 +56,8 @@ export function isOrderedRow(names: readonly string[]): boolean {
 }
 
 /**
- * Writes `orderByItems`, so that the client finds equal what the server sorts as equal: integers with the
- * same double, all arrays and all objects. The .NET client would order those, and lose rows when it resumes.
+ * Writes `orderByItems`, so that the client finds equal what the server sorts as equal: all arrays and
+ * all objects. The .NET client would order those, and lose rows when it resumes.
  */
 function sortValuesWriter(evaluate: Evaluator, site: number): OutputMember['write'] {
   const emptied = (value: Json): Json => (Array.isArray(value) ? [] : isJsonObject(value) ? {} : value);
@@ -131,7 +123,7 @@ function* listSteps(
     }
     return object;
   };
-  return { isWholeItem: false, project: withItemText(project), value };
+  return { isWholeItem: false, project, value };
 }
 
 /** Alias, else the last member of the path, else `$1`, `$2` … by position among those without a name. */

@@ -1,7 +1,6 @@
 import type { Value } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
 import type { Predicate } from './evaluate.ts';
-import { isLongInteger, noteOrigin } from './item-digits.ts';
 
 /** One source of FROM: for each row of the sources before it, the values that its alias takes in turn. */
 export interface Level {
@@ -77,7 +76,6 @@ export class RowCursor {
         continue;
       }
       frame.slots[level.slot] = values[place];
-      if (isLongInteger(values[place])) noteOrigin(frame, level.slot, [values as Value, place]);
       steps += level.effort / EFFORT_OF_STEP;
       work.effort += level.effort;
       const isRow = level.filter === undefined || level.filter(frame);

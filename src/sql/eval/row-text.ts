@@ -1,4 +1,4 @@
-import { assert, finish, type Json } from '../../base/index.ts';
+import { assert, finish, type Json, stringifyWithLongs } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { Frame } from '../binder/binder.ts';
 import { effortOf, jsonSteps } from './long-values.ts';
@@ -9,7 +9,8 @@ import { EFFORT_AT_ONCE } from './long-work.ts';
  * @throws DatabaseError `BadRequest` for a value that is too large for a row.
  */
 export function valueText(value: Value): string | undefined {
-  if (value === undefined || effortOf(value) <= EFFORT_AT_ONCE) return JSON.stringify(value);
+  if (value === undefined) return undefined;
+  if (effortOf(value) <= EFFORT_AT_ONCE) return stringifyWithLongs(value);
   return finish(jsonSteps(value));
 }
 
@@ -22,7 +23,7 @@ export function rowText(value: Value, site: number, frame: Frame): string | unde
   const effort = effortOf(value);
   if (effort <= EFFORT_AT_ONCE) {
     frame.work.effort += effort;
-    return JSON.stringify(value);
+    return stringifyWithLongs(value);
   }
   const steps = () => jsonSteps(value);
   const text = frame.work.valueOf(site, effort, () => finish(steps()), steps);

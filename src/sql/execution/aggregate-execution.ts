@@ -5,6 +5,7 @@
  */
 
 import { assert } from '../../base/index.ts';
+import { valueAt } from '../../resource/index.ts';
 import {
   type Access,
   type CandidateScope,
@@ -13,9 +14,11 @@ import {
   type Gathered,
   type ItemNumber,
   intersection,
+  type Value,
 } from '../../scan/index.ts';
 import { ITEM_SLOT } from '../binder/binder.ts';
 import type { Block } from '../binder/block.ts';
+import type { DocumentPath } from '../binder/document-path.ts';
 import { DistinctRows, type GatheredRows, Groups } from '../eval/grouping.ts';
 import { LATER } from '../eval/long-work.ts';
 import { RowCursor } from '../eval/row-levels.ts';
@@ -30,6 +33,7 @@ import type { Execution } from './execution.ts';
 import { countUpTo, positionBehind, sortGroups } from './group-order.ts';
 import { aggregateFromIndex, type Reply } from './index-aggregates.ts';
 import { countExactly } from './index-count.ts';
+import { parseItemSteps } from './item-reader.ts';
 import { mergePartialGroups } from './partial-groups.ts';
 import { ENTRY_BYTES } from './query-memory.ts';
 
@@ -427,6 +431,19 @@ async function countRows(execution: Execution, scope: CandidateScope): Promise<R
   return count === undefined ? undefined : (accumulator) => accumulator.addRows?.(count);
 }
 
+async function readValues(
+  execution: Execution,
+  numbers: readonly ItemNumber[],
+  path: DocumentPath,
+): Promise<Value[]> {
+  const values: Value[] = [];
+  for (const number of numbers) {
+    const [item] = await execution.load([number]);
+    if (item !== undefined) values.push(valueAt(await execution.inTurns(parseItemSteps(item)), path));
+  }
+  return values;
+}
+
 /** Aggregates without reading items, where indexes know enough. */
 async function aggregateFromIndexes(
   execution: Execution,
@@ -446,7 +463,10 @@ async function aggregateFromIndexes(
       call.countsRows || counted !== undefined
         ? await countRows(execution, counted === undefined ? scope : countedScope(execution, scope, counted))
         : epkRange === undefined
-          ? await aggregateFromIndex({ source, access, meter }, call)
+          ? await aggregateFromIndex(
+              { source, access, meter, readValues: (...wanted) => readValues(execution, ...wanted) },
+              call,
+            )
           : undefined;
     if (answer === undefined) return false;
     answers.push(answer);

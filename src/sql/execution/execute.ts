@@ -205,8 +205,7 @@ async function fillPage(
   let distinctBefore = execution.distinctCount;
   let read = 0;
   while (!page.isClosed) {
-    // The index has long integers only as doubles.
-    if (mayTurn && read >= DISTINCT_SAMPLE && execution.frame.digits === undefined) {
+    if (mayTurn && read >= DISTINCT_SAMPLE) {
       // Rows that are seldom new: far more items than the page has rows will have to be looked at.
       if ((execution.distinctCount - distinctBefore) * DISTINCT_SHARE < read) {
         mayTurn = false;

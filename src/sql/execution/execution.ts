@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { assert, finishInTurns, type JsonObject, type Steps } from '../../base/index.ts';
+import { assert, finishInTurns, type JsonObject, type Steps, stringifyWithLongs } from '../../base/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { type ItemNumber, PostingMeter, type QuerySource, type SourceItem } from '../../scan/index.ts';
 import { type Frame, ITEM_SLOT } from '../binder/binder.ts';
@@ -471,7 +471,7 @@ export class Execution {
   /** Names the query, what it is given and what it reads: two that agree in all of it do the same. */
   #carryKey(token: string): string {
     const { parameters, epkRange, source } = this.options;
-    const hash = createHash('sha256').update(this.compiled.text).update(JSON.stringify(parameters));
+    const hash = createHash('sha256').update(this.compiled.text).update(stringifyWithLongs(parameters));
     return `${source.state} ${epkRange?.min}-${epkRange?.max} ${hash.digest('base64')} ${token}`;
   }
 

@@ -4,7 +4,6 @@
  */
 import { type JsonObject, prefixEnd } from '../../base/index.ts';
 import { allRange, decodeIndexValue, definedRange, isExact } from '../../index/index.ts';
-import { valueAt } from '../../resource/index.ts';
 import {
   type Access,
   gatherCandidates,
@@ -15,12 +14,11 @@ import {
 } from '../../scan/index.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { type DocumentPath, itemWith } from '../binder/document-path.ts';
-import { isLongInteger } from '../eval/item-digits.ts';
 import type { ColumnItem, ColumnScan } from './column-scan.ts';
 import type { Execution } from './execution.ts';
 import { parseItem } from './item-reader.ts';
 
-/** Items to be read because the index does not tell their values: arrays, objects and long strings. */
+/** Items to be read because the index does not tell their values: arrays, objects, longs, long strings. */
 const UNTOLD_MAX = 256;
 /** Values of which most have but one item do not promise a few rows; so many are looked at to see that. */
 const VALUES_SAMPLE = 32;
@@ -71,9 +69,7 @@ async function openFirstValues(
   const isNarrowed = isWithin(access, id);
   const range = isNarrowed ? access.range : allRange();
   const firsts = await firstsOf(execution, { pathId: id, range, valuesMax }, path);
-  // The index has long integers only as doubles.
-  if (firsts === undefined || firsts.some(({ item }) => item && isLongInteger(valueAt(item, path))))
-    return undefined;
+  if (firsts === undefined) return undefined;
   if (!isNarrowed && !explicit && !isPathAlone(compiled)) {
     const missing = await firstMissing(execution, id);
     if (missing === 'unknown') return undefined;

@@ -5,7 +5,7 @@
  */
 import { compareBytes } from '../../base/index.ts';
 import { placesOf } from '../../index/index.ts';
-import { isCutString } from '../../scan/index.ts';
+import { isLossy } from '../../scan/index.ts';
 import { compareKeys, type KeyPlaces, type OrderKey, packPlaces, unpackPlaces } from '../binder/order-key.ts';
 import type { Groups, SortedGroup } from '../eval/grouping.ts';
 import type { OrderPosition } from './continuation.ts';
@@ -77,8 +77,8 @@ function comparePlaces(a: KeyPlaces, b: KeyPlaces, order: readonly OrderKey[]): 
   for (const [term, place] of a.entries()) {
     const difference = compareBytes(place, b[term] as Buffer);
     if (difference !== 0) return order[term]?.isDescending === true ? -difference : difference;
-    // Long strings are cut, and what follows decides only among equal ones.
-    if (isCutString(place)) return 0;
+    // Long values are cut or rounded, and what follows decides only among equal ones.
+    if (isLossy(place)) return 0;
   }
   return 0;
 }

@@ -14,12 +14,15 @@ import {
   type Access,
   type IndexedPath,
   type IndexScope,
+  type ItemNumber,
   indexedPath,
   type PostingMeter,
   type QuerySource,
+  type Value,
   valueBlocks,
 } from '../../scan/index.ts';
 import type { AggregateCall } from '../binder/binder.ts';
+import type { DocumentPath } from '../binder/document-path.ts';
 import type { Accumulator } from '../eval/aggregates.ts';
 import type { Expression } from '../syntax/syntax.ts';
 
@@ -31,17 +34,21 @@ export interface AggregateScope {
   /** Exact, and no further restriction is on the items. */
   readonly access: Access;
   readonly meter: PostingMeter;
+  /** Reads a property from the items with these numbers. */
+  readonly readValues: (numbers: readonly ItemNumber[], path: DocumentPath) => Promise<Value[]>;
 }
 
 /** What opening the blocks at the edges of a range is charged as, in postings. */
 const EDGE_COST = 200;
+/** Items that are read to find the extreme among those with one index value. */
+const TIED_MAX = 64;
 
 /**
  * An aggregate over a property from its index alone: COUNT of those that have it, MIN and MAX; undefined when
  * only the items can tell.
  */
 export async function aggregateFromIndex(
-  { source, access, meter }: AggregateScope,
+  { source, access, meter, readValues }: AggregateScope,
   call: AggregateCall,
 ): Promise<Reply | undefined> {
   const { name } = call.aggregate;
@@ -62,7 +69,8 @@ export async function aggregateFromIndex(
     return (accumulator) => accumulator.addRows?.(count);
   }
   if (name !== 'MIN' && name !== 'MAX') return undefined;
-  return findExtreme(source, scope, range, name === 'MAX');
+  const { path } = call;
+  return findExtreme(source, { pathId: id, range }, name === 'MAX', (numbers) => readValues(numbers, path));
 }
 
 /** Values of the path in the items that the access finds; undefined when another path decides. */
@@ -77,11 +85,11 @@ const UNORDERED: IndexRange = { ...allRange(), from: typeRange('array').from };
 
 async function findExtreme(
   source: QuerySource,
-  scope: IndexScope,
-  range: IndexRange,
+  scope: IndexScope & { readonly range: IndexRange },
   isMaximum: boolean,
+  readValues: (numbers: readonly ItemNumber[]) => Promise<Value[]>,
 ): Promise<Reply | undefined> {
-  const unordered = intersectRanges(range, UNORDERED);
+  const unordered = intersectRanges(scope.range, UNORDERED);
   if (!isEmptyRange(unordered) && (await source.count({ ...scope, range: unordered })) > 0) {
     return (accumulator) => accumulator.add([]);
   }
@@ -89,10 +97,14 @@ async function findExtreme(
   try {
     const [first] = await cursor.next(1);
     if (first === undefined) return () => undefined;
-    // Of strings that were cut, the index does not know the first.
-    if (!isExact(first.value)) return undefined;
-    const value = decodeIndexValue(first.value);
-    return (accumulator) => accumulator.add(value);
+    if (isExact(first.value)) return (accumulator) => accumulator.add(decodeIndexValue(first.value));
+    // Only the items tell apart the cut strings or rounded integers that share the outermost place.
+    const tied = [first, ...(await cursor.next(TIED_MAX))].filter(({ value }) => value.equals(first.value));
+    if (tied.length > TIED_MAX) return undefined;
+    const values = await readValues(tied.map(({ number }) => number));
+    return (accumulator) => {
+      for (const value of values) accumulator.add(value);
+    };
   } finally {
     await cursor.close();
   }

@@ -1,4 +1,4 @@
-import { assert, type JsonObject, type Steps } from '../../base/index.ts';
+import { assert, type JsonObject, parseWithLongs, type Steps } from '../../base/index.ts';
 import type { SourceItem } from '../../scan/index.ts';
 import type { TouchedPaths } from '../binder/touched-paths.ts';
 import { parseSteps, textSteps } from '../eval/long-json.ts';
@@ -18,7 +18,7 @@ const WHOLE_ITEMS = 64;
 const READ_SITE = -1;
 
 export function parseItem(item: SourceItem): JsonObject {
-  return JSON.parse(item.text.toString('utf8')) as JsonObject;
+  return parseWithLongs(item.text.toString('utf8')) as JsonObject;
 }
 
 /** The same piece by piece. */

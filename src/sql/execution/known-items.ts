@@ -1,9 +1,9 @@
 /**
- * Where a page of an ordered query ended among strings that are alike in all that a continuation has of
- * them. Only items tell which of those came before: it names the last few, and one that is still as it was
- * is enough.
+ * Where a page of an ordered query ended among strings or longs that are alike in all that a continuation
+ * has of them. Only items tell which of those came before: it names the last few, and one that is still as it
+ * was is enough.
  */
-import { assert, murmur3x86Hash32 } from '../../base/index.ts';
+import { assert, isLong, murmur3x86Hash32 } from '../../base/index.ts';
 import { placesOf } from '../../index/index.ts';
 import type { SortPosition, Value } from '../../scan/index.ts';
 import type { Continuation, EarlierItem, OrderPosition } from './continuation.ts';
@@ -50,7 +50,9 @@ export function marksOf(known: readonly SortPosition[]): Required<Omit<OrderPosi
 
 /** Tells whether an item has the keys that it had, in no time. */
 function markOf(keys: readonly Value[]): number {
-  const texts = keys.map((key) => (typeof key === 'string' ? key.slice(0, MARKED_LENGTH_MAX) : ''));
+  const texts = keys.map((key) =>
+    typeof key === 'string' ? key.slice(0, MARKED_LENGTH_MAX) : isLong(key) ? String(key) : '',
+  );
   return murmur3x86Hash32(Buffer.concat([Buffer.from(texts.join('\0')), ...placesOf(keys)]));
 }
 

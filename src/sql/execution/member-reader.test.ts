@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
-import type { Json, JsonObject } from '../../base/index.ts';
+import { type Json, type JsonObject, parseWithLongs } from '../../base/index.ts';
 import { memberOf, type Value } from '../../scan/index.ts';
 import type { DocumentPath } from '../binder/document-path.ts';
 import { MemberReader } from './member-reader.ts';
@@ -12,11 +12,11 @@ function valueAt(item: JsonObject, path: DocumentPath): Value {
 
 function expectSame(text: string, paths: readonly DocumentPath[]): void {
   const read = new MemberReader(paths).read(Buffer.from(text));
-  const whole = JSON.parse(text) as JsonObject;
+  const whole = parseWithLongs(text) as JsonObject;
   for (const path of paths) expect(valueAt(read, path)).toStrictEqual(valueAt(whole, path));
 }
 
-describe('members on paths are what JSON.parse makes of them', () => {
+describe('members on paths are what parseWithLongs makes of them', () => {
   test.each<[text: string, ...paths: string[]]>([
     ['{}', 'a'],
     [' { } ', 'a'],

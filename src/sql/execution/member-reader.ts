@@ -8,7 +8,10 @@ import {
   endOfString,
   finish,
   isNestedAt,
+  type Json,
   type JsonObject,
+  numberOfText,
+  parseWithLongs,
   type Steps,
   spells,
   valueIn,
@@ -26,6 +29,9 @@ const BRACE_BIT = 0x20;
 
 /** Bytes gone through before others are asked whether they have waited: a fraction of a millisecond. */
 const PIECE = 65_536;
+
+/** Shorter texts hold no long. */
+const LONG_LENGTH_MIN = 16;
 
 interface WantedMember {
   readonly name: string;
@@ -53,8 +59,8 @@ export class MemberReader {
   }
 
   /**
-   * An object with what is on the paths, as `JSON.parse` gives it, and nothing else; where a path goes on
-   * below what is no object, that is null. `text` must be JSON of an object.
+   * An object with what is on the paths, as `parseWithLongs` gives it, and nothing else; where a path goes
+   * on below what is no object, that is null. `text` must be JSON of an object.
    */
   read(text: Buffer): JsonObject {
     return finish(this.readSteps(text));
@@ -100,7 +106,7 @@ export class MemberReader {
       if (member !== undefined) {
         this.#wantedBytes += end - at;
         if (member.members !== undefined) object[member.name] = null;
-        else if (end - at <= PIECE) object[member.name] = valueIn(text, at, end);
+        else if (end - at <= PIECE) object[member.name] = exactValueIn(text, at, end);
         else object[member.name] = yield* parseSteps(yield* textSteps(text.subarray(at, end)));
       }
       at = end;
@@ -137,6 +143,12 @@ export class MemberReader {
     this.#depth = depth;
     return at;
   }
+}
+
+function exactValueIn(text: Buffer, from: number, to: number): Json {
+  if (to - from < LONG_LENGTH_MIN || text[from] === QUOTE) return valueIn(text, from, to);
+  const literal = text.toString('utf8', from, to);
+  return isNestedAt(text, from) ? parseWithLongs(literal) : numberOfText(literal);
 }
 
 function wantedAt(above: DocumentPath, paths: readonly DocumentPath[]): WantedMember[] {

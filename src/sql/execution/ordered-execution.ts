@@ -7,7 +7,7 @@ import {
   IndexEntries,
   type IsConsumed,
   type ItemNumber,
-  isCutString,
+  isLossy,
   type KeyedItem,
   type OrderedEntries,
   type OrderedEntry,
@@ -94,7 +94,7 @@ export async function executeOrdered(
     const order =
       value === undefined
         ? from.order
-        : { value, ...(isCutString(value) ? marksOf(position.known) : { rank: 0 }) };
+        : { value, ...(isLossy(value) ? marksOf(position.known) : { rank: 0 }) };
     return execution.finish(execution.continuationAt({ after, order }));
   } finally {
     await entries.close();
@@ -108,7 +108,7 @@ async function laterStart(
   start: Continuation,
   resume: SortPosition | undefined,
 ): Promise<{ start: Continuation; known: SortPosition[] }> {
-  const isCut = start.order !== undefined && isCutString(start.order.value);
+  const isCut = start.order !== undefined && isLossy(start.order.value);
   const known = isCut ? await knownItems(execution, start) : [];
   if (resume === undefined) return { start, known };
   const [key] = resume.keys;

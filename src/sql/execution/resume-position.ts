@@ -2,7 +2,7 @@ import { compareBytes } from '../../base/index.ts';
 import { placesOf } from '../../index/index.ts';
 import {
   type ItemNumber,
-  isCutString,
+  isLossy,
   type SortPosition,
   type SourceItem,
   type Value,
@@ -46,7 +46,7 @@ export function isConsumed(execution: Execution, item: SortPosition, last: Resum
     const difference = compareBytes(place, lastPlace);
     if (difference !== 0) return difference < 0 !== (order[i]?.isDescending === true);
     // What follows decides only among equal ones.
-    if (isCutString(place)) return false;
+    if (isLossy(place)) return false;
   }
   return sign * (item.number - last.number) <= 0;
 }

@@ -8,7 +8,7 @@ import {
   type Access,
   chooseCandidates,
   gatherCandidates,
-  isCutString,
+  isLossy,
   type SortPosition,
   type SourceItem,
 } from '../../scan/index.ts';
@@ -114,7 +114,7 @@ function positionOf(known: readonly SortPosition[]): OrderPosition {
   const places = placesOf(known.at(-1)?.keys ?? []);
   const { rank, before } = marksOf(known);
   const position = { value: packPlaces(places), rank };
-  return places.some(isCutString) ? { ...position, before } : position;
+  return places.some(isLossy) ? { ...position, before } : position;
 }
 
 /** The first items behind `last`, in order. */

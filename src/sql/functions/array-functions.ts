@@ -1,4 +1,12 @@
-import { finish, isJsonObject, type Json, type JsonObject, type Steps } from '../../base/index.ts';
+import {
+  finish,
+  isJsonObject,
+  isLong,
+  isNumeric,
+  type Json,
+  type JsonObject,
+  type Steps,
+} from '../../base/index.ts';
 import { compareForOrder, deepEqual, isPrimitive, type Value } from '../../scan/index.ts';
 import { namesOf } from '../eval/long-objects.ts';
 import { PIECE, sortedNumbers } from '../eval/long-sort.ts';
@@ -14,6 +22,7 @@ import {
   lengthOf,
   pure,
   stepwise,
+  takingLongs,
   withEffort,
   withLong,
 } from './built-in-function.ts';
@@ -84,7 +93,7 @@ function ofSought(name: string, about: string, combine: typeof anyOf): BuiltInFu
   const found = pure(`${name}(array, value, ...)`, about, (array, ...sought) =>
     combine(sought, (value) => contains(array, value)),
   );
-  return withLong(found, {
+  return withLong(takingLongs(found), {
     effort: containsEffort,
     *steps(array, ...sought) {
       const answers: Value[] = [];
@@ -136,11 +145,13 @@ function ofNumbers(name: string, about: string, evaluate: (numbers: readonly num
     effort: lengthOf,
     *steps(array) {
       if (!Array.isArray(array)) return undefined;
+      let hasLong = false;
       for (let i = 0; i < array.length; i++) {
-        if (typeof array[i] !== 'number') return undefined;
+        if (!isNumeric(array[i])) return undefined;
+        hasLong ||= isLong(array[i]);
         if (i % PIECE === PIECE - 1) yield;
       }
-      return yield* evaluate(array as readonly number[]);
+      return yield* evaluate(hasLong ? array.map(Number) : (array as readonly number[]));
     },
   });
 }
@@ -293,10 +304,12 @@ export const ARRAY_FUNCTIONS: FunctionFamily = {
       },
     ),
     withLong(
-      pure(
-        'ARRAY_CONTAINS(array, value[, partial])',
-        'true when an element equals the value; with `partial`, has all members of that object',
-        containsPart,
+      takingLongs(
+        pure(
+          'ARRAY_CONTAINS(array, value[, partial])',
+          'true when an element equals the value; with `partial`, has all members of that object',
+          containsPart,
+        ),
       ),
       { effort: containsEffort, steps: containsPartSteps },
     ),

@@ -21,6 +21,8 @@ interface Description {
   readonly accepts: (count: number) => boolean;
   /** How many arguments it takes, in the words of the error that says so. */
   readonly arity: string;
+  /** It gets longs as they are; other functions get the nearest double. */
+  readonly takesLongs?: true;
 }
 
 /**
@@ -35,14 +37,7 @@ export interface PureFunction extends Description {
   readonly bind: () => Evaluate;
   /** For those that take long when an operand is large; made for each call in a text. */
   readonly long?: () => LongForm;
-  /** For those of integers: what they do with 64 bits, of which numbers have 53. */
-  readonly integers?: IntegerOperation;
-  /** It gives the JSON of its operand: numbers of more than 53 bits are written digit by digit. */
-  readonly isText?: true;
 }
-
-/** Of one integer or two; the second of one is 0. What does not fit in 64 bits wraps round. */
-export type IntegerOperation = (x: bigint, y: bigint) => bigint | undefined;
 
 export type Evaluate = (...operands: Value[]) => Value;
 
@@ -140,6 +135,10 @@ export interface LongFormIn {
 export interface FunctionFamily {
   readonly title: string;
   readonly functions: readonly BuiltInFunction[];
+}
+
+export function takingLongs(found: BuiltInFunction): BuiltInFunction {
+  return { ...found, takesLongs: true };
 }
 
 /** A function of its arguments that needs no preparation. */

@@ -1,5 +1,5 @@
 import type { Value } from '../../scan/index.ts';
-import { type FunctionFamily, isWholeNumber, pure } from './built-in-function.ts';
+import { type FunctionFamily, isWholeNumber, pure, takingLongs } from './built-in-function.ts';
 
 function choose(index: Value, ...values: Value[]): Value {
   return isWholeNumber(index) ? values[index - 1] : undefined;
@@ -15,5 +15,5 @@ export const CONDITIONAL_FUNCTIONS: FunctionFamily = {
       '`then` when the condition is exactly true, else `otherwise`',
       (condition, whenTrue, otherwise) => (condition === true ? whenTrue : otherwise),
     ),
-  ],
+  ].map(takingLongs),
 };

@@ -1,4 +1,4 @@
-import { isJsonObject, type Json, type Steps } from '../../base/index.ts';
+import { isJsonObject, isLong, type Json, parseWithLongs, type Steps } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { parseSteps } from '../eval/long-json.ts';
 import { effortOf, jsonSteps, plainParts } from '../eval/long-values.ts';
@@ -13,7 +13,7 @@ import {
 
 function parseJson(text: string): Value {
   try {
-    return JSON.parse(text) as Json;
+    return parseWithLongs(text);
   } catch {
     return undefined;
   }
@@ -52,7 +52,7 @@ const LIKE_WORD = /^[ \t\n\r]*[tfn]/;
 
 function toNumber(text: string): Value {
   const value = LIKE_NUMBER.test(text) ? parseJson(text) : undefined;
-  return typeof value === 'number' ? finite(value) : undefined;
+  return typeof value === 'number' ? finite(value) : isLong(value) ? value : undefined;
 }
 
 function toBoolean(text: string): Value {
@@ -81,7 +81,7 @@ export const CONVERSION_FUNCTIONS: FunctionFamily = {
         effort: effortOf,
         steps: textSteps,
       }),
-      isText: true,
+      takesLongs: true,
     },
   ],
 };

@@ -1,3 +1,4 @@
+import { integerOfNumber, numberOfInteger } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
 import type { QueryEnvironment } from '../eval/environment.ts';
 import {
@@ -10,6 +11,7 @@ import {
   prepared,
   pure,
   stable,
+  takingLongs,
 } from './built-in-function.ts';
 import { compileDateFormat, formatWith } from './date-format.ts';
 import {
@@ -100,7 +102,7 @@ function difference(name: Value, start: Value, end: Value): Value {
   if (part === 'year') return toFields(to).year - toFields(from).year;
   if (part === 'month') return monthsOf(to) - monthsOf(from);
   const unit = NANOSECONDS[part];
-  return Number(floorDiv(toTicks(to) * TICK, unit) - floorDiv(toTicks(from) * TICK, unit));
+  return numberOfInteger(floorDiv(toTicks(to) * TICK, unit) - floorDiv(toTicks(from) * TICK, unit));
 }
 
 function monthsOf(instant: Instant): number {
@@ -227,12 +229,14 @@ export const DATE_TIME_FUNCTIONS: FunctionFamily = {
     pure('DATETIMEPART(part, dateTime)', 'one part as a number; `weekday` counts from Sunday, 1', partValue),
     pure('DATETIMETOTICKS(dateTime)', 'ticks of 100 ns since 1970', (dateTime) => {
       const instant = instantOf(dateTime);
-      return instant && Number(toTicks(instant));
+      return instant && numberOfInteger(toTicks(instant));
     }),
     pure('DATETIMETOTIMESTAMP(dateTime)', 'milliseconds since 1970', toTimestamp),
     fieldOf('DAY', 'day of the month'),
     ...current('GETCURRENTDATETIME', 'now', (ms) => formatDateTime({ ms, ticks: 0 })),
-    ...current('GETCURRENTTICKS', 'now, in ticks of 100 ns since 1970', (ms) => ms * TICKS_PER_MS),
+    ...current('GETCURRENTTICKS', 'now, in ticks of 100 ns since 1970', (ms) =>
+      numberOfInteger(toTicks({ ms: Math.floor(ms), ticks: 0 })),
+    ),
     ...current('GETCURRENTTIMESTAMP', 'now, in milliseconds since 1970', (ms) => ms),
     fieldOf('MONTH', 'month, 1 to 12'),
     stable(
@@ -240,8 +244,11 @@ export const DATE_TIME_FUNCTIONS: FunctionFamily = {
       'now, or so much later: `("day", 3)`, or with both in one text, `("3d")`; `undefined` for `("day")`',
       () => fromNow(1),
     ),
-    pure('TICKSTODATETIME(ticks)', 'from ticks of 100 ns since 1970', (ticks) =>
-      isWholeNumber(ticks) ? textOf(fromTicks(BigInt(ticks))) : undefined,
+    takingLongs(
+      pure('TICKSTODATETIME(ticks)', 'from ticks of 100 ns since 1970', (ticks) => {
+        const integer = integerOfNumber(ticks);
+        return integer === undefined ? undefined : textOf(fromTicks(integer));
+      }),
     ),
     pure('TIMESTAMPTODATETIME(timestamp)', 'from milliseconds since 1970', fromTimestamp),
     fieldOf('YEAR', 'year'),

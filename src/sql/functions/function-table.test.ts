@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { randomSource } from '../../../test/kit/array-source.ts';
+import { parseWithLongs, stringifyWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Value } from '../../scan/index.ts';
 import { beginEnvironment } from '../eval/environment.ts';
@@ -65,7 +66,8 @@ test.each(FUNCTIONS.map((found) => [found.name, found] as const))(
       expect(value).toEqual(evaluatorOf(found)(...operands));
       expect(JSON.stringify(operands), 'arguments are left alone').toBe(before);
       // What leaves a function has to be JSON.
-      if (value !== undefined) expect(JSON.parse(JSON.stringify(value))).toEqual(value === 0 ? 0 : value);
+      if (value !== undefined)
+        expect(parseWithLongs(stringifyWithLongs(value))).toEqual(value === 0 ? 0 : value);
     }
   },
 );

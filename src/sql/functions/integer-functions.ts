@@ -1,42 +1,28 @@
+import { integerOfNumber, numberOfInteger } from '../../base/index.ts';
 import type { Value } from '../../scan/index.ts';
-import {
-  type BuiltInFunction,
-  type FunctionFamily,
-  type IntegerOperation,
-  pure,
-} from './built-in-function.ts';
+import { type BuiltInFunction, type FunctionFamily, pure, takingLongs } from './built-in-function.ts';
 
 const BITS = 64;
 const LIMIT = 2 ** (BITS - 1);
 
+/** Of one integer or two; the second of one is 0. What does not fit in 64 bits wraps round. */
+type IntegerOperation = (x: bigint, y: bigint) => bigint | undefined;
+
 /** The value as an integer of 64 bits; undefined when it is none. */
-export function toInteger(value: Value): bigint | undefined {
-  if (typeof value !== 'number' || !Number.isInteger(value) || Math.abs(value) > LIMIT) return undefined;
-  // As a number, 2^63 is what the greatest integer of 64 bits becomes.
-  return value === LIMIT ? BigInt(LIMIT) - 1n : BigInt(value);
-}
-
-/** Undefined when an operand is; what is too large wraps round, as documented. */
-export function reckon(
-  operation: IntegerOperation,
-  x: bigint | undefined,
-  y: bigint | undefined,
-): bigint | undefined {
-  const result = x === undefined || y === undefined ? undefined : operation(x, y);
-  return result === undefined ? undefined : BigInt.asIntN(BITS, result);
-}
-
-/** The nearest number. */
-export function toNumber(integer: bigint | undefined): number | undefined {
-  return integer === undefined ? undefined : Number(integer);
+function toInteger(value: Value): bigint | undefined {
+  const integer = integerOfNumber(value);
+  if (integer === undefined || BigInt.asIntN(BITS, integer) === integer) return integer;
+  // The ends of the range, as a client with doubles writes them.
+  return value === LIMIT ? BigInt(LIMIT) - 1n : value === -LIMIT ? BigInt(value) : undefined;
 }
 
 function ofIntegers(signature: string, about: string, operation: IntegerOperation): BuiltInFunction {
   const evaluate = (...operands: Value[]) => {
-    const [x, y] = operands.map(toInteger);
-    return toNumber(reckon(operation, x, operands.length < 2 ? 0n : y));
+    const [x, y] = operands.length < 2 ? [toInteger(operands[0]), 0n] : operands.map(toInteger);
+    const result = x === undefined || y === undefined ? undefined : operation(x, y);
+    return result === undefined ? undefined : numberOfInteger(BigInt.asIntN(BITS, result));
   };
-  return { ...pure(signature, about, evaluate), integers: operation };
+  return takingLongs(pure(signature, about, evaluate));
 }
 
 function shiftLeft(x: bigint, bits: bigint): bigint | undefined {
@@ -49,7 +35,6 @@ function shiftRight(x: bigint, bits: bigint): bigint | undefined {
   return x >> (bits > 63n ? 63n : bits);
 }
 
-/** Exact among each other and with the literals of a query: see `whole-numbers.ts`. */
 export const INTEGER_FUNCTIONS: FunctionFamily = {
   title: 'Integers of 64 bits',
   functions: [

@@ -1,7 +1,7 @@
 /**
  * What spatial and full-text indexes can tell of a condition: mostly only which items have to be looked at.
  */
-import type { Steps } from '../../base/index.ts';
+import { rounded, type Steps } from '../../base/index.ts';
 import {
   type AnalyzedText,
   analyzePhraseSteps,
@@ -37,7 +37,7 @@ export function* cellsSteps(
   const value = yield* frame.work.settled(() => shape(frame));
   // Whether its rings cross is seen by the function, which then has no value for any item.
   const parsed = value === undefined ? undefined : yield* readShapeSteps(value, isEarth ? EARTH : PLANE);
-  const limit = reach === undefined ? 0 : yield* frame.work.settled(() => reach(frame));
+  const limit = reach === undefined ? 0 : rounded(yield* frame.work.settled(() => reach(frame)));
   if (parsed?.kind !== 'shape' || typeof limit !== 'number' || limit < 0) return NOTHING;
   return nearShape(path, { shape: parsed.shape, reach: limit, isEarth }, indexes);
 }

@@ -94,8 +94,8 @@ export function quote(text: string): string {
   return JSON.stringify(text).replaceAll(PLACEHOLDER_START, `\\u007b${PLACEHOLDER_START.slice(1)}`);
 }
 
-function printConstant({ value, digits }: ConstantNode): string {
-  return typeof value === 'string' ? quote(value) : String(digits ?? value);
+function printConstant({ value }: ConstantNode): string {
+  return typeof value === 'string' ? quote(value) : String(value);
 }
 
 function wrap(text: string, strength: number, strengthMin: number): string {

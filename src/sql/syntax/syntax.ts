@@ -1,4 +1,11 @@
-import { finish, type Json, StepCounter, type Steps, unreachable } from '../../base/index.ts';
+import {
+  finish,
+  type Json,
+  numberOfInteger,
+  StepCounter,
+  type Steps,
+  unreachable,
+} from '../../base/index.ts';
 import type { Location } from './syntax-error.ts';
 
 /**
@@ -27,8 +34,6 @@ export type Expression =
 export interface ConstantNode {
   readonly kind: 'constant';
   readonly value: Exclude<Json, Json[] | { [name: string]: Json }> | undefined;
-  /** Of an integer of more than 53 bits, whose value is rounded. */
-  readonly digits?: bigint;
 }
 
 /** `text`: decimal or hexadecimal, without a sign. */
@@ -36,7 +41,7 @@ export function numberLiteral(text: string): ConstantNode {
   const value = Number(text);
   // Most numbers are short: the rest is for the others.
   const isRounded = value > Number.MAX_SAFE_INTEGER && /^(?:\d+|0x[\da-f]+)$/i.test(text);
-  return isRounded ? { kind: 'constant', value, digits: BigInt(text) } : { kind: 'constant', value };
+  return { kind: 'constant', value: isRounded ? numberOfInteger(BigInt(text)) : value };
 }
 
 /** `name` includes the `@`. */

@@ -1,4 +1,4 @@
-import { finishInTurns, isJsonObject, type Json } from '../../../base/index.ts';
+import { finishInTurns, isJsonObject, type Json, parseWithLongs } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { CooperativeScheduler, type HttpRequest, type Runtime } from '../../../runtime/index.ts';
 import { parseSteps, type QuerySpec, textSteps } from '../../../sql/index.ts';
@@ -25,7 +25,7 @@ export function querySpecOf(request: HttpRequest): QuerySpec {
   if (isPlainText(request)) return { query: text, parameters: [] };
   let body: Json;
   try {
-    body = JSON.parse(text) as Json;
+    body = parseWithLongs(text);
   } catch (cause) {
     throw notWellFormed(cause);
   }

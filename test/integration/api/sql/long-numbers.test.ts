@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { enableFeatures } from '../../../../src/account/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
 
@@ -109,4 +110,81 @@ test('a script keeps the digits of the long integers that it moves', async () =>
   await a.send('POST /dbs/d/colls/c/sprocs', { id: 'move', body });
   await a.send('POST /dbs/d/colls/c/sprocs/move', [], KEY_P);
   expect(await read(a)).toContain(`"queue":[{"job":${second}},${first},${2 ** 60}]`);
+});
+
+test.each(
+  [
+    ['c.t = @v', T, 'i'],
+    ['c.t = @v', U, 'j'],
+    ['c.t > @v', T, 'j'],
+    ['ARRAY_CONTAINS(@v, c.t)', `[1, ${U}]`, 'j'],
+    ['c.t = @v.t', `{"t": ${T}}`, 'i'],
+    ['ARRAY_CONTAINS(@v, c.t)', `[${'1,'.repeat(40_000)}${U}]`, 'j'],
+  ].map(([where, value, id]) => ({ where, value, id })),
+)('a parameter keeps its digits: $where', async ({ where, value, id }) => {
+  await a.send(`POST ${DOCS}`, `{"id":"j","pk":"p","t":${U}}`, KEY_P);
+  const body = `{"query":"SELECT VALUE c.id FROM c WHERE ${where}","parameters":[{"name":"@v","value":${value}}]}`;
+  const { text } = await a.send(`POST ${DOCS}`, body, { ...KEY_P, 'x-ms-documentdb-isquery': 'True' });
+  expect(text).toContain(`"Documents":["${id}"]`);
+});
+
+test.each([
+  [T, 200],
+  [U, 412],
+])('the condition of a patch compares with %s exactly', async (t, status) => {
+  const body = `{"condition":"FROM c WHERE c.t = ${t}","operations":${operation('set', '/n', 2)}}`;
+  expect((await a.send(`PATCH ${DOCS}/i`, body, KEY_P)).status).toBe(status);
+});
+
+async function containerWith(policies, options = {}) {
+  await deployment.close();
+  deployment = await EngineDeployment.open(options);
+  await deployment.makeContainer(policies);
+  [a, b] = [0, 1].map((region) => sqlClient(deployment, { region }));
+}
+const create = async (client, id, t) =>
+  (await client.send(`POST ${DOCS}`, `{"id":"${id}","pk":"p","t":${t}}`, KEY_P)).status;
+
+test('unique values that share a double differ, in one region and between two', async () => {
+  await containerWith({ uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/t'] }] } });
+  const rounded = String(Number(T));
+  expect([await create(a, 'i', T), await create(a, 'j', rounded), await create(b, 'k', U)]).toEqual([
+    201, 201, 201,
+  ]);
+  await replicate();
+  for (const client of [a, b]) {
+    expect((await client.query('SELECT VALUE c.t FROM c ORDER BY c.t')).text).toContain(
+      `[${rounded},${T},${U}]`,
+    );
+    for (const t of [T, U, rounded]) expect(await create(client, 'other', t)).toBe(409);
+  }
+  await a.send(`DELETE ${DOCS}/i`, '', KEY_P);
+  expect([await create(a, 'l', T), await create(a, 'm', U)]).toEqual([201, 409]);
+});
+
+test.each([
+  [T, U],
+  [U, T],
+])(
+  'of concurrent writes with %s and %s at the conflict resolution path, the greater wins',
+  async (first, second) => {
+    await containerWith({
+      conflictResolutionPolicy: { mode: 'LastWriterWins', conflictResolutionPath: '/t' },
+    });
+    await create(a, 'i', first);
+    await create(b, 'i', second);
+    await replicate();
+    for (const client of [a, b]) expect(await read(client)).toContain(`"t":${U}`);
+    await patch(a, 'set', '/t', `${first}0`);
+    await patch(b, 'set', '/t', `${second}0`);
+    await replicate();
+    for (const client of [a, b]) expect(await read(client)).toContain(`"t":${U}0`);
+  },
+);
+
+test('unique values stay rounded until no older node remains', async () => {
+  await containerWith({ uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/t'] }] } }, { features: [] });
+  expect([await create(a, 'i', T), await create(a, 'j', U)]).toEqual([201, 409]);
+  await enableFeatures(deployment.directory);
+  expect([await create(a, 'j', U), await create(a, 'k', T)]).toEqual([201, 409]);
 });

@@ -1,0 +1,91 @@
+/**
+ * Integers of up to 64 bits that a double would print differently. Such a "long" travels as a `bigint` in the
+ * place of a `number`. A double stands for the decimal that it prints as, so each integer has one form,
+ * and `===`, `Set` and `Map` compare numbers exactly.
+ */
+import { parseNumbersWith } from './exact-json.ts';
+import { type Json, stringifyJson } from './json.ts';
+
+const MAGNITUDE_END = 2n ** 64n;
+/** Shorter integers are below 2^53. */
+const DIGITS_MIN = 16;
+const LONG_INTEGER = /^-?\d{16,20}$/;
+const BEFORE_NUMBER = /[\s:,[-]/;
+
+export function isLong(value: unknown): boolean {
+  return typeof value === 'bigint';
+}
+
+export function isNumeric(value: unknown): boolean {
+  return typeof value === 'number' || typeof value === 'bigint';
+}
+
+/** Whether longs round to this double, so that it does not tell which number it was made from. */
+export function isSharedDouble(value: number): boolean {
+  const magnitude = Math.abs(value);
+  return magnitude >= 2 ** 53 && magnitude <= 2 ** 64;
+}
+
+/** The nearest double of a long; any other value as it is. */
+export function rounded<T>(value: T): T | number {
+  return typeof value === 'bigint' ? Number(value) : value;
+}
+
+/** The one form of an integer: a long, or else the nearest double. */
+export function numberOfInteger(integer: bigint): number {
+  const double = Number(integer);
+  if (Number.isSafeInteger(double) || integer >= MAGNITUDE_END || -integer >= MAGNITUDE_END) return double;
+  return String(double) === String(integer) ? double : (integer as unknown as number);
+}
+
+/** The inverse of `numberOfInteger`; undefined for anything but an integer. */
+export function integerOfNumber(value: unknown): bigint | undefined {
+  if (typeof value === 'bigint') return value;
+  if (typeof value !== 'number' || !Number.isInteger(value)) return undefined;
+  return BigInt(isSharedDouble(value) ? String(value) : value);
+}
+
+/** The number that a decimal literal spells. */
+export function numberOfText(text: string): number {
+  return LONG_INTEGER.test(text) ? numberOfInteger(BigInt(text)) : Number(text);
+}
+
+/** Negative, zero or positive for two numbers, each a double or a long. */
+export function compareNumeric(a: unknown, b: unknown): number {
+  const difference = Number(a) - Number(b);
+  if (difference !== 0 || a === b) return difference;
+  return Number((integerOfNumber(a) ?? 0n) - (integerOfNumber(b) ?? 0n));
+}
+
+/** As `JSON.parse`, with longs. @throws SyntaxError */
+export function parseWithLongs(text: string): Json {
+  return mayHaveLong(text) ? parseNumbersWith(text, numberOfText) : (JSON.parse(text) as Json);
+}
+
+/** As `JSON.stringify`, with longs. A value without them costs nothing more. */
+export function stringifyWithLongs(value: Json | object): string {
+  if (isLong(value)) return String(value);
+  try {
+    return JSON.stringify(value);
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    return stringifyJson(value as Json);
+  }
+}
+
+/** Looks at every sixteenth character, since a long covers at least one of them. */
+function mayHaveLong(text: string): boolean {
+  for (let at = DIGITS_MIN - 1; at < text.length; at += DIGITS_MIN) {
+    if (!isDigitAt(text, at)) continue;
+    let from = at;
+    while (from > 0 && isDigitAt(text, from - 1)) from--;
+    while (at < text.length && isDigitAt(text, at)) at++;
+    if (at - from >= DIGITS_MIN && (from === 0 || BEFORE_NUMBER.test(text.charAt(from - 1)))) return true;
+  }
+  return false;
+}
+
+function isDigitAt(text: string, at: number): boolean {
+  const unit = text.charCodeAt(at);
+  return unit >= 0x30 && unit <= 0x39;
+}
