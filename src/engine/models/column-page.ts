@@ -100,13 +100,14 @@ async function loadWhole(
 export function* mapScanPage<T>(
   { table, rows }: Pick<ScanResult, 'table' | 'rows'>,
   convert: (item: JsonObject, isWhole: boolean) => T | null,
+  parse: (text: string) => unknown = JSON.parse,
 ): Generator<T[]> {
   assert(table !== undefined, 'the page has a table');
   const { columns, isOpaque } = table;
   const memo = new RowMemo<T | null>(columns, MEMO_SLOTS);
   let nextWhole = 0;
   const convertRow = (row: number): T | null => {
-    if (isOpaque[row] === 1) return convert(JSON.parse(String(rows[nextWhole++])), true);
+    if (isOpaque[row] === 1) return convert(parse(String(rows[nextWhole++])) as JsonObject, true);
     const result = convert(itemOfRow(columns, row), false);
     memo.set(row, result);
     return result;

@@ -1,4 +1,5 @@
 /** Lowers `has()` conditions to engine filters. A filter may match a superset. */
+import { isSharedDouble } from '../../../base/index.ts';
 import { ANY_ELEMENT, type Filter, type FilterPath, type PartitionKey } from '../../../resource/index.ts';
 import type { Predicate } from '../language/predicate.ts';
 import { isScalar, type Scalar, unfold, type Value } from '../language/values.ts';
@@ -20,6 +21,11 @@ const TEXT_PLACES = new Map<string, 'start' | 'end' | 'anywhere'>([
 
 function isIndexable(value: Value): value is Scalar {
   return isScalar(value) && (typeof value !== 'number' || Number.isFinite(value));
+}
+
+/** Filters and partition keys know only doubles. */
+function filterValueOf(value: Scalar): Exclude<Scalar, bigint> {
+  return typeof value === 'bigint' ? Number(value) : value;
 }
 
 /** The only values that satisfy a predicate, if it lists them. */
@@ -45,9 +51,11 @@ function lower(path: FilterPath, predicate: Predicate): Filter | undefined {
     return name === 'and' || terms.length === predicate.terms.length ? { kind: name, terms } : undefined;
   }
   const values = listedValues(predicate);
-  if (values !== undefined) return { kind: 'in', path, values };
+  if (values !== undefined) return { kind: 'in', path, values: values.map(filterValueOf) };
   if (!isIndexable(operand)) return undefined;
-  const bound = { value: operand, isInclusive: name === 'gte' || name === 'lte' };
+  const value = filterValueOf(operand);
+  const isShared = typeof value === 'number' && isSharedDouble(value);
+  const bound = { value, isInclusive: name === 'gte' || name === 'lte' || isShared };
   if (name === 'gt' || name === 'gte') return { kind: 'range', path, from: bound };
   if (name === 'lt' || name === 'lte') return { kind: 'range', path, to: bound };
   if (name === 'startingWith') return { kind: 'prefix', path, prefix: String(operand) };
@@ -84,7 +92,7 @@ export function pinnedPartitions(
   layout: Layout,
 ): PartitionKey[] | undefined {
   if (!layout.isColocated) return undefined;
-  const parts = layout.keyNames.map((name) => pinnedValues(conditions, name));
-  if (parts.length === 1) return parts[0]?.map((value) => [value]);
+  const parts = layout.keyNames.map((name) => pinnedValues(conditions, name)?.map(filterValueOf));
+  if (parts.length === 1) return parts[0] && [...new Set(parts[0])].map((value) => [value]);
   return parts.every((values) => values?.length === 1) ? [parts.flat()] : undefined;
 }

@@ -2,7 +2,18 @@
  * Writes vertices, edges and properties. Each write is one atomic item operation, which checks the
  * traversal's reads of that element against the stored version.
  */
-import { type Json, type JsonObject, parseExact, restoreDigits, stringifyJson } from '../../../base/index.ts';
+import { hasFeature } from '../../../account/index.ts';
+import {
+  isNumeric,
+  isSharedDouble,
+  type Json,
+  type JsonObject,
+  parseExact,
+  parseWithLongs,
+  restoreDigits,
+  stringifyJson,
+  stringifyWithLongs,
+} from '../../../base/index.ts';
 import type { Change, Item } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { PathEdit } from '../../../resource/index.ts';
@@ -80,7 +91,8 @@ export class GraphWriter {
       name === 'id' || name === 'label' || (layout.keyNames.includes(name) && !(ends && layout.isColocated));
     for (const { name, value } of all.filter(isIdentity)) {
       if (!isScalar(value)) fail('runtime', `'${name}' must be a string, a number or a boolean.`);
-      if (name === 'id') item.id = Number.isSafeInteger(value) ? String(value) : stringOf(value);
+      const isInteger = Number.isSafeInteger(value) || (isNumeric(value) && isSharedDouble(Number(value)));
+      if (name === 'id') item.id = isInteger ? String(value) : stringOf(value);
       else item[name] = name === 'label' ? stringOf(value) : storedValue(value);
     }
     for (const assignment of all) if (!isIdentity(assignment)) this.editor.assign(item, assignment);
@@ -97,7 +109,7 @@ export class GraphWriter {
     this.hasWritten = true;
     graph.charge += result.charge;
     const text = String(result.body);
-    const stored = JSON.parse(text) as JsonObject;
+    const stored = parseWithLongs(text) as JsonObject;
     const element = graph.remember(
       ends ? new Edge(stored, partitionKey, ...ends) : new Vertex(stored, partitionKey),
       text.length,
@@ -136,7 +148,8 @@ export class GraphWriter {
       await this.#modify(element, (current) => {
         found.isGone = current === undefined;
         found.isStale =
-          current !== undefined && !this.#readsHold(element, JSON.parse(current.body.toString()));
+          current !== undefined &&
+          !this.#readsHold(element, parseWithLongs(current.body.toString()) as JsonObject);
         return found.isStale ? KEEP : change;
       });
       if (found.isStale) throw changedAfterRead(element);
@@ -170,7 +183,7 @@ export class GraphWriter {
     for (const direction of vertices.length > 0 ? (['out', 'in'] as const) : []) {
       for await (const { rows } of this.#graph.edgeRows(vertices, direction, [])) {
         await this.each(rows, async (row) => {
-          const item = JSON.parse(row.toString()) as JsonObject;
+          const item = parseWithLongs(row.toString()) as JsonObject;
           const partitionKey = layout.partitionKeyOf(item);
           const isAdjacent = layout
             .endsOf(item, partitionKey)
@@ -217,7 +230,7 @@ export class GraphWriter {
     const edited = [...new Set(group.flatMap(({ names }) => names))];
     let stale: StaleElement[] = [];
     const body = await this.#modify(group[0].element, (current) => {
-      const item = current && (JSON.parse(current.body.toString()) as JsonObject);
+      const item = current && (parseWithLongs(current.body.toString()) as JsonObject);
       const isValid = item !== undefined && copies.every((element) => this.#readsHold(element, item));
       stale = isValid ? [] : copies.map((element) => ({ element, current: item }));
       if (!isValid) return KEEP;
@@ -225,7 +238,7 @@ export class GraphWriter {
       const edits = edited.map(
         (name): PathEdit =>
           Object.hasOwn(item, name)
-            ? { kind: 'set', path: [name], value: item[name] ?? null }
+            ? { kind: 'set', path: [name], value: this.#editValue(item[name] ?? null) }
             : { kind: 'remove', path: [name] },
       );
       if (edits.length === 0) return KEEP;
@@ -238,7 +251,7 @@ export class GraphWriter {
     const text = String(body);
     for (const element of copies) {
       this.#budget.reserve(2 * Math.max(0, text.length - element.bytes));
-      element.item = JSON.parse(text) as JsonObject;
+      element.item = parseWithLongs(text) as JsonObject;
       element.bytes = text.length;
       this.#ownEtags.set(element.key, element.item._etag);
       this.#graph.reads.addWrite(element);
@@ -246,7 +259,13 @@ export class GraphWriter {
     return [];
   }
 
-  #encode(item: Json, stringify: (item: Json) => string = JSON.stringify): Buffer {
+  /** A node of an older release would merge a long as a double, so all do until the last one is upgraded. */
+  #editValue(value: Json): Json {
+    if (hasFeature(this.#context.engine.account, 'exactIntegers')) return value;
+    return JSON.parse(stringifyWithLongs(value)) as Json;
+  }
+
+  #encode(item: Json, stringify: (item: Json) => string = stringifyWithLongs): Buffer {
     const body = Buffer.from(stringify(item));
     this.#budget.addWork(body.length);
     return body;

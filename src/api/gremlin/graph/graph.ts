@@ -1,6 +1,6 @@
 /** One request's view of a graph: batched reads of vertices and edges. */
 
-import type { JsonObject } from '../../../base/index.ts';
+import { type JsonObject, parseWithLongs } from '../../../base/index.ts';
 import {
   type ContainerPath,
   type Engine,
@@ -144,7 +144,7 @@ export class Graph {
     };
     const terms = [...filtersOf(conditions, false), IS_VERTEX];
     for await (const page of this.#scan(terms, partitionKey, PAGE_ITEMS, { columns })) {
-      if (page.table !== undefined) yield* mapScanPage(page, convert);
+      if (page.table !== undefined) yield* mapScanPage(page, convert, parseWithLongs);
       else yield (await this.#elements(false, page.rows)).filter((vertex) => this.meets(vertex, own));
     }
   }
@@ -281,7 +281,7 @@ export class Graph {
     if (isEdge) return this.#edges(rows);
     const vertices: Vertex[] = [];
     for (const row of rows) {
-      const item = JSON.parse(row.toString()) as JsonObject;
+      const item = parseWithLongs(row.toString()) as JsonObject;
       if (item._isEdge !== undefined) continue;
       const vertex = new Vertex(item, this.layout.partitionKeyOf(item));
       if (this.meets(vertex, this.scope)) vertices.push(this.remember(vertex, row.length));
@@ -302,7 +302,7 @@ export class Graph {
       return key;
     };
     const stored = rows.map((row) => {
-      const item = JSON.parse(row.toString()) as JsonObject;
+      const item = parseWithLongs(row.toString()) as JsonObject;
       const partitionKey = this.layout.partitionKeyOf(item);
       const endKeys = item._isEdge === true ? this.layout.endsOf(item, partitionKey).map(request) : [];
       return { item, partitionKey, endKeys, bytes: row.length };

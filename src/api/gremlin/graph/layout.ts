@@ -1,5 +1,5 @@
 /** How vertices, edges and properties are laid out in items. */
-import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { isJsonObject, isLong, type Json, type JsonObject } from '../../../base/index.ts';
 import {
   extractPartitionKey,
   type PartitionKey,
@@ -81,7 +81,12 @@ export class Layout {
   /** The fields that make an item an edge between two vertices. */
   edgeFields(source: Vertex, sink: Vertex): JsonObject {
     const placement = this.isColocated
-      ? Object.fromEntries(this.keyNames.map((name, at) => [name, source.partitionKey[at]]))
+      ? Object.fromEntries(
+          this.keyNames.map((name, at) => [
+            name,
+            isLong(source.item[name]) ? source.item[name] : source.partitionKey[at],
+          ]),
+        )
       : { _vertexPartition: storedKey(source.partitionKey) };
     const fields: Record<string, Json | undefined> = {
       ...placement,

@@ -1,3 +1,4 @@
+import { compareNumeric, isLong, isNumeric, rounded } from '../../../base/index.ts';
 import {
   Edge,
   Element,
@@ -18,7 +19,7 @@ const SCALAR_ORDER = ['boolean', 'number', 'string'];
 const CLASS_ORDER = [Vertex, Edge, VertexProperty, Property, Path, ValueSet, Array, ValueMap];
 
 function rankOf(value: Value): number {
-  if (value === null || isScalar(value)) return SCALAR_ORDER.indexOf(typeof value);
+  if (value === null || isScalar(value)) return SCALAR_ORDER.indexOf(typeof rounded(value));
   return SCALAR_ORDER.length + CLASS_ORDER.findIndex((type) => value instanceof type);
 }
 
@@ -41,6 +42,8 @@ export function compare(a: Value, b: Value): number {
   if (a instanceof Token) return compare(a.name, b);
   if (b instanceof Token) return compare(a, b.name);
   if (typeof a === 'string' && typeof b === 'string') return compareText(a, b);
+  if ((isLong(a) || isLong(b)) && isNumeric(a) && isNumeric(b))
+    return compareNumeric(a, b) || (Number.isNaN(a) ? 1 : -1);
   if (typeof a === typeof b && isScalar(a))
     return Number(a) - Number(b) || Number(Number.isNaN(a)) - Number(Number.isNaN(b));
   const byType = rankOf(a) - rankOf(b);

@@ -91,6 +91,7 @@ class Parser {
     }
     if (scanner.accept('-')) {
       const value = this.#expression();
+      if (typeof value === 'bigint') return -value;
       return typeof value === 'number' ? 0 - value : scanner.unexpected('a number');
     }
     scanner.accept('+');

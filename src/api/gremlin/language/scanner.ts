@@ -1,8 +1,10 @@
+import { numberOfInteger } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 
 const SPACE = /\s+|\/\/[^\n]*|\/\*[\s\S]*?\*\//y;
 const NAME = /[\p{L}_$][\p{L}\d_$]*/uy;
 const NUMBER = /0x[\da-f_]+[il]?|(?:\d[\d_]*(?:\.\d+)?|\.\d+)(?:e[+-]?\d+)?[bsilfdmng]?/iy;
+const INTEGER = /^(0x[\da-f]+|\d{1,20})[bsilng]?$/i;
 const QUOTE = /'''|"""|'|"/y;
 const ESCAPES: Record<string, string> = { n: '\n', r: '\r', t: '\t', b: '\b', f: '\f', '\n': '' };
 
@@ -47,7 +49,8 @@ export class Scanner {
   number(): number | undefined {
     const text = this.#take(NUMBER)?.replaceAll('_', '');
     if (text === undefined) return undefined;
-    return /^0x/i.test(text) ? Number.parseInt(text, 16) : Number.parseFloat(text);
+    const [, integer] = INTEGER.exec(text) ?? [];
+    return integer === undefined ? Number.parseFloat(text) : numberOfInteger(BigInt(integer));
   }
 
   string(): string | undefined {

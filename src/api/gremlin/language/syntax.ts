@@ -76,7 +76,7 @@ export function isEnumType(name: string): boolean {
 /** The name of an argument's type, as step signatures and error messages spell it. */
 export function typeOf(argument: Argument): string {
   if (typeof argument === 'string') return 'String';
-  if (typeof argument === 'number') return 'Number';
+  if (typeof argument === 'number' || typeof argument === 'bigint') return 'Number';
   if (typeof argument === 'boolean') return 'Boolean';
   if (argument instanceof Token) return argument.type;
   if (argument instanceof Traversal) return 'GraphTraversal';

@@ -1,10 +1,11 @@
 /** The values that flow through a traversal. */
-import type { JsonObject } from '../../../base/index.ts';
+import { isNumeric, type JsonObject } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
 
-export type Scalar = string | number | boolean;
+/** A `bigint` is a long: see base's `numberOfInteger`, which gives each integer its one form. */
+export type Scalar = string | number | bigint | boolean;
 export type Value = null | Scalar | Token | Element | Property | Path | Value[] | ValueMap;
 
 /** An enum constant such as `T.id`. Tokens are interned, so `===` compares them. */
@@ -140,7 +141,7 @@ export function setOf(values: readonly Value[]): Value[] {
 }
 
 export function isScalar(value: unknown): value is Scalar {
-  return typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
+  return typeof value === 'string' || isNumeric(value) || typeof value === 'boolean';
 }
 
 /** A text that two values share exactly if they are equal. */
@@ -210,8 +211,9 @@ export function textOf(value: Value): string {
   return value === null || isScalar(value) ? String(value) : `[${unfold(value).map(textOf).join(', ')}]`;
 }
 
+/** A long becomes the nearest double. */
 export function numberOf(value: Value | undefined): number {
-  return typeof value === 'number' ? value : fail('runtime', `'${textOf(value ?? null)}' is not a number.`);
+  return isNumeric(value) ? Number(value) : fail('runtime', `'${textOf(value ?? null)}' is not a number.`);
 }
 
 export function stringOf(value: Value | undefined): string {

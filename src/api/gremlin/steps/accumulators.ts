@@ -1,4 +1,5 @@
 /** The reductions behind `fold()`, `sum()`, `group()` and the like. */
+import { integerOfNumber, isSharedDouble, numberOfInteger } from '../../../base/index.ts';
 import { compare } from '../language/compare.ts';
 import {
   checkValueSize,
@@ -19,13 +20,37 @@ import type { Traverser } from '../traversal/traverser.ts';
 
 type Combine = (a: Value, b: Value) => Value;
 
-const add: Combine = (a, b) => numberOf(a) + numberOf(b);
+/** Integers of up to 64 bits are combined exactly, and all other numbers as doubles. */
+function arithmetic(
+  ofDoubles: (a: number, b: number) => number,
+  ofIntegers: (a: bigint, b: bigint) => bigint,
+): Combine {
+  return (a, b) => {
+    const [x, y] = [numberOf(a), numberOf(b)];
+    const result = ofDoubles(x, y);
+    if (!isSharedDouble(Math.max(Math.abs(x), Math.abs(y), Math.abs(result)))) return result;
+    const [first, second] = [integerOfNumber(a), integerOfNumber(b)];
+    return first === undefined || second === undefined ? result : numberOfInteger(ofIntegers(first, second));
+  };
+}
+
+const add = arithmetic(
+  (a, b) => a + b,
+  (a, b) => a + b,
+);
+const multiply = arithmetic(
+  (a, b) => a * b,
+  (a, b) => a * b,
+);
 
 const OPERATORS: Record<string, Combine> = {
   sum: add,
   sumLong: add,
-  minus: (a, b) => numberOf(a) - numberOf(b),
-  mult: (a, b) => numberOf(a) * numberOf(b),
+  minus: arithmetic(
+    (a, b) => a - b,
+    (a, b) => a - b,
+  ),
+  mult: multiply,
   div: (a, b) => numberOf(a) / numberOf(b),
   min: (a, b) => (compare(a, b) <= 0 ? a : b),
   max: (a, b) => (compare(a, b) >= 0 ? a : b),
@@ -74,7 +99,7 @@ export function statistic(name: string): Accumulator {
       if (value === null && name !== 'count') return;
       count += bulk;
       if (name === 'min' || name === 'max') total = OPERATORS[name]?.(total ?? value, value);
-      else if (name !== 'count') total = add(total ?? 0, numberOf(value) * bulk);
+      else if (name !== 'count') total = add(total ?? 0, multiply(value, bulk));
     },
     result() {
       if (name === 'count') return count;

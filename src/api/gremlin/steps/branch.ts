@@ -1,4 +1,5 @@
 /** Steps that send traversers through child traversals. */
+import { isNumeric } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import {
   type Argument,
@@ -157,7 +158,7 @@ function loopTest(step: Step, names: string[], compiler: Compiler): PerTraverser
   return (batch, frame) => {
     const count = frame.loops.at(-1)?.count ?? 0;
     if (at < 0 || (count === 0 && at >= step.leading)) return [];
-    return typeof argument === 'number' ? batch.map(() => count >= argument) : test(batch, frame);
+    return isNumeric(argument) ? batch.map(() => count >= Number(argument)) : test(batch, frame);
   };
 }
 

@@ -1,4 +1,5 @@
 /** Steps that read the graph: `V()`, `E()` and hops. The `has()` steps after them go to the index. */
+import { rounded } from '../../../base/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
 import type { Condition } from '../graph/conditions.ts';
@@ -59,7 +60,7 @@ function addressesOf(value: Value, run: Run): (string | ItemKey)[] {
     value.length === paths.length + 1 &&
     value.every((part) => part === null || isScalar(part))
   )
-    return [{ partitionKey: value.slice(0, -1) as PartitionKey, id: String(value.at(-1)) }];
+    return [{ partitionKey: value.slice(0, -1).map(rounded) as PartitionKey, id: String(value.at(-1)) }];
   return unfold(value).flatMap((member) => addressesOf(member, run));
 }
 

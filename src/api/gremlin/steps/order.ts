@@ -1,5 +1,5 @@
 /** Steps that order, slice and sample: all traversers, or with `local` the members of each value. */
-import { sortInTurns } from '../../../base/index.ts';
+import { isNumeric, sortInTurns } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import { compare } from '../language/compare.ts';
 import { token } from '../language/syntax.ts';
@@ -33,8 +33,7 @@ import {
 import type { Traverser } from '../traversal/traverser.ts';
 
 const isLocal = (step: Step): boolean => step.args[0] === token('local');
-const numbersOf = (step: Step): number[] =>
-  step.args.filter((arg) => typeof arg === 'number').map(Math.trunc);
+const numbersOf = (step: Step): number[] => step.args.filter(isNumeric).map((arg) => Math.trunc(Number(arg)));
 
 /** A collection of the same kind as `original`. Any other value stays as it is. */
 function refold(original: Value, members: Value[]): Value {

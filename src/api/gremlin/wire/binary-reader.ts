@@ -1,4 +1,5 @@
 /** Reads requests in GraphBinary 1.0. */
+import { numberOfInteger } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import {
   type Argument,
@@ -29,7 +30,7 @@ export function decodeBinary(body: Buffer, request: Request): void {
 
 const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
   Int32: (reader) => reader.int(),
-  Int64: (reader) => reader.long(),
+  Int64: (reader) => numberOfInteger(reader.take(8).readBigInt64BE()),
   Date: (reader) => reader.long(),
   Timestamp: (reader) => reader.long(),
   Double: (reader) => reader.take(8).readDoubleBE(),
@@ -37,10 +38,11 @@ const READERS: Partial<Record<TypeName, (reader: BinaryReader) => Argument>> = {
   Byte: (reader) => reader.take(1).readInt8(),
   Short: (reader) => reader.take(2).readInt16BE(),
   Boolean: (reader) => reader.byte() !== 0,
-  BigInteger: (reader) => Number(reader.bigInteger()),
+  BigInteger: (reader) => numberOfInteger(reader.bigInteger()),
   BigDecimal(reader) {
     const scale = reader.int();
-    return Number(`${reader.bigInteger()}e${-scale}`);
+    const unscaled = reader.bigInteger();
+    return scale === 0 ? numberOfInteger(unscaled) : Number(`${unscaled}e${-scale}`);
   },
   OffsetDateTime: (reader) =>
     Date.UTC(reader.int(), reader.byte() - 1, reader.byte()) +

@@ -1,5 +1,5 @@
 /** Writes responses in GraphBinary 1.0. */
-import { ByteWriter } from '../../../base/index.ts';
+import { ByteWriter, integerOfNumber } from '../../../base/index.ts';
 import type { Layout } from '../graph/layout.ts';
 import {
   Edge,
@@ -63,7 +63,7 @@ class BinaryWriter extends ByteWriter {
     if (value === null) return this.type('Null');
     if (typeof value === 'string') return this.type('String').text(value);
     if (typeof value === 'boolean') return this.type('Boolean').u8(Number(value));
-    if (typeof value === 'number') return this.#number(value, isCount);
+    if (typeof value === 'number' || typeof value === 'bigint') return this.#number(value, isCount);
     if (value instanceof Token) return this.type(value.type as TypeName).value(value.name);
     if (value instanceof ValueMap) return this.type('Map').entries(value.entries(), isCount);
     if (value instanceof Path) return this.type('Path').value(value.labels.map(setOf)).value(value.objects);
@@ -87,13 +87,18 @@ class BinaryWriter extends ByteWriter {
     return this.value(id).text(label);
   }
 
-  #number(value: number, isCount: boolean): this {
+  #number(value: number | bigint, isCount: boolean): this {
     const type = numberType(value, isCount);
     this.type(type);
-    if (type === 'Int32') return this.u32be(value >>> 0);
-    if (type === 'Int64') return this.long(value);
+    const double = Number(value);
+    if (type === 'Int32') return this.u32be(double >>> 0);
+    if (Number.isSafeInteger(double)) return this.long(double);
     const bytes = Buffer.allocUnsafe(8);
-    bytes.writeDoubleBE(value);
+    const integer = type === 'Double' ? undefined : integerOfNumber(value);
+    if (integer === undefined) bytes.writeDoubleBE(double);
+    else bytes.writeBigUInt64BE(BigInt.asUintN(64, integer));
+    if (integer !== undefined && type === 'BigInteger')
+      this.u32be(9).u8(Number(BigInt.asUintN(8, integer >> 64n)));
     return this.raw(bytes);
   }
 }

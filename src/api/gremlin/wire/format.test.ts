@@ -1,10 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { numberOfText } from '../../../base/index.ts';
 import { GremlinError } from '../errors.ts';
 import { decodeBinary } from './binary-reader.ts';
 import { TYPE, VERSION } from './binary-types.ts';
+import { encodeBinary } from './binary-writer.ts';
 import { Request } from './format.ts';
 import { decodeGraphson } from './graphson-reader.ts';
+import { encodeGraphson } from './graphson-writer.ts';
 
 /** Any error but a GremlinError fails the test. */
 function outcomeOf(decode, bytes) {
@@ -63,4 +66,33 @@ test('deep nesting is refused', () => {
   expect(outcomeOf(decodeBinary, binaryRequest(Array(20_000).fill([TYPE.List, 0, 0, 0, 0, 1]).flat()))).toBe(
     'refused',
   );
+});
+
+test.each([
+  ['9007199254740993', 'g:Int64'],
+  ['638676324052177500', 'g:Int64'],
+  ['-9223372036854775808', 'g:Int64'],
+  ['9223372036854775807', 'g:Int64'],
+  ['18446744073709551615', 'gx:BigInteger'],
+  ['-9223372036854775809', 'gx:BigInteger'],
+])('%s is read and written exactly, as %s', (digits, type) => {
+  const value = numberOfText(digits);
+  const page = { rows: [{ value, bulk: 1 }], asTraversers: true, isCount: false };
+  const response = { id: null, code: 200, message: '', attributes: {}, page };
+  const decoded = (decode, bytes) => {
+    const request = new Request();
+    decode(Buffer.from(bytes), request);
+    return request.args.entries()[0][1];
+  };
+  const typed = `{"@type":"${type}","@value":${digits}}`;
+  expect(decoded(decodeGraphson, jsonRequest(typed))).toBe(value);
+  for (const version of [2, 3]) expect(encodeGraphson(response, version)).toContain(typed);
+
+  const [head, length] = type === 'g:Int64' ? [[TYPE.Int64, 0], 8] : [[TYPE.BigInteger, 0, 0, 0, 0, 9], 9];
+  const hex = BigInt.asUintN(8 * length, BigInt(digits))
+    .toString(16)
+    .padStart(2 * length, '0');
+  const bytes = [...head, ...Buffer.from(hex, 'hex')];
+  expect(decoded(decodeBinary, binaryRequest(bytes))).toBe(value);
+  expect([...encodeBinary(response).subarray(-bytes.length)]).toEqual(bytes);
 });

@@ -1,4 +1,5 @@
 /** What the serialization formats have in common. */
+import { integerOfNumber, isSharedDouble } from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import type { Layout } from '../graph/layout.ts';
 import { type Argument, literal } from '../language/syntax.ts';
@@ -53,7 +54,13 @@ export function plain(argument: Argument): Argument {
 }
 
 /** Stored numbers have no type, so a result gets the narrowest type that holds it. */
-export function numberType(value: number, isCount: boolean): 'Int32' | 'Int64' | 'Double' {
-  if (!Number.isSafeInteger(value)) return 'Double';
-  return (value | 0) === value && !isCount ? 'Int32' : 'Int64';
+export function numberType(
+  value: number | bigint,
+  isCount: boolean,
+): 'Int32' | 'Int64' | 'BigInteger' | 'Double' {
+  if (typeof value === 'number' && Number.isSafeInteger(value))
+    return (value | 0) === value && !isCount ? 'Int32' : 'Int64';
+  const integer = isSharedDouble(Number(value)) ? integerOfNumber(value) : undefined;
+  if (integer === undefined) return 'Double';
+  return BigInt.asIntN(64, integer) === integer ? 'Int64' : 'BigInteger';
 }

@@ -1,5 +1,12 @@
 /** Reads requests in GraphSON 1, 2 and 3. */
-import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import {
+  isJsonObject,
+  isNumeric,
+  type Json,
+  type JsonObject,
+  numberOfText,
+  parseWithLongs,
+} from '../../../base/index.ts';
 import { fail } from '../errors.ts';
 import {
   type Argument,
@@ -14,7 +21,7 @@ import {
 import { setOf, type Value, ValueMap } from '../language/values.ts';
 import { checkDepth, plain, type Request } from './format.ts';
 
-const NUMBER_TYPE = /^(Int16|Int32|Int64|Byte|Float|Double|BigDecimal|BigInteger|Date|Timestamp)$/;
+const NUMBER_TYPE = /^(Int16|Int32|Int64|Byte|BigDecimal|BigInteger|Date|Timestamp)$/;
 
 type Field = Json | undefined;
 
@@ -26,14 +33,14 @@ const textIn = (json: Field): string =>
   typeof json === 'string' ? json : fail('malformed', 'Expected a string.');
 
 function numberIn(json: Field): number {
-  const number = typeof json === 'number' ? json : Number(textIn(json));
+  const number = isNumeric(json) ? (json as number) : numberOfText(textIn(json));
   return Number.isNaN(number) && json !== 'NaN' ? fail('malformed', 'Expected a number.') : number;
 }
 
 export function decodeGraphson(body: Buffer, request: Request): void {
   let json: Json;
   try {
-    json = JSON.parse(body.toString());
+    json = parseWithLongs(body.toString());
   } catch {
     fail('malformed', 'The request is not valid JSON.');
   }
@@ -106,6 +113,7 @@ class GraphsonReader {
 
   #typed(qualified: string, json: Field): Argument {
     const type = qualified.slice(qualified.indexOf(':') + 1);
+    if (type === 'Float' || type === 'Double') return Number(numberIn(json));
     if (NUMBER_TYPE.test(type)) return numberIn(json);
     if (isEnumType(type)) return token(`${type}.${textIn(json)}`);
     if (type.endsWith('Strategy'))

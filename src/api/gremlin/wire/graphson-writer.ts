@@ -1,5 +1,5 @@
 /** Writes responses as the service's untyped JSON, or as typed GraphSON 2 or 3. */
-import type { Json, JsonObject } from '../../../base/index.ts';
+import { type Json, type JsonObject, stringifyWithLongs } from '../../../base/index.ts';
 import type { Layout } from '../graph/layout.ts';
 import {
   Edge,
@@ -46,7 +46,7 @@ export function untypedWriter(layout: Layout): (value: Value) => Json {
 
   function write(value: Value): Json {
     if (typeof value === 'number' && !Number.isFinite(value)) return String(value);
-    if (typeof value !== 'object' || value === null) return value;
+    if (typeof value !== 'object' || value === null) return value as Json;
     if (value instanceof Vertex)
       return withProperties({ id: value.id, label: value.label, type: 'vertex' }, value, layout, member);
     if (value instanceof Edge)
@@ -74,14 +74,20 @@ export function untypedWriter(layout: Layout): (value: Value) => Json {
   return write;
 }
 
-const typed = (type: string, value: Json): Json => ({ '@type': `g:${type}`, '@value': value });
+const typed = (type: string, value: Json): Json => ({
+  '@type': `${type === 'BigInteger' ? 'gx' : 'g'}:${type}`,
+  '@value': value,
+});
 
 function typedWriter(layout: Layout, version: number): (value: Value, isCount?: boolean) => Json {
   const member = (value: Value): Json => write(value);
 
   function write(value: Value, isCount = false): Json {
-    if (typeof value === 'number')
-      return typed(numberType(value, isCount), Number.isFinite(value) ? value : String(value));
+    if (typeof value === 'number' || typeof value === 'bigint')
+      return typed(
+        numberType(value, isCount),
+        Number.isFinite(Number(value)) ? (value as Json) : String(value),
+      );
     if (typeof value !== 'object' || value === null) return value;
     if (value instanceof Token) return typed(value.type, value.name);
     if (value instanceof VertexProperty) {
@@ -124,7 +130,7 @@ function dataOf({ rows, layout, asTraversers, isCount }: Page, version: number):
 export function encodeGraphson({ id, code, message, attributes, page }: Response, version: number): string {
   const map = (fields: Response['attributes']): Json =>
     version < 3 ? fields : typed('Map', Object.entries(fields).flat());
-  return JSON.stringify({
+  return stringifyWithLongs({
     requestId: id,
     status: { code, attributes: map(attributes), message },
     result: { data: page ? dataOf(page, version) : null, meta: map({}) },

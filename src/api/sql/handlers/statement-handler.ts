@@ -1,5 +1,5 @@
 /** `POST /_statements/{api}`: runs a statement in the language of another API, and returns JSON rows. */
-import { isJsonObject, type Json } from '../../../base/index.ts';
+import { isJsonObject, type Json, stringifyWithLongs } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type Statement, StatementError } from '../../protocol/index.ts';
@@ -14,7 +14,7 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (request.method !== 'POST') throw methodNotAllowed(request);
   try {
     const result = await run(route.id, { ...readStatement(request.body), isReadOnly });
-    return { status: 200, headers: commonHeaders(exchange, result.charge), body: JSON.stringify(result) };
+    return { status: 200, headers: commonHeaders(exchange, result.charge), body: stringifyWithLongs(result) };
   } catch (error) {
     if (!(error instanceof StatementError)) throw error;
     const body = JSON.stringify({ code: 'BadRequest', message: error.message, position: error.position });
