@@ -16,12 +16,13 @@ function exactNumber(text: string): Json {
 
 /** As `JSON.parse`, with each number as `exactNumber` returns it. @throws SyntaxError */
 export function parseExact(text: string): Json {
-  return DOUBTFUL_NUMBER.test(text) ? parseNumbersWith(text, exactNumber) : (JSON.parse(text) as Json);
+  const value = JSON.parse(text) as Json;
+  return DOUBTFUL_NUMBER.test(text) ? convertNumbers(value, text, exactNumber) : value;
 }
 
-/** As `JSON.parse`, with each number as `convert` makes it from its literal. @throws SyntaxError */
-export function parseNumbersWith(text: string, convert: (literal: string) => Json): Json {
-  const root: JsonObject = { value: JSON.parse(text) as Json };
+/** Changes `parsed`, the result of `JSON.parse(text)`, to have what `convert` makes of each literal. */
+export function convertNumbers(parsed: Json, text: string, convert: (literal: string) => Json): Json {
+  const root: JsonObject = { value: parsed };
   const quoted = withQuotedNumbers(text, convert);
   // A loop, because nobody has checked the depth of the text yet.
   const pairs: [JsonObject, JsonObject][] = quoted === text ? [] : [[root, { value: JSON.parse(quoted) }]];

@@ -3,14 +3,13 @@
  * place of a `number`. A double stands for the decimal that it prints as, so each integer has one form,
  * and `===`, `Set` and `Map` compare numbers exactly.
  */
-import { parseNumbersWith } from './exact-json.ts';
+import { convertNumbers } from './exact-json.ts';
 import { type Json, stringifyJson } from './json.ts';
 
 const MAGNITUDE_END = 2n ** 64n;
-/** Shorter integers are below 2^53. */
-const DIGITS_MIN = 16;
+/** A deeper value is parsed as if it had a long, which takes no recursion. */
+const DEPTH_MAX = 256;
 const LONG_INTEGER = /^-?\d{16,20}$/;
-const BEFORE_NUMBER = /[\s:,[-]/;
 
 export function isLong(value: unknown): boolean {
   return typeof value === 'bigint';
@@ -59,7 +58,8 @@ export function compareNumeric(a: unknown, b: unknown): number {
 
 /** As `JSON.parse`, with longs. @throws SyntaxError */
 export function parseWithLongs(text: string): Json {
-  return mayHaveLong(text) ? parseNumbersWith(text, numberOfText) : (JSON.parse(text) as Json);
+  const value = JSON.parse(text) as Json;
+  return hasSharedDouble(value, 0) ? convertNumbers(value, text, numberOfText) : value;
 }
 
 /** As `JSON.stringify`, with longs. A value without them costs nothing more. */
@@ -73,19 +73,12 @@ export function stringifyWithLongs(value: Json | object): string {
   }
 }
 
-/** Looks at every sixteenth character, since a long covers at least one of them. */
-function mayHaveLong(text: string): boolean {
-  for (let at = DIGITS_MIN - 1; at < text.length; at += DIGITS_MIN) {
-    if (!isDigitAt(text, at)) continue;
-    let from = at;
-    while (from > 0 && isDigitAt(text, from - 1)) from--;
-    while (at < text.length && isDigitAt(text, at)) at++;
-    if (at - from >= DIGITS_MIN && (from === 0 || BEFORE_NUMBER.test(text.charAt(from - 1)))) return true;
-  }
+function hasSharedDouble(value: Json, depth: number): boolean {
+  if (typeof value === 'number') return isSharedDouble(value);
+  if (typeof value !== 'object' || value === null) return false;
+  if (depth === DEPTH_MAX) return true;
+  if (Array.isArray(value)) {
+    for (const element of value) if (hasSharedDouble(element, depth + 1)) return true;
+  } else for (const name in value) if (hasSharedDouble(value[name] as Json, depth + 1)) return true;
   return false;
-}
-
-function isDigitAt(text: string, at: number): boolean {
-  const unit = text.charCodeAt(at);
-  return unit >= 0x30 && unit <= 0x39;
 }
