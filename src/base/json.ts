@@ -24,7 +24,7 @@ export function isJsonObject(value: unknown): value is JsonObject {
   );
 }
 
-/** As `JSON.stringify`, but keeps each `NumberText` and long, and -0, which as a partition key differs from 0. */
+/** As `JSON.stringify`, but keeps each `NumberText`, each long, and -0, a partition key other than 0. */
 export function stringifyJson(value: Json): string {
   return hasSpecialNumber(value) ? exactText(value) : JSON.stringify(value);
 }

@@ -170,7 +170,7 @@ export class IndexEntries implements OrderedEntries {
     return this.#postings.length > 0;
   }
 
-  /** Sorts the lossy entries that come next, as many as were read and all that are alike with the last one. */
+  /** Sorts the lossy entries that come next: those that were read, and all that equal the last one. */
   async #sortLossy(count: number): Promise<void> {
     const { isDescending, readKeys, isConsumed, meter } = this.#order;
     const numbers: ItemNumber[] = [];

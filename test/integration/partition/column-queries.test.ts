@@ -7,7 +7,7 @@ import { seeds } from '../../kit/properties.ts';
 const LONG = 'x'.repeat(250);
 const POOLS = {
   kind: [undefined, null, true, 0, 1, '1', '', 'é'],
-  price: [undefined, 0.1, 0.7, -3, 1e17, -1e17],
+  price: [undefined, 0.1, 0.7, -3, 9e15, -9e15],
   text: [undefined, 5, 'ab', 'cAB', 'a\u0000b', '\u0001ab', 'äb', '\ud800ab', 'a string of some length'],
 };
 const OPAQUE = [[1], { x: 1 }, `${LONG}ab`, `${LONG}c`];

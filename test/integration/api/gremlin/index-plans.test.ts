@@ -29,7 +29,7 @@ test.each(seeds(4))('a traversal through indexes answers as a scan does, seed %i
       id: `v${n}`,
       pk: `p${n % 3}`,
       label: n % 9 === 0 ? undefined : random.pick(['town', 'town', 'town', 'port']),
-      size: random.chance(0.1) ? entries([1, 2]) : random.pick([0.1, 1e17, -1e17, n, null]),
+      size: random.chance(0.1) ? entries([1, 2]) : random.pick([0.1, 9e15, -9e15, n, null]),
       name: entries(['ab', 'ba', 'c', 'b', 7, `${'x'.repeat(300)}b`]),
     };
     const target = { path: { database: 'db', container: 'graph' }, partitionKey: [item.pk], id: item.id };

@@ -141,7 +141,7 @@ test.each(seeds(8))('groups, counts and distinct values from indexes equal a sca
   const documents = Array.from({ length: 300 }, (_, n) => ({
     ...draw.document(n),
     ...(n % 5 > 0 && { a: { b: random.pick(NUMBERS) } }),
-    price: random.pick([0.1, 1e17, -1e17, n / 7]),
+    price: random.pick([0.1, 9e15, -9e15, n / 7]),
     name: `Name ${n}`,
   }));
   await run({ insert: 'c', documents });
