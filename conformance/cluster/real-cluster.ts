@@ -1,6 +1,6 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,6 +24,18 @@ export async function until<T>(find: () => T | Promise<T>): Promise<NonNullable<
   throw new Error(`gave up waiting for ${find}`);
 }
 
+const THIS_BUILD = { LocalCluster, readClusterFlags, UP_OPTIONS, entry: ENTRY };
+
+/** The same parts of another built checkout, so that its own code creates the account. */
+async function loadBuild(folder: string): Promise<typeof THIS_BUILD> {
+  const cluster = ['cluster/index.js', 'server/cluster/exports.js']
+    .map((path) => `${folder}/dist/${path}`)
+    .find((path) => existsSync(path));
+  if (cluster === undefined) throw new Error(`${folder} is no built checkout of a release with clusters`);
+  const config = await import(`${folder}/dist/config/index.js`);
+  return { ...config, ...(await import(cluster)), entry: `${folder}/dist/cli/main.js` };
+}
+
 /** The cluster of `orrery cluster up`, with a namespace for each region and a relay before each node's log. */
 export class RealCluster {
   readonly path = mkdtempSync(`${tmpdir()}/orrery-cluster-`);
@@ -33,16 +45,18 @@ export class RealCluster {
   readonly #holders: ChildProcess[] = [];
   readonly #relays: Server[] = [];
 
-  async start(flags: string[]): Promise<void> {
-    this.local = new LocalCluster({
-      flags: readClusterFlags(
-        UP_OPTIONS,
+  /** `release` is the absolute path of a built checkout to start in place of this one. */
+  async start(flags: string[], release?: string): Promise<void> {
+    const build = release === undefined ? THIS_BUILD : await loadBuild(release);
+    this.local = new build.LocalCluster({
+      flags: build.readClusterFlags(
+        build.UP_OPTIONS,
         [],
         [`--data=${this.path}`, '--port=0', `--regions=${REGIONS}`, ...flags],
         {},
       ),
       env: process.env,
-      entry: ENTRY,
+      entry: build.entry,
       logger: loggerOf(() => undefined),
       postgresHost: HOST,
       sites: HAS_NAMESPACES ? await Promise.all(REGIONS.map((_name, index) => this.#site(index))) : undefined,

@@ -1,7 +1,14 @@
 #!/bin/sh
 # Runs the cluster suite, inside a network namespace of its own where this user may create one.
-# --short: one dead node and one dead primary. Other arguments go to vitest.
+# --short: one dead node and one dead primary.
+# --upgrade FOLDER: only a rolling upgrade from the built checkout in that folder.
+# Other arguments go to vitest.
 set -e
+if [ "$1" = --upgrade ]; then
+  CLUSTER_RELEASE=$(cd "${2:?--upgrade needs the folder of a built checkout}" && pwd)
+  export CLUSTER_RELEASE
+  shift 2
+fi
 cd "$(dirname "$0")/.."
 if [ "$1" = --short ]; then export CLUSTER_SHORT=1; shift; fi
 set -- node_modules/.bin/vitest run --config cluster/vitest.config.ts "$@"
