@@ -134,3 +134,28 @@ test('a commit that a restart interrupts is run again, with several shards and w
   await client.startSession().withTransaction(body, { writeConcern: { w: 'majority' } });
   expect([runs, await collection.findOne()]).toEqual([2, { _id: 1, n: 1 }]);
 }, 60_000);
+
+test('a commit that another region has declared aborted stays aborted after a move', async () => {
+  const { server, clients } = await start({ flags: ['--regions', 'A,B', '--workers', '2'] });
+  const collection = await clients[0].db('d').createCollection('c');
+  const [held, moved] = clients.map((client) => client.startSession());
+  held.startTransaction();
+  await collection.insertOne({ _id: 1 }, { session: held });
+  Object.assign(moved.serverSession, { id: held.id, txnNumber: 1 });
+  const commit = { commitTransaction: 1, autocommit: false, writeConcern: { w: 1 } };
+  await expect(clients[1].db('admin').command(commit, { session: moved })).rejects.toMatchObject({
+    code: 251,
+  });
+  const shards = await (await fetch(`${server.management}/shards`)).json();
+  const body = JSON.stringify({
+    container: 'd/c',
+    range: '0',
+    shard: shards.findIndex(({ ranges }) => !ranges['d/c']?.length),
+  });
+  const move = async () => (await fetch(`${server.management}/move`, { method: 'POST', body })).json();
+  await expect.poll(move, { timeout: 30_000 }).toMatchObject({ isDone: true });
+  await expect(held.commitTransaction()).rejects.toMatchObject({
+    errorLabels: ['TransientTransactionError'],
+  });
+  expect(await collection.findOne()).toBeNull();
+}, 60_000);
