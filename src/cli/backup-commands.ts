@@ -6,26 +6,10 @@ import {
   restoreFromFolder,
   signBackupRequest,
 } from '../backup/index.ts';
-import {
-  BACKUP_OPTIONS,
-  describeOptions,
-  environment,
-  managementUrl,
-  RESTORE_OPTIONS,
-  readFlags,
-} from '../config/index.ts';
+import { BACKUP_OPTIONS, environment, managementUrl, RESTORE_OPTIONS, readFlags } from '../config/index.ts';
 import { fetchManagement, ManagementError } from './management-client.ts';
 import { megabytes } from './storage-status.ts';
 import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
-
-const HELP = `orrery backup --to DIR [--continuous]            copy a running server to a folder
-orrery restore --from DIR [--at TIME] --data NEW  make a data directory from a backup
-
-Flags of backup:
-${describeOptions(BACKUP_OPTIONS)}
-
-Flags of restore:
-${describeOptions(RESTORE_OPTIONS)}`;
 
 const REQUEST_TIMEOUT_MS = 60_000;
 /** A continuous backup that finds nothing new reports this often. */
@@ -69,15 +53,7 @@ class Reporter {
   };
 
   /** Gives the exit code: 2 for wrong arguments, 1 when `work` fails. */
-  async run(
-    argv: readonly string[],
-    problems: readonly string[],
-    work: () => Promise<void>,
-  ): Promise<number> {
-    if (argv.includes('--help') || argv.includes('-h')) {
-      this.#terminal.out(HELP);
-      return 0;
-    }
+  async run(problems: readonly string[], work: () => Promise<void>): Promise<number> {
     const failures =
       problems.length > 0
         ? problems
@@ -122,7 +98,7 @@ export function backup(argv: readonly string[], terminal: Terminal): Promise<num
     ...(to === '' ? ['backup needs --to DIR'] : []),
     ...(Number.isNaN(keepMs) ? [`--keep must be a duration like 90s, 30m, 12h or 7d, not '${keep}'`] : []),
   ];
-  return reporter.run(argv, found, () =>
+  return reporter.run(found, () =>
     backUpToFolder({
       to,
       keepMs,
@@ -155,7 +131,7 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
   if (Number.isNaN(atMs))
     found.push(`--at must be a time with a zone, like 2027-01-05T10:00:00Z, not '${at}'`);
   const reporter = new Reporter(terminal, values.json);
-  return reporter.run(argv, found, async () => {
+  return reporter.run(found, async () => {
     const allowedRegions = values.allowedRegions?.split(',');
     const plan = await restoreFromFolder({
       from,

@@ -3,7 +3,6 @@ import { initCluster, LocalCluster, renewCredentials, startNode } from '../clust
 import {
   type ClusterFlags,
   CREDENTIALS_OPTIONS,
-  describeOptions,
   environment,
   INIT_OPTIONS,
   NODE_OPTIONS,
@@ -14,21 +13,6 @@ import {
 import { createLogger } from '../deployment/index.ts';
 import { firstStopSignal } from './start-command.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
-
-const HELP = `orrery cluster up [flags]
-  Runs etcd, PostgreSQL under Patroni and every region's nodes on this machine, until Ctrl-C.
-${describeOptions(UP_OPTIONS)}
-
-orrery cluster init DIR --directory URL --region "NAME=URL" … [flags]
-  Creates the account, and writes a certificate authority and each region's credentials to DIR.
-${describeOptions(INIT_OPTIONS)}
-
-orrery cluster credentials DIR [--region "NAME=URL" …]
-  Renews all credentials in DIR, and adds those of new regions.
-
-orrery node --cluster FILE --advertise HOST --log URL [flags]
-  Runs one node of a region.
-${describeOptions(NODE_OPTIONS)}`;
 
 type Command = (argv: readonly string[], terminal: Terminal) => Promise<number>;
 
@@ -46,7 +30,6 @@ function command<T extends OptionTable>(
       refuse(terminal, argv.includes('--json'), problems);
       return code;
     };
-    if (wantsHelp(argv)) return help(terminal);
     const flags = readClusterFlags(table, required, argv, environment());
     if (Array.isArray(flags)) return fail(2, flags);
     if (flags.positionals.length !== Number(takesFolder))
@@ -108,22 +91,12 @@ const credentials = command({ table: CREDENTIALS_OPTIONS, takesFolder: true }, a
 });
 
 /** Runs `orrery cluster …`. */
-export const cluster: Command = async ([name = '--help', ...argv], terminal) => {
+export const cluster: Command = async ([name = '', ...argv], terminal) => {
   const found = new Map(Object.entries({ up, init, credentials })).get(name);
   if (found !== undefined) return found(argv, terminal);
-  if (wantsHelp([name])) return help(terminal);
   terminal.err(`orrery: unknown command 'cluster ${name}'; see orrery cluster --help`);
   return 2;
 };
-
-function wantsHelp(argv: readonly string[]): boolean {
-  return argv.includes('--help') || argv.includes('-h');
-}
-
-function help(terminal: Terminal): number {
-  terminal.out(HELP);
-  return 0;
-}
 
 function announce(
   ready: { endpoint: string; management: string },

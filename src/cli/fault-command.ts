@@ -1,87 +1,7 @@
-import type { OptionTable, Values } from '../config/index.ts';
-import { CLIENT_OPTIONS, describeOptions, environment, flagOf, readFlags } from '../config/index.ts';
+import type { Values } from '../config/index.ts';
+import { CLIENT_OPTIONS, environment, FAULT_OPTIONS, flagOf, readFlags } from '../config/index.ts';
 import { carryOut, type Order } from './order.ts';
 import { refuse, type Terminal } from './terminal.ts';
-
-const FAULT_OPTIONS = {
-  from: {
-    type: 'text',
-    placeholder: 'REGION',
-    default: undefined,
-    variable: false,
-    help: 'One end of a link.',
-  },
-  to: { type: 'text', placeholder: 'REGION', default: undefined, variable: false, help: 'Its other end.' },
-  region: {
-    type: 'text',
-    placeholder: 'REGION',
-    default: undefined,
-    variable: false,
-    help: 'The region concerned.',
-  },
-  direction: {
-    type: 'choice',
-    choices: ['both', 'one'],
-    default: undefined,
-    variable: false,
-    help: 'Whether a cut stops both directions of the link.',
-  },
-  ms: {
-    type: 'integer',
-    placeholder: 'MS',
-    min: -86_400_000,
-    max: 86_400_000,
-    default: undefined,
-    variable: false,
-    help: 'Delay, or how far a clock is off.',
-  },
-  jitterMs: {
-    type: 'integer',
-    placeholder: 'MS',
-    min: 0,
-    max: 60_000,
-    default: undefined,
-    variable: false,
-    help: 'Random part that is added to a delay.',
-  },
-  probability: {
-    type: 'number',
-    placeholder: 'P',
-    min: 0,
-    max: 1,
-    default: undefined,
-    variable: false,
-    help: 'Share of frames hit.',
-  },
-  entriesPerSecond: {
-    type: 'number',
-    placeholder: 'N',
-    min: 0.001,
-    max: 1_000_000,
-    default: undefined,
-    variable: false,
-    help: 'What a throttled link still carries.',
-  },
-  ppm: {
-    type: 'integer',
-    placeholder: 'PPM',
-    min: -10_000,
-    max: 10_000,
-    default: undefined,
-    variable: false,
-    help: 'Clock drift, in parts per million.',
-  },
-  timeoutMs: {
-    type: 'integer',
-    placeholder: 'MS',
-    min: 1,
-    max: 3_600_000,
-    default: undefined,
-    variable: false,
-    help: 'How long quiesce waits; 30000 unless given.',
-  },
-  all: { type: 'switch', default: false, variable: false, help: 'Remove every fault.' },
-} as const satisfies OptionTable;
 
 type FaultField = Exclude<keyof typeof FAULT_OPTIONS, 'all' | 'timeoutMs'>;
 
@@ -101,16 +21,6 @@ const KINDS: Readonly<
 };
 
 const REGION_ACTIONS = ['kill', 'start', 'wipe', 'collect'];
-
-export function faultHelp(): string {
-  return `orrery fault list
-orrery fault add KIND …                 KIND: ${Object.keys(KINDS).join(', ')}
-orrery fault remove ID | --all
-orrery fault kill|start|wipe|collect REGION
-orrery fault quiesce                    heal everything, wait until all regions agree
-
-${describeOptions({ ...FAULT_OPTIONS, ...CLIENT_OPTIONS })}`;
-}
 
 /** Runs `orrery fault …` and gives the exit code. */
 export async function fault(argv: readonly string[], terminal: Terminal): Promise<number> {

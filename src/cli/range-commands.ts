@@ -1,4 +1,4 @@
-import { environment, RANGE_OPTIONS, readFlags } from '../config/index.ts';
+import { environment, MOVE_OPTIONS, RANGE_OPTIONS, readFlags } from '../config/index.ts';
 import { carryOut } from './order.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
@@ -19,19 +19,6 @@ interface MoveResult {
   readonly shard: number;
   readonly isDone: boolean;
 }
-
-const MOVE_OPTIONS = {
-  ...RANGE_OPTIONS,
-  shard: {
-    type: 'integer',
-    placeholder: 'N',
-    default: undefined,
-    variable: false,
-    min: 0,
-    max: 63,
-    help: 'The shard to move the range to.',
-  },
-} as const;
 
 /**
  * Runs `orrery split DATABASE/CONTAINER`: exit code 0 when the range is split, or is being split and needs

@@ -1,27 +1,9 @@
-import type { OptionTable, Values } from '../config/index.ts';
-import { CLIENT_OPTIONS, describeOptions, environment, readFlags } from '../config/index.ts';
+import type { Values } from '../config/index.ts';
+import { CLIENT_OPTIONS, environment, REGION_OPTIONS, readFlags } from '../config/index.ts';
 import { targetOf } from './management-client.ts';
 import { carryOut, type Order } from './order.ts';
 import { followSeeding } from './storage-status.ts';
 import { refuse, type Terminal } from './terminal.ts';
-
-const REGION_OPTIONS = {
-  shard: {
-    type: 'integer',
-    placeholder: 'N',
-    default: undefined,
-    variable: false,
-    min: 0,
-    max: 63,
-    help: 'In a cluster: apply offline, online or failover to this shard alone.',
-  },
-  force: {
-    type: 'switch',
-    default: false,
-    variable: false,
-    help: 'Remove a region also when the others cannot get what it wrote last.',
-  },
-} as const satisfies OptionTable;
 
 const ACTIONS = ['add', 'remove', 'offline', 'online'];
 
@@ -38,18 +20,6 @@ export interface Listed {
   readonly status: string;
   readonly role: string;
   readonly isRunning: boolean;
-}
-
-export function regionsHelp(): string {
-  return `orrery regions list
-orrery regions add REGION              it serves once it has everything; writes elsewhere go on
-orrery regions remove REGION [--force] its writes go to the others first
-orrery regions offline REGION          give it up as lost; another one writes in its place
-orrery regions online REGION           let it join the others again
-orrery regions order REGION …          failover priorities, the first region first
-orrery failover REGION                 make it the write region, and lose no write
-
-${describeOptions({ ...REGION_OPTIONS, ...CLIENT_OPTIONS })}`;
 }
 
 /** Runs `orrery regions …` and gives the exit code. */

@@ -5,31 +5,39 @@ import type { OptionTable, Values } from './option.ts';
 const LIST = { type: 'text', placeholder: '"A,B"', default: undefined } as const;
 
 export const ACCESS_OPTIONS = {
-  allowedRegions: { ...LIST, help: 'The only regions that accounts may use; all unless given.' },
+  allowedRegions: {
+    ...LIST,
+    see: 'management.md#geo-fencing',
+    help: 'The only regions that accounts may use; all unless given.',
+  },
   oidcIssuer: {
     ...LIST,
     placeholder: 'URL',
-    help: 'OpenID issuer of bearer tokens, in place of the built-in one.',
+    see: 'access.md#bearer-tokens',
+    help: 'OpenID issuer of bearer tokens, in place of the built-in one; needs --oidc-audience.',
   },
   oidcAudience: { ...LIST, help: 'Audiences that tokens of --oidc-issuer may have.' },
   acceptAnyToken: {
     type: 'switch',
     default: false,
-    help: 'For development: any Entra token has full access to the SQL API.',
+    help: 'For development: any Entra token opens the NoSQL API. Excludes --key and --oidc-issuer.',
   },
   requireSignIn: {
     type: 'switch',
     default: false,
+    see: 'access.md#management-sign-in',
     help: 'Management asks loopback callers to sign in too; needs --key.',
   },
   publicUrl: {
     ...LIST,
     placeholder: 'URL',
+    see: 'access.md#behind-a-proxy',
     help: 'The address by which browsers and az reach management behind a proxy.',
   },
   allowPublicKey: {
     type: 'switch',
     default: false,
+    see: 'access.md#keys',
     help: 'Let a data directory that has had its own key listen beyond loopback with the public one.',
   },
 } as const satisfies OptionTable;

@@ -24,7 +24,7 @@ export const BACKUP_OPTIONS = {
 /** What `orrery restore` takes. */
 export const RESTORE_OPTIONS = {
   from: { ...FOLDER, help: 'Folder of the backup.' },
-  data: { ...FOLDER, help: 'The data directory to make; it must be new or empty.' },
+  data: { ...FOLDER, help: 'The data directory to create; it must be new or empty.' },
   at: {
     ...FOLDER,
     placeholder: 'TIME',

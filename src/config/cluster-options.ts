@@ -51,7 +51,10 @@ export const CREDENTIALS_OPTIONS = {
 /** What `orrery cluster init` takes. */
 export const INIT_OPTIONS = {
   ...CREDENTIALS_OPTIONS,
-  directory: text('URL', 'Where the account lives: etcd://…, etcds://…, postgres://… or node://HOST:PORT.'),
+  directory: text(
+    'URL',
+    'Where the account directory lives: etcd://…, etcds://…, postgres://… or node://HOST:PORT.',
+  ),
   from: text('DIR', 'The data directory of a stopped server to import.'),
   log: {
     ...text('"[NAME=]URL"', "With --from: a region's log, postgres://… or file; repeat it."),
@@ -87,7 +90,7 @@ export const NODE_OPTIONS = {
     default: undefined,
     help: 'Listen address; the host of --advertise unless given.',
   },
-  port: { ...OPTIONS.port, help: 'Port of the SQL API.' },
+  port: { ...OPTIONS.port, help: 'Port of the NoSQL API.' },
   managementPort: {
     ...OPTIONS.port,
     default: undefined,
@@ -97,7 +100,7 @@ export const NODE_OPTIONS = {
     type: 'switch',
     default: false,
     variable: false,
-    help: "Refill an empty directory from this node's copy of the account.",
+    help: "Refill an empty account directory from this node's copy of the account.",
   },
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
   ...shared('rateLimit', 'probeSeconds', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),

@@ -19,6 +19,8 @@ const FORMAT = {
   help: "By the file's extension unless given.",
 } as const;
 
+export const QUERY_OPTIONS = { partitionKey: EXPLAIN_OPTIONS.partitionKey } as const satisfies OptionTable;
+
 export const IMPORT_OPTIONS = {
   partitionKey: {
     ...OPTIONAL,

@@ -1,14 +1,36 @@
 import { expect, test } from 'vitest';
-import { describeOptions, flagOf, managementUrl, OPTIONS } from './index.ts';
+import { COMMANDS } from './commands.ts';
+import { flagOf, helpFor, managementUrl, OPTIONS, readFlags } from './index.ts';
 
 test('help names every flag with its variable', () => {
-  const help = describeOptions(OPTIONS);
+  const help = helpFor(['start', '--help']);
   for (const name of Object.keys(OPTIONS)) expect(help).toContain(`  ${flagOf(name)}`);
   expect(help).toContain('--allow-faults');
   expect(help).toContain('ORRERY_ALLOW_FAULTS');
   expect(help).toContain('ORRERY_PORT; default 8081)');
   expect(help).toContain('--write multi|single');
   expect(Math.max(...help.split('\n').map((line) => line.length))).toBeLessThanOrEqual(100);
+});
+
+test.each(COMMANDS)(
+  'orrery $name has its own help, with an example that parses',
+  ({ name, example, options }) => {
+    const help = helpFor([...name.split(' '), '--help']);
+    expect(help).toContain(example);
+    expect(help).toBe(helpFor(['help', ...name.split(' ')]));
+    expect(help.match(/(?<=^ {2})--[a-z-]+/gm)).toEqual(Object.keys(options).map(flagOf));
+    expect(options).toHaveProperty('json');
+    const words = example.match(/"[^"]*"|\S+/g).map((word) => word.replaceAll('"', ''));
+    expect(words.join(' ').startsWith(`orrery ${name}`)).toBe(true);
+    expect(readFlags(options, words, {}).problems).toEqual([]);
+    expect(helpFor(words.slice(1))).toBeUndefined();
+  },
+);
+
+test('the overview lists every command, and a group its own', () => {
+  for (const { name } of COMMANDS) expect(helpFor([])).toContain(`\norrery ${name} `);
+  expect(helpFor(['cluster'])).toContain('orrery cluster init DIR');
+  expect(helpFor(['cluster', '-h'])).not.toContain('orrery export');
 });
 
 test('the management listener stands nine above the port, or where it is said to', () => {

@@ -1,10 +1,52 @@
+import { COMMANDS, type Command } from './commands.ts';
 import { flagOf, type Option, type OptionTable, variableOf } from './option.ts';
+import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS } from './options.ts';
 
 const TEXT_COLUMN = 30;
 const LINE_CHARACTERS_MAX = 100;
 
+/** The help that a command line asks for, or undefined if it asks for none. */
+export function helpFor(argv: readonly string[]): string | undefined {
+  const words = argv[0] === 'help' ? argv.slice(1) : argv;
+  const isBare = argv.length === 0 || argv.join(' ') === 'cluster';
+  if (!isBare && words === argv && !argv.includes('--help') && !argv.includes('-h')) return undefined;
+  const named = (length: number) => COMMANDS.find(({ name }) => name === words.slice(0, length).join(' '));
+  const command = named(2) ?? named(1);
+  if (command !== undefined) return describeCommand(command);
+  const group = COMMANDS.filter(({ name }) => name.startsWith(`${words[0]} `));
+  return group.length > 0 ? group.map(describeCommand).join('\n\n') : overview();
+}
+
+function overview(): string {
+  const commands = COMMANDS.map(({ name, summary, usage }) => {
+    const form = usage.length === 1 ? `${usage[0]?.[0]}`.replace(' [flags]', '') : `orrery ${name} …`;
+    return inColumns(form, summary);
+  });
+  return `orrery: a globally distributed, multi-master database with the protocols of Azure Cosmos DB
+
+${commands.join('\n')}
+orrery --help | --version
+
+Each command has its own --help, with an example.
+orrery cluster --help describes all three cluster commands.
+
+Flags of start (a flag overrides its variable):
+${describeOptions(OPTIONS)}
+
+Flags of explain:
+${describeOptions(EXPLAIN_OPTIONS)}
+
+Flags of the commands that call a running server:
+${describeOptions(CLIENT_OPTIONS)}`;
+}
+
+function describeCommand({ summary, usage, example, options }: Command): string {
+  const forms = usage.map(([form, meaning]) => (meaning === undefined ? form : inColumns(form, meaning)));
+  return `${summary}\n\n${forms.join('\n')}\n\nExample:\n  ${example}\n\nFlags:\n${describeOptions(options)}`;
+}
+
 /** The lines of a table for `--help`: flag, meaning, range, variable and default. */
-export function describeOptions(table: OptionTable): string {
+function describeOptions(table: OptionTable): string {
   return Object.entries(table)
     .map(([name, option]) => describeOption(name, option))
     .join('\n');
@@ -21,10 +63,13 @@ function describeOption(name: string, option: Option): string {
   if (option.default !== undefined && option.default !== false && String(option.default).length <= 40) {
     notes.push(`default ${option.default}`);
   }
-  const lines = wrap(`${option.help}${notes.length === 0 ? '' : ` (${notes.join('; ')})`}`);
+  return inColumns(flag, `${option.help}${notes.length === 0 ? '' : ` (${notes.join('; ')})`}`);
+}
+
+function inColumns(left: string, text: string): string {
   const indent = ' '.repeat(TEXT_COLUMN);
-  const start = flag.length < TEXT_COLUMN ? flag.padEnd(TEXT_COLUMN) : `${flag}\n${indent}`;
-  return start + lines.join(`\n${indent}`);
+  const start = left.length < TEXT_COLUMN ? left.padEnd(TEXT_COLUMN) : `${left}\n${indent}`;
+  return start + wrap(text).join(`\n${indent}`);
 }
 
 function wrap(text: string): string[] {

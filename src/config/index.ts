@@ -10,11 +10,12 @@ export {
   readClusterFlags,
   UP_OPTIONS,
 } from './cluster-options.ts';
-export { DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS } from './data-options.ts';
+export { FAULT_OPTIONS, MOVE_OPTIONS, RANGE_OPTIONS, REGION_OPTIONS } from './control-options.ts';
+export { DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
 export { environment } from './environment.ts';
 export { type Environment, type Reading, readFlags, type Source } from './flags.ts';
-export { describeOptions } from './help.ts';
+export { helpFor } from './help.ts';
 export { endpointUrl, managementUrl } from './management-url.ts';
 export { flagOf, type Option, type OptionTable, type Values } from './option.ts';
-export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, RANGE_OPTIONS, WELL_KNOWN_KEY } from './options.ts';
+export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 export { type Latency, readOptions, type StartOptions, type StartOptionsResult } from './start-options.ts';

@@ -5,6 +5,8 @@
 export type Option = {
   /** One sentence for `--help`. */
   readonly help: string;
+  /** The part of the manual that says more, as a path from `docs/`. */
+  readonly see?: string;
   /** What stands after the flag in `--help`; switches have none. */
   readonly placeholder?: string;
   /** False for arguments of one command, which no variable should set behind its user's back. */

@@ -29,7 +29,8 @@ export const OPTIONS = {
     placeholder: 'LEVEL',
     choices: ['Strong', 'BoundedStaleness', 'Session', 'ConsistentPrefix', 'Eventual'],
     default: 'Session',
-    help: 'Default consistency level of the account.',
+    see: 'consistency.md',
+    help: 'Default consistency level of the account. Strong needs --write single.',
   },
   staleness: {
     type: 'text',
@@ -48,18 +49,18 @@ export const OPTIONS = {
     default: 5_000,
     min: 100,
     max: 600_000,
-    help: 'Upper bound of every operation on items; what takes longer is answered with a time-out (408).',
+    help: 'Timeout of an operation on items, or of a whole bulk request; then the answer is 408.',
   },
   topology: {
     type: 'text',
     placeholder: 'auto|mesh|star[:REGION]|chain|tree',
     default: 'auto',
-    help: 'Which regions replicate with which directly, for an account that is made anew.',
+    help: 'Which regions replicate with each other directly. New accounts only.',
   },
   automaticFailover: {
     type: 'switch',
     default: false,
-    help: 'Replace a write region that is lost by the next one, for an account that is made anew.',
+    help: 'Fail over when the write region is lost. New accounts only.',
   },
   port: {
     type: 'integer',
@@ -73,7 +74,7 @@ export const OPTIONS = {
     type: 'text',
     placeholder: 'LIST',
     default: 'sql,mongo,cassandra,gremlin,table',
-    help: 'Which APIs listen; the SQL API always does.',
+    help: 'Which APIs listen; the NoSQL API always does.',
   },
   mongoPort: {
     ...API_PORT,
@@ -93,19 +94,21 @@ export const OPTIONS = {
     type: 'text',
     placeholder: 'DIR',
     default: './.orrery',
-    help: 'Folder of the durable state.',
+    help: 'The data directory.',
   },
   seed: {
     type: 'text',
     placeholder: 'PATH',
     default: undefined,
+    see: 'data.md#seed',
     help: 'File or folder of databases, containers and items; what is missing is created at the start.',
   },
   cacheSize: {
     type: 'text',
     placeholder: 'SIZE',
     default: undefined,
-    help: 'Memory for cached items and index blocks, over all regions and shards; 512MB unless given.',
+    see: 'operating.md#memory',
+    help: 'Cache of items and index blocks for all regions and shards, 1MB to 1TB; 512MB unless given.',
   },
   checkpointBytes: {
     type: 'integer',
@@ -113,18 +116,21 @@ export const OPTIONS = {
     default: undefined,
     min: 16_384,
     max: 2 ** 39,
+    see: 'operating.md#disk-use',
     help: 'Least growth of the log between two checkpoints; 16 MiB unless given.',
   },
   logKeep: {
     type: 'text',
     placeholder: 'SIZE',
     default: undefined,
-    help: 'Most log kept for an absent region or backup; 1GB unless given, less on a small disk.',
+    see: 'operating.md#disk-use',
+    help: 'Most log kept for an absent region or backup, 1MB to 1TB; 1GB unless given, less on a small disk.',
   },
   restored: {
     type: 'switch',
     default: false,
     variable: false,
+    see: 'operating.md#backup-and-restore',
     help: 'For one start, after an older copy of all of --data was put back.',
   },
   ephemeral: { type: 'switch', default: false, help: 'Delete all state at exit; excludes --data.' },
@@ -146,25 +152,29 @@ export const OPTIONS = {
     default: 1,
     min: 1,
     max: 64,
+    see: 'shards.md',
     help: "Processes that share each region's partitions. The number is stored, and can only grow.",
   },
   key: {
     type: 'text',
     placeholder: 'BASE64',
     default: WELL_KNOWN_KEY,
+    see: 'access.md#keys',
     help: "Account key; the emulator's well-known key unless given.",
   },
   log: {
     type: 'text',
     placeholder: 'file|postgres://…',
     default: 'file',
+    see: 'cluster.md',
     help: 'Where the partition logs live; postgres://… needs orrery node.',
   },
   directory: {
     type: 'text',
     placeholder: 'embedded|etcd://…',
     default: 'embedded',
-    help: 'Where account state lives; etcd://… needs orrery cluster init.',
+    see: 'cluster.md',
+    help: 'Where the account directory lives; etcd://… needs orrery cluster init.',
   },
   allowFaults: {
     type: 'switch',
@@ -174,6 +184,7 @@ export const OPTIONS = {
   rateLimit: {
     type: 'switch',
     default: undefined,
+    see: 'request-units.md',
     help: 'Answer 429 beyond provisioned throughput; off, except in a cluster.',
   },
   probeSeconds: {
@@ -187,7 +198,7 @@ export const OPTIONS = {
   strict: {
     type: 'switch',
     default: false,
-    help: 'Refuse what Orrery can do and the hosted service refuses.',
+    help: 'Refuse what Orrery can do and Azure cannot.',
   },
   cors: {
     type: 'text',
@@ -217,11 +228,13 @@ export const OPTIONS = {
   singleEndpoint: {
     type: 'switch',
     default: false,
+    see: 'clients.md#docker',
     help: 'Announce every region at the global endpoint, for clients that reach no other port.',
   },
   httpFastPath: {
     type: 'switch',
     default: undefined,
+    see: 'decisions/121-http-fast-path.md',
     help: 'Serve ordinary HTTP requests straight from the socket; on unless --no-http-fast-path is given.',
   },
   logLevel: {
@@ -229,7 +242,7 @@ export const OPTIONS = {
     placeholder: 'LEVEL',
     choices: ['debug', 'info', 'warn', 'error', 'silent'],
     default: 'info',
-    help: 'Lowest level that is logged to standard error.',
+    help: 'Lowest level that is logged to standard error. Keys are masked.',
   },
   json: { type: 'switch', default: false, help: 'Machine-readable output, one JSON object per line.' },
 } as const satisfies OptionTable;
@@ -254,22 +267,16 @@ export const CLIENT_OPTIONS = {
     type: 'text',
     placeholder: 'FILE',
     default: undefined,
+    see: 'cluster.md',
     help: "A cluster's admin.json: asks its coordinator instead.",
   },
-  key: { ...OPTIONS.key, default: undefined, help: 'Account key, for a server that asks for sign-in.' },
-  json: OPTIONS.json,
-} as const satisfies OptionTable;
-
-/** What `orrery split`, `merge` and `move` take. */
-export const RANGE_OPTIONS = {
-  ...CLIENT_OPTIONS,
-  range: {
-    type: 'text',
-    placeholder: 'ID',
+  key: {
+    ...OPTIONS.key,
     default: undefined,
-    variable: false,
-    help: 'The range to split, to move, or to merge with the one above it; chosen by size unless given.',
+    see: 'access.md#management-sign-in',
+    help: 'Account key, for a server that asks for sign-in.',
   },
+  json: OPTIONS.json,
 } as const satisfies OptionTable;
 
 /** What `orrery explain` takes: it speaks to the SQL API. */
@@ -280,7 +287,7 @@ export const EXPLAIN_OPTIONS = {
     type: 'text',
     placeholder: 'URL',
     default: undefined,
-    help: 'Global or regional endpoint of the SQL API, instead of --host and --port.',
+    help: 'Global or regional endpoint of the NoSQL API, instead of --host and --port.',
   },
   key: OPTIONS.key,
   partitionKey: {

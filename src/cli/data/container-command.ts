@@ -1,7 +1,6 @@
 /** What `query`, `import` and `export` share: their first argument, finding the server, and errors. */
 import {
   DATA_OPTIONS,
-  describeOptions,
   endpointUrl,
   environment,
   type OptionTable,
@@ -41,10 +40,6 @@ export function containerCommand<T extends OptionTable>({
 }: Definition<T>): (argv: readonly string[], terminal: Terminal) => Promise<number> {
   const table = { ...options, ...DATA_OPTIONS };
   return async (argv, terminal) => {
-    if (argv.includes('--help') || argv.includes('-h')) {
-      terminal.out(`${usage}\n\n${describeOptions(table)}`);
-      return 0;
-    }
     const { values, positionals, problems } = readFlags<typeof DATA_OPTIONS>(table, argv, environment());
     const { json } = values;
     const [place = '', argument = ''] = positionals;

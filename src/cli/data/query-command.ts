@@ -1,5 +1,5 @@
 import { isJsonObject, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
-import { EXPLAIN_OPTIONS } from '../../config/index.ts';
+import { QUERY_OPTIONS } from '../../config/index.ts';
 import { printable } from '../terminal.ts';
 import { containerCommand } from './container-command.ts';
 import { withoutSystemProperties } from './export-formats.ts';
@@ -13,7 +13,7 @@ const COLUMN_CHARACTERS_MAX = 48;
 /** `orrery query`: prints each page as it arrives. */
 export const query = containerCommand({
   usage: 'orrery query DATABASE/CONTAINER "SELECT …" [flags]',
-  options: { partitionKey: EXPLAIN_OPTIONS.partitionKey },
+  options: QUERY_OPTIONS,
   takesArgument: true,
   async run({ client, link, argument, values, json }) {
     const widths = new Map<string, number>();

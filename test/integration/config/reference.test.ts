@@ -1,57 +1,64 @@
-import { readFileSync } from 'node:fs';
+/** Generates docs/configuration.md from the table of commands. */
 import { expect, test } from 'vitest';
-import { flagOf, type Option, type OptionTable, variableOf } from '../../../src/config/option.ts';
-import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, RANGE_OPTIONS } from '../../../src/config/options.ts';
+import { COMMANDS } from '../../../src/config/commands.ts';
+import { flagOf, variableOf } from '../../../src/config/option.ts';
+import { CLIENT_OPTIONS } from '../../../src/config/options.ts';
 
-/**
- * docs/configuration.md says more than `--help`, in its own words; what can be compared has to be the same.
- */
+const PREFACE = `# Commands and flags
 
-const PAGE = readFileSync(new URL('../../../docs/configuration.md', import.meta.url), 'utf8');
+A flag overrides its variable, and a variable the default. \`--flag value\` and \`--flag=value\` are the same. A switch is \`--flag\`,
+\`--flag=false\` or \`--no-flag\`, and in a variable \`true\` or \`false\`. Sizes count in powers of 1,024. A command reports all invalid flags
+together, and exits with 2. Put a secret in the variable: other users of the machine can list a command line.
 
-interface Row {
-  readonly flag: string;
-  readonly variable: string;
-  readonly default: string;
-  readonly meaning: string;
+This page is generated from \`src/config/commands.ts\`: \`npx vitest run test/integration/config -u\` regenerates it.`;
+
+const NOTES = {
+  start: `\`npm start --\` takes the same flags.
+
+Regions, write mode, level, topology and automatic failover belong to the account. The first start stores
+them, and they can be [changed](operating.md) while the server runs. A later start takes them from the data
+directory. It is refused if a given \`--regions\`, \`--write\`, \`--consistency\` or \`--staleness\` differs from the account's.
+A flag without effect, such as another \`--topology\`, logs a warning. Ports, host and \`--key\` are not stored.
+
+* \`--latency real\` needs the names of public Azure regions.
+* After \`--operation-timeout\`, the outcome of a write is unknown. The server ends a script 200 ms earlier, or a tenth of the timeout if that is less,
+  so that its 408 can say that nothing was written.
+* With \`--json\`, each log record has \`level\`, \`time\` and \`msg\`.`,
+};
+
+const code = (text) => `\`${text}\``;
+
+function row([name, option]) {
+  const { type, choices, placeholder = choices?.join('|'), default: standard, see } = option;
+  const meaning = [option.help.replace(/--[a-z-]+/g, code)];
+  if (choices !== undefined && option.placeholder) meaning.push(`One of ${choices.map(code).join(', ')}.`);
+  if (option.min !== undefined) meaning.push(`${option.min} to ${option.max}.`);
+  if (see !== undefined) meaning.push(`[More](${see})`);
+  const cells = [
+    code(type === 'switch' ? flagOf(name) : `${flagOf(name)} ${placeholder}`),
+    option.variable === false ? '' : code(variableOf(name)),
+    standard === false ? 'off' : standard === undefined || `${standard}`.length > 40 ? '' : code(standard),
+    meaning.join(' '),
+  ];
+  return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 }
 
-/** The table under the heading that begins so. */
-function rowsUnder(heading: string): Row[] {
-  const [, section = ''] = PAGE.split(`\n## ${heading}`);
-  const [, table = ''] = /\|---\|---\|---\|---\|\n([\s\S]*?)\n(?:\n|$)/.exec(section) ?? [];
-  return table.split('\n').map((line) => {
-    const cells = line.split(/(?<!\\)\|/).map((cell) => cell.trim());
-    const [, flag = '', variable = '', standard = '', meaning = ''] = cells;
-    return { flag, variable, default: standard, meaning };
-  });
+function section({ name, summary, usage, options }) {
+  const all = Object.entries(options);
+  const sharesFlags = name !== 'status' && options.management === CLIENT_OPTIONS.management;
+  const rows = sharesFlags ? all.filter(([flag, option]) => option !== CLIENT_OPTIONS[flag]) : all;
+  const width = Math.max(...usage.map(([form]) => form.length));
+  const forms = usage.map(([form, meaning]) => (meaning ? `${form.padEnd(width)}  # ${meaning}` : form));
+  return [
+    `## \`orrery ${name}\``,
+    sharesFlags ? `${summary} It also takes the flags of [\`status\`](#orrery-status).` : summary,
+    ['```text', ...forms, '```'].join('\n'),
+    ['| Flag | Variable | Default | Meaning |', '|---|---|---|---|', ...rows.map(row)].join('\n'),
+    NOTES[name] ?? [],
+  ].flat();
 }
 
-/** Defaults that the page describes rather than shows. */
-function showsDefault({ default: standard }: Option, shown: string): boolean {
-  if (standard === false) return shown === 'off';
-  if (standard === undefined) return !shown.startsWith('`');
-  return shown === `\`${standard}\`` || (String(standard).length > 40 && shown.includes('well-known'));
-}
-
-test.each<[string, OptionTable]>([
-  ['`orrery start`', OPTIONS],
-  ['The other commands', CLIENT_OPTIONS],
-  ['`orrery split`, `merge` and `move`', { range: RANGE_OPTIONS.range }],
-  ['`orrery explain`', EXPLAIN_OPTIONS],
-])('%s: the page has every option, and no other', (heading, table) => {
-  const rows = rowsUnder(heading);
-  const entries = Object.entries(table);
-  expect(rows.map(({ flag }) => /^`(--[a-z-]+)/.exec(flag)?.[1])).toEqual(
-    entries.map(([name]) => flagOf(name)),
-  );
-  for (const [place, [name, option]] of entries.entries()) {
-    const row = rows[place] ?? expect.unreachable(`${name} has a row`);
-    expect(row.variable).toBe(option.variable === false ? '' : `\`${variableOf(name)}\``);
-    expect(showsDefault(option, row.default), `${name}: default ${row.default}`).toBe(true);
-    expect(row.flag.includes(' '), `${name} takes a value`).toBe(option.type !== 'switch');
-    const words = `${row.flag} ${row.meaning}`;
-    if (option.type === 'choice') for (const choice of option.choices) expect(words).toContain(choice);
-    if (option.type === 'integer') expect(words).toContain(`${option.min} to ${option.max}.`);
-  }
+test('docs/configuration.md has every command and flag', async () => {
+  const page = `${[PREFACE, ...COMMANDS.flatMap(section)].join('\n\n')}\n`;
+  await expect(page).toMatchFileSnapshot('../../../docs/configuration.md');
 });

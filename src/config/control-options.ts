@@ -1,0 +1,132 @@
+/** The flags of the commands that change a running server's regions, ranges and faults. */
+import type { OptionTable } from './option.ts';
+import { CLIENT_OPTIONS } from './options.ts';
+
+export const FAULT_OPTIONS = {
+  from: {
+    type: 'text',
+    placeholder: 'REGION',
+    default: undefined,
+    variable: false,
+    help: 'The region at one end of a link.',
+  },
+  to: {
+    type: 'text',
+    placeholder: 'REGION',
+    default: undefined,
+    variable: false,
+    help: 'The region at the other end.',
+  },
+  region: {
+    type: 'text',
+    placeholder: 'REGION',
+    default: undefined,
+    variable: false,
+    help: 'The region to isolate, pause, skew or drift.',
+  },
+  direction: {
+    type: 'choice',
+    choices: ['both', 'one'],
+    default: undefined,
+    variable: false,
+    help: 'Whether a cut stops both directions of the link.',
+  },
+  ms: {
+    type: 'integer',
+    placeholder: 'MS',
+    min: -86_400_000,
+    max: 86_400_000,
+    default: undefined,
+    variable: false,
+    help: 'The delay, or the skew of a clock.',
+  },
+  jitterMs: {
+    type: 'integer',
+    placeholder: 'MS',
+    min: 0,
+    max: 60_000,
+    default: undefined,
+    variable: false,
+    help: 'The largest random time that is added to a delay.',
+  },
+  probability: {
+    type: 'number',
+    placeholder: 'P',
+    min: 0,
+    max: 1,
+    default: undefined,
+    variable: false,
+    help: 'The share of frames that are duplicated or reordered.',
+  },
+  entriesPerSecond: {
+    type: 'number',
+    placeholder: 'N',
+    min: 0.001,
+    max: 1_000_000,
+    default: undefined,
+    variable: false,
+    help: 'The rate of a throttled link.',
+  },
+  ppm: {
+    type: 'integer',
+    placeholder: 'PPM',
+    min: -10_000,
+    max: 10_000,
+    default: undefined,
+    variable: false,
+    help: 'Clock drift, in parts per million.',
+  },
+  timeoutMs: {
+    type: 'integer',
+    placeholder: 'MS',
+    min: 1,
+    max: 3_600_000,
+    default: undefined,
+    variable: false,
+    help: 'How long quiesce waits; 30000 unless given.',
+  },
+  all: { type: 'switch', default: false, variable: false, help: 'Remove every fault.' },
+} as const satisfies OptionTable;
+
+export const REGION_OPTIONS = {
+  shard: {
+    type: 'integer',
+    placeholder: 'N',
+    default: undefined,
+    variable: false,
+    min: 0,
+    max: 63,
+    help: 'In a cluster: apply offline, online or failover to this shard alone.',
+  },
+  force: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Remove an unreachable region, and lose its unreplicated writes.',
+  },
+} as const satisfies OptionTable;
+
+/** What `orrery split`, `merge` and `move` take. */
+export const RANGE_OPTIONS = {
+  ...CLIENT_OPTIONS,
+  range: {
+    type: 'text',
+    placeholder: 'ID',
+    default: undefined,
+    variable: false,
+    help: 'The range to split, to move, or to merge with the one above it; chosen by size unless given.',
+  },
+} as const satisfies OptionTable;
+
+export const MOVE_OPTIONS = {
+  ...RANGE_OPTIONS,
+  shard: {
+    type: 'integer',
+    placeholder: 'N',
+    default: undefined,
+    variable: false,
+    min: 0,
+    max: 63,
+    help: 'The shard to move the range to.',
+  },
+} as const satisfies OptionTable;
