@@ -13,7 +13,7 @@ import { type Advice, CATALOGUE, type ErrorKind } from '../src/errors/index.ts';
 const ORDER = [
   ...['cli', 'cluster', 'server', 'backup', 'deployment', 'region', 'config', 'api', 'monitor'],
   ...['engine', 'account', 'replication', 'partition', 'merge', 'sql'],
-  ...['regex', 'scan', 'index', 'script'],
+  ...['regex', 'scan', 'script', 'index'],
   ...['resource', 'log', 'store', 'causality', 'runtime', 'errors', 'base'],
 ];
 
@@ -62,8 +62,8 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   sql: ['regex', 'scan', 'index', 'script', 'resource'],
   regex: [],
   scan: ['index', 'resource'],
+  script: ['index', 'resource', 'runtime'],
   index: ['resource'],
-  script: ['resource', 'runtime'],
   resource: ['causality'],
   log: ['runtime'],
   store: ['runtime'],

@@ -8,6 +8,7 @@ export { crc32c, maskedCrc32c } from './crc32c.ts';
 export {
   childOf,
   cloneJson,
+  convertNumbers,
   doubleOf,
   fromInteger,
   integerOf,

@@ -14,6 +14,7 @@ export {
   serveForwarding,
 } from './consistency/forwarding.ts';
 export type { CommitWait, LevelGate } from './consistency/level-gate.ts';
+export { checkIntendedContainer } from './consistency/request-gate.ts';
 export { createEngine, type EngineParts } from './create-engine.ts';
 export type {
   BatchOperation,
@@ -68,6 +69,7 @@ export type {
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
 export { isReadOperation } from './operations.ts';
+export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export type { OperationCounts } from './requests/meter.ts';
 export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';

@@ -60,6 +60,7 @@ export { applyPatch, type Patch, parsePatch } from './item-patch.ts';
 export {
   checkTtl,
   etagWithin,
+  ITEM_BYTES_MAX,
   itemTtl,
   ownTtl,
   type ReadItem,

@@ -5,10 +5,12 @@
  */
 export const GUEST_CHAIN = `
 var STEPS = {
-  filter: function (rows, predicate) { return rows.filter(function (row) { return predicate(row); }); },
+  filter: function (rows, predicate) {
+    return rows.filter(function (row) { return holds(predicate, row); });
+  },
   map: function (rows, project) { return rows.map(function (row) { return project(row); }); },
   pluck: function (rows, name) {
-    return rows.filter(function (row) { return row !== null && row[name] !== undefined; })
+    return rows.filter(function (row) { return row?.[name] !== undefined; })
       .map(function (row) { return row[name]; });
   },
   flatten: function (rows, isShallow) {
@@ -26,7 +28,7 @@ var STEPS = {
     rows.forEach(function (row) {
       var list = typeof inner === 'function' ? inner(row) : row[inner];
       if (!Array.isArray(list)) return;
-      list.forEach(function (each) { result.push(project ? project(row, each) : [row, each]); });
+      list.forEach(function (each) { result.push(project ? project(row, each) : each); });
     });
     return result;
   },
@@ -34,61 +36,109 @@ var STEPS = {
   sortByDescending: function (rows, key) { return sorted(rows, key, -1); }
 };
 
+// The service turns a predicate into SQL, where a path through a missing property matches nothing.
+function holds(predicate, row) {
+  try {
+    return predicate(row);
+  } catch (error) {
+    if (error instanceof TypeError && / of (undefined|null)$/.test(error.message)) return false;
+    throw error;
+  }
+}
+
+// Types sort as they do in ORDER BY.
+function rankOf(key) {
+  if (key === null) return 1;
+  return ['undefined', 'null', 'boolean', 'number', 'string', 'object'].indexOf(typeof key);
+}
+
 function sorted(rows, key, sign) {
   return rows.map(function (row, place) { return { row: row, key: key(row), place: place }; })
     .sort(function (a, b) {
-      if (a.key < b.key) return -sign;
-      if (a.key > b.key) return sign;
-      return a.place - b.place;
+      var order = rankOf(a.key) - rankOf(b.key) || (a.key < b.key ? -1 : a.key > b.key ? 1 : 0);
+      return order * sign || a.place - b.place;
     })
     .map(function (each) { return each.row; });
 }
 
+function applySteps(steps, items) {
+  return steps.reduce(function (list, step) {
+    return STEPS[step.name].apply(undefined, [list].concat(step.values));
+  }, items);
+}
+
+function appendRows(error, rows) {
+  if (error) throw error;
+  response.appendBody(stringify(rows));
+}
+
+// Reads items until the steps have made a page of rows of them, or a read is not accepted.
 function runChain(steps, options, callback) {
   if (typeof options === 'function') { callback = options; options = undefined; }
   options = options || {};
+  callback = callback || appendRows;
   var needsAll = steps.some(function (step) { return step.name.indexOf('sortBy') === 0; });
-  var rows = [];
-  function page(continuation) {
-    var pageOptions = { pageSize: options.pageSize, continuation: continuation };
-    return collection.readDocuments(collection.getSelfLink(), pageOptions, function (error, feed, info) {
-      if (error) { if (callback) return callback(error, undefined, {}); throw error; }
-      rows = rows.concat(feed);
-      // An order over all of them needs all of them.
-      if (needsAll && info.continuation) {
-        if (!page(info.continuation)) throw Error('The items to sort are too many for one run.');
-        return undefined;
-      }
-      var result = steps.reduce(function (list, step) {
-        return STEPS[step.name].apply(undefined, [list].concat(step.values));
-      }, rows);
-      return callback && callback(undefined, result, { continuation: info.continuation });
+  var wanted = options.pageSize > 0 ? options.pageSize : options.pageSize < 0 ? 1000 : 100;
+  var items = [], rows = [];
+  function read(continuation, pageSize, take) {
+    var pageOptions = { pageSize: pageSize, continuation: continuation };
+    return collection.readDocuments(input.selfLink, pageOptions, function (error, feed, info) {
+      return error ? callback(error, undefined, {}) : take(feed, continuation, info.continuation);
     });
   }
-  return { isAccepted: page(options.continuation) };
+  function end(feed, from, next) {
+    return callback(undefined, rows, { continuation: next });
+  }
+  function takeAll(feed, from, next) {
+    items = items.concat(feed);
+    if (next) {
+      if (!read(next, 1000, takeAll)) throw Error('The items to sort are too many for one run.');
+      return undefined;
+    }
+    try { rows = applySteps(steps, items); } catch (error) { return callback(error, undefined, {}); }
+    return end();
+  }
+  function takePage(feed, from, next) {
+    var used = 0;
+    function add(row) { rows.push(row); }
+    try {
+      while (used < feed.length && rows.length < wanted) applySteps(steps, [feed[used++]]).forEach(add);
+      // Only a read that ends at the last item used gives the continuation after it.
+      if (used < feed.length && read(from, used, end)) return undefined;
+      applySteps(steps, feed.slice(used)).forEach(add);
+    } catch (error) {
+      return callback(error, undefined, {});
+    }
+    return next && rows.length < wanted && read(next, 1000, takePage) ? undefined : end(feed, from, next);
+  }
+  return { isAccepted: read(options.continuation, wanted, needsAll ? takeAll : takePage) };
+}
+
+// Splits the arguments of a step into its own, and the options and callback that may follow them.
+function stepOf(name, given) {
+  var rest = Array.prototype.slice.call(given, given[0] === collection ? 1 : 0);
+  var count = 1;
+  if (name === 'flatten' && typeof rest[0] !== 'boolean' && rest[0] !== undefined) count = 0;
+  if (name === 'unwind' && (!rest[1] || typeof rest[1] === 'function')) count = 2;
+  return { name: name, values: rest.splice(0, count), rest: rest };
 }
 
 function chain(steps) {
   var face = {
+    isAccepted: true,
     value: function (options, callback) { return runChain(steps, options, callback); }
   };
   Object.keys(STEPS).forEach(function (name) {
-    face[name] = function () {
-      return chain(steps.concat([{ name: name, values: Array.prototype.slice.call(arguments) }]));
-    };
+    face[name] = function () { return chain(steps.concat([stepOf(name, arguments)])); };
   });
   return face;
 }
 
 collection.chain = function () { return chain([]); };
-// How many arguments a step takes when it stands alone, before options and callback.
-[['filter', 1], ['map', 1], ['pluck', 1], ['flatten', 0], ['unwind', 2], ['sortBy', 1],
-  ['sortByDescending', 1]].forEach(function (each) {
-  collection[each[0]] = function () {
-    var values = Array.prototype.slice.call(arguments, 0, each[1]);
-    if (each[0] === 'flatten' && typeof arguments[0] === 'boolean') values = [arguments[0]];
-    var rest = Array.prototype.slice.call(arguments, values.length);
-    return runChain([{ name: each[0], values: values }], rest[0], rest[1]);
+Object.keys(STEPS).forEach(function (name) {
+  collection[name] = function () {
+    var step = stepOf(name, arguments);
+    return runChain([step], step.rest[0], step.rest[1]);
   };
 });
 `;

@@ -2,7 +2,7 @@
  * What a script finds around it, as source text for the sandbox: `getContext()`, `__`, `console`.
  *
  * It is evaluated before the script in a realm that has nothing but the language, and yields a function of
- * (now, random) that gives the two ends the host holds: `begin` and `resume` hand JSON text in, `report`
+ * (now, random, spatial) that gives the host's ends: `begin` and `resume` hand JSON text in, `report`
  * hands it out. A call on the collection only notes a request and its callback. When the script has
  * returned, the host carries out what was asked, all at once and in order, and the callbacks run: so nothing
  * here ever blocks, and a script needs one message for each of its turns, not one for each of its calls.
@@ -10,8 +10,9 @@
  * A script may spoil any of this for itself; the host believes nothing but the shape of the JSON it gets.
  */
 import { GUEST_CHAIN } from './guest-chain.ts';
+import { GUEST_SPATIAL } from './guest-spatial.ts';
 
-export const GUEST_PRELUDE = `(function (now, random) {
+export const GUEST_PRELUDE = `(function (now, random, spatial) {
 'use strict';
 var global = globalThis;
 var parse = JSON.parse, stringify = JSON.stringify;
@@ -19,10 +20,12 @@ var asked = [], waiting = [], input, startedMs, requests, hasRefused, log, unset
 var thrown, isThrown = false, evaluate = eval;
 
 ${dateAndChance()}
+${numberedErrors()}
 ${requestQueue()}
 ${requestAndResponse()}
 ${collectionApi()}
 ${GUEST_CHAIN}
+${GUEST_SPATIAL}
 ${consoleApi()}
 ${entryPoint()}
 ${hostEnds()}
@@ -43,6 +46,23 @@ HostDate.parse = RealDate.parse;
 HostDate.UTC = RealDate.UTC;
 global.Date = HostDate;
 Math['random'] = function () { return random(); };
+`;
+}
+
+/** The hosted service's engine takes `new Error(number, message)`, and scripts give their codes that way. */
+function numberedErrors(): string {
+  return `
+var RealError = Error;
+global.Error = function Error(number, message) {
+  var isNumbered = typeof number === 'number';
+  var hasText = isNumbered && message !== undefined && typeof message !== 'object';
+  var error = Reflect.construct(RealError, hasText ? [message] : arguments, new.target || Error);
+  if (isNumbered) error.number = number;
+  return error;
+};
+Object.setPrototypeOf(Error, RealError);
+Error.prototype = RealError.prototype;
+RealError.prototype.constructor = Error;
 `;
 }
 
@@ -97,6 +117,7 @@ function deliver(entry, answer) {
 }
 
 function giveResource(callback, answer) {
+  if (answer.notModified) return callback(undefined, undefined, answer);
   var resource = answer.resource;
   return callback(undefined, resource, resource === undefined ? {} : { etag: resource._etag });
 }
@@ -113,26 +134,36 @@ function giveNothing(callback) {
 
 function requestAndResponse(): string {
   return `
-function message(body, values) {
-  return {
+// Each of the given values also has a getter of its own, such as getOperationType.
+function message(body, values, onSet) {
+  function isBody(name) { return String(name).toLowerCase() === 'body'; }
+  function setBody(value) { body = value; onSet(); }
+  function appendBody(value) { setBody(body === undefined ? value : textOf(body) + textOf(value)); }
+  var face = {
     getBody: function () { return body; },
-    setBody: function (value) { body = value; },
-    getValue: function (name) { return values[name]; },
-    setValue: function (name, value) { values[name] = value; },
+    setBody: setBody,
+    appendBody: appendBody,
+    getValue: function (name) { return isBody(name) ? body : values[name]; },
+    setValue: function (name, value) {
+      if (isBody(name)) setBody(value);
+      else values[name] = value;
+    },
     appendValue: function (name, value) {
-      if (String(name).toLowerCase() !== 'body') {
-        values[name] = values[name] === undefined ? value : String(values[name]) + value;
-      } else if (body === undefined) body = value;
-      else body = textOf(body) + textOf(value);
+      if (isBody(name)) appendBody(value);
+      else values[name] = values[name] === undefined ? value : String(values[name]) + value;
     }
   };
+  Object.keys(values).forEach(function (name) {
+    if (values[name] !== undefined) face['get' + name] = function () { return values[name]; };
+  });
+  return face;
 }
 
 function textOf(value) {
   return typeof value === 'string' ? value : stringify(value);
 }
 
-var request, response;
+var request, response, isResponseSet;
 `;
 }
 
@@ -152,6 +183,9 @@ var collection = {
   },
   replaceDocument: function (link, body, options, callback) {
     return ask({ op: 'replace', link: link, body: body }, options, callback, giveResource);
+  },
+  patchDocument: function (link, patch, options, callback) {
+    return ask({ op: 'patch', link: link, body: patch }, options, callback, giveResource);
   },
   deleteDocument: function (link, options, callback) {
     return ask({ op: 'delete', link: link }, options, callback, giveNothing);
@@ -290,11 +324,9 @@ return {
     unsettled = 0;
     hasRefused = false;
     log = '';
-    request = message(input.requestBody, input.requestValues || {});
-    if (input.operationType !== undefined) {
-      request.getOperationType = function () { return input.operationType; };
-    }
-    response = message(input.responseBody, {});
+    isResponseSet = false;
+    request = message(input.requestBody, { OperationType: input.operationType }, function () {});
+    response = message(input.responseBody, input.responseValues || {}, function () { isResponseSet = true; });
     guarded(run);
   },
   resume: function (text) {
@@ -312,7 +344,8 @@ return {
     if (isThrown) return stringify({ thrown: describe(thrown), log: log, hasRefused: hasRefused });
     if (waiting.length > 0) return '{"asked":[' + asked.splice(0).join(',') + ']}';
     return stringify({
-      body: response.getBody(), requestBody: request.getBody(), log: log, hasRefused: hasRefused
+      body: isResponseSet ? response.getBody() : undefined,
+      requestBody: request.getBody(), log: log, hasRefused: hasRefused
     });
   }
 };

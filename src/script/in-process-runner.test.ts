@@ -214,9 +214,9 @@ describe('fluent queries', () => {
     return outcome.body;
   };
 
-  test('a step alone works on a page', async () => {
-    const call = `__.filter(function (d) { return d.n > 2; }, function (e, f, o) { ${SET}([f, o.continuation]); })`;
-    expect(await result(call)).toEqual([[rows[0]], '2']);
+  test('a step alone gives a page of rows', async () => {
+    const call = `__.filter(function (d) { return d.n > 2; }, { pageSize: 1 }, function (e, f, o) { ${SET}([f, o.continuation]); })`;
+    expect(await result(call)).toEqual([[rows[0]], '1']);
     expect(await result(`__.pluck('n', { pageSize: 3 }, function (e, f) { ${SET}(f); })`)).toEqual([3, 1, 2]);
     expect(
       await result(`__.unwind('t', function (d, t) { return t; }, function (e, f) { ${SET}(f); })`),

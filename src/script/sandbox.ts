@@ -26,6 +26,7 @@ import {
   type WasmModule,
 } from '../runtime/index.ts';
 import { GUEST_PRELUDE } from './guest-prelude.ts';
+import { SPATIAL_CHARACTERS_MAX, spatialSteps } from './guest-spatial.ts';
 
 /** The package's types describe its CommonJS form, where the default is one step further in. */
 const VARIANT = releaseSync as unknown as QuickJSSyncVariant;
@@ -91,23 +92,41 @@ export class Sandbox {
   #interruptsLeft = 0;
   #isInterrupted = false;
 
-  private constructor(
-    runtime: SandboxRuntime,
-    engine: QuickJSRuntime,
-    context: QuickJSContext,
-    ends: QuickJSHandle,
-    isFull: () => boolean,
-  ) {
+  private constructor({ engine: quickJs, isFull }: ScriptInstance, runtime: SandboxRuntime) {
     this.#runtime = runtime;
-    this.#engine = engine;
-    this.#context = context;
-    this.#ends = ends;
     this.#isFull = isFull;
-    engine.setInterruptHandler(() => {
-      this.#interruptsLeft -= 1;
-      this.#isInterrupted ||= this.#interruptsLeft < 0 || runtime.monotonicMs() > this.#deadlineMs;
-      return this.#isInterrupted;
-    });
+    this.#engine = quickJs.newRuntime();
+    this.#engine.setMaxStackSize(STACK_BYTES);
+    const context = this.#engine.newContext();
+    this.#context = context;
+    const prelude = context.unwrapResult(context.evalCode(GUEST_PRELUDE, 'prelude'));
+    const functions = [
+      context.newFunction('now', () => context.newNumber(runtime.nowMs())),
+      context.newFunction('random', () => context.newNumber(runtime.random())),
+      context.newFunction('spatial', (call) => context.newString(this.#spatial(call))),
+    ];
+    this.#ends = context.unwrapResult(context.callFunction(prelude, context.undefined, ...functions));
+    for (const handle of [prelude, ...functions]) handle.dispose();
+    this.#engine.setInterruptHandler(() => this.#interrupt());
+  }
+
+  /** Counts one interrupt. True once the step has used up its time or its work. */
+  #interrupt(): boolean {
+    this.#interruptsLeft -= 1;
+    this.#isInterrupted ||= this.#interruptsLeft < 0 || this.#runtime.monotonicMs() > this.#deadlineMs;
+    return this.#isInterrupted;
+  }
+
+  /** The result of a call of `__.spatial` as the text of an array, which is empty for undefined. */
+  #spatial(call: QuickJSHandle): string {
+    const text = this.#textOf(call);
+    if (text === undefined || text.length > SPATIAL_CHARACTERS_MAX || !isBearable(text)) return '[]';
+    const steps = spatialSteps(JSON.parse(text) as Json);
+    while (!this.#interrupt()) {
+      const { done, value } = steps.next();
+      if (done === true) return JSON.stringify(value === undefined ? [] : [value]);
+    }
+    return '[]';
   }
 
   /** A fresh realm in an instance of its own, ready for a script. */
@@ -116,16 +135,8 @@ export class Sandbox {
   }
 
   /** A fresh realm in an instance that others may have used and may use: see `dispose`. */
-  static in({ engine: quickJs, isFull }: ScriptInstance, runtime: SandboxRuntime): Sandbox {
-    const engine = quickJs.newRuntime();
-    engine.setMaxStackSize(STACK_BYTES);
-    const context = engine.newContext();
-    const prelude = context.unwrapResult(context.evalCode(GUEST_PRELUDE, 'prelude'));
-    const now = context.newFunction('now', () => context.newNumber(runtime.nowMs()));
-    const random = context.newFunction('random', () => context.newNumber(runtime.random()));
-    const ends = context.unwrapResult(context.callFunction(prelude, context.undefined, now, random));
-    for (const handle of [prelude, now, random]) handle.dispose();
-    return new Sandbox(runtime, engine, context, ends, isFull);
+  static in(instance: ScriptInstance, runtime: SandboxRuntime): Sandbox {
+    return new Sandbox(instance, runtime);
   }
 
   /** Gives back what the realm holds of its instance. Not after a limit was broken: it could abort. */

@@ -38,7 +38,7 @@ export const ACCEPT_SHARE = 0.8;
 
 /** One collection call. `link` and the other fields come from the script and are not validated. */
 export interface HostRequest {
-  readonly op: 'create' | 'read' | 'replace' | 'upsert' | 'delete' | 'query' | 'list';
+  readonly op: 'create' | 'read' | 'replace' | 'upsert' | 'patch' | 'delete' | 'query' | 'list';
   readonly link: Json | undefined;
   readonly body: Json | undefined;
   readonly query: Json | undefined;
@@ -48,6 +48,7 @@ export interface HostRequest {
 /** The result of one request, as passed to the script's callback. `number` is an HTTP-like status. */
 export type HostResult =
   | { readonly resource: Json | undefined }
+  | { readonly notModified: true; readonly etag: string }
   | { readonly feed: readonly Json[]; readonly continuation: string | undefined }
   | { readonly error: { readonly number: number; readonly body: string } };
 
@@ -75,11 +76,14 @@ export interface ScriptRun {
   /** The container's links, as `getSelfLink` and `getAltLink` give them. */
   readonly selfLink?: string;
   readonly altLink?: string;
+  /** `Geometry` makes `__.spatial` measure on a plane instead of the Earth. */
+  readonly geospatialType?: string | undefined;
   /** The request of a trigger. */
   readonly requestBody?: Json | undefined;
   readonly operationType?: string;
   /** The response of a post-trigger. */
   readonly responseBody?: Json | undefined;
+  readonly responseValues?: Readonly<Record<string, string>>;
   /** Whether to capture `console.log` output. */
   readonly isLogging?: boolean;
   readonly limits: ScriptLimits;

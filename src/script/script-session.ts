@@ -84,7 +84,16 @@ function beginText({ endMs, waits, ...run }: ScriptRun, timeMs: number): string 
   return `{"arguments":${argumentsText},${text.slice(1)}`;
 }
 
-const OPERATIONS: readonly string[] = ['create', 'read', 'replace', 'upsert', 'delete', 'query', 'list'];
+const OPERATIONS: readonly string[] = [
+  'create',
+  'read',
+  'replace',
+  'upsert',
+  'patch',
+  'delete',
+  'query',
+  'list',
+];
 
 /** The guest's word is not to be trusted: what is no request becomes one that fails. */
 function requestOf(asked: Json): HostRequest {

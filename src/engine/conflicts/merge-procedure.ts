@@ -77,6 +77,7 @@ export async function runMergeProcedure(
   const { handle, key, loser, partition } = conflict;
   const transaction = new ScriptTransaction(options, scopeOf(conflict));
   transaction.incoming = loser.body;
+  transaction.writesWholeItems = true;
   let outcome: ScriptOutcome;
   try {
     outcome = await options.runner.run(
@@ -86,6 +87,7 @@ export async function runMergeProcedure(
         arguments: argumentsOf(conflict, transaction),
         selfLink: handle.selfLink,
         altLink: handle.path,
+        geospatialType: handle.geospatialType,
         // No `endMs`: nobody waits for an answer, so its time begins when it has a thread.
         limits: SCRIPT_LIMITS,
       },

@@ -39,7 +39,10 @@ export function checkConsistency(state: AccountState, asked: ConsistencyLevel | 
  * @throws DatabaseError `BadRequest` (substatus 1024) when the caller means another incarnation of the
  * container.
  */
-export function checkIntendedContainer(handle: ContainerHandle, context: RequestContext): void {
+export function checkIntendedContainer(
+  handle: Pick<ContainerHandle, 'record'>,
+  context: RequestContext,
+): void {
   const intended = context.intendedContainerRid;
   if (intended !== undefined && intended !== handle.record.rid) {
     throw new DatabaseError(

@@ -3,7 +3,7 @@
  * while it lasts; when another write got in between, it is run again.
  */
 import type { Directory, ScriptRecord } from '../../account/index.ts';
-import { asBuffer, type Json, type JsonObject } from '../../base/index.ts';
+import { asBuffer, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
 import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -48,11 +48,14 @@ import type {
   ScriptResult,
   TriggerNames,
 } from '../engine.ts';
+import { requireVisible } from '../items/item-decision.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { isByRid } from '../items/item-rid.ts';
 import { LOOKUP_CHARGE } from '../requests/charge.ts';
+import { ITEM_QUOTA, itemUsage } from '../requests/item-quota.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { scriptFailure } from './script-failure.ts';
+import { itemIn, withDigits } from './script-items.ts';
 import { fairlyBlamed, scriptsEndAfterMs } from './script-time.ts';
 import { type ScriptScope, ScriptTransaction, type ScriptTransactionOptions } from './script-transaction.ts';
 
@@ -110,7 +113,7 @@ export class ScriptOperations {
       const { body, log } = await this.#run(scope, script, transaction, { ...given, endMs });
       return (outcome) => ({
         ...headOf(directory.state, scope.handle, scope.record, scope.partition, chargeOf(transaction)),
-        body: bodyText(body, transaction.renamed(outcome)),
+        body: bodyText(JSON.stringify(body ?? ''), transaction.renamed(outcome)),
         log,
       });
     });
@@ -131,18 +134,33 @@ export class ScriptOperations {
     return this.#transact(scope, request, async (transaction, endMs) => {
       if (triggered.op !== 'delete')
         transaction.incoming = 'write' in triggered ? triggered.write.body : triggered.body;
-      let requestBody: Json | undefined = body;
+      let requestBody = requestBodyOf(transaction, scope, resolved, body);
       const event = { kind: 'trigger', operationType: operationName(triggered.op), arguments: [] } as const;
       for (const script of triggers.pre) {
         const given: ScriptCall = { ...event, requestBody, endMs };
-        requestBody = (await this.#run(scope, script, transaction, given)).requestBody;
+        const outcome = await this.#run(scope, script, transaction, given);
+        if (triggered.op !== 'delete') requestBody = itemIn(outcome.requestBody);
       }
       const done = perform(transaction, scope, resolved, requestBody);
+      let ownBody: Json | undefined;
       for (const script of triggers.post) {
-        const given = { ...event, requestBody, responseBody: done.resource, endMs };
-        await this.#run(scope, script, transaction, given);
+        const usage = itemUsage(scope.partition.applied);
+        const responseValues = { MaxResourceQuota: ITEM_QUOTA, ResourceQuotaCurrentUsage: usage };
+        const given = {
+          ...event,
+          requestBody,
+          responseBody: ownBody ?? done.resource,
+          responseValues,
+          endMs,
+        };
+        ownBody = (await this.#run(scope, script, transaction, given)).body ?? ownBody;
       }
-      return (outcome) => this.#itemResult(scope, done, outcome.puts.get(done.key), transaction);
+      return (outcome) => {
+        const result = this.#itemResult(scope, done, outcome.puts.get(done.key), transaction);
+        if (ownBody === undefined || done.status === 204) return result;
+        const text = stringifyJson(withDigits(ownBody, [result.body]));
+        return { ...result, body: bodyText(text, transaction.renamed(outcome)) };
+      };
     });
   }
 
@@ -217,6 +235,7 @@ export class ScriptOperations {
         source: script.definition.body,
         selfLink: handle.selfLink,
         altLink: handle.path,
+        geospatialType: handle.geospatialType,
         limits: SCRIPT_LIMITS,
         waits: transaction.waits,
       },
@@ -295,6 +314,31 @@ function objectOf(body: Buffer): JsonObject {
   return JSON.parse(readItem(body).text.toString()) as JsonObject;
 }
 
+/**
+ * The item that the triggers of a write see: for a delete the stored one, else the client's. If that takes
+ * the place of a stored item, it has the stored item's links and the `_etag` and `_ts` that the client sent.
+ *
+ * @throws DatabaseError `NotFound` when there is nothing to replace or delete.
+ */
+function requestBodyOf(
+  transaction: ScriptTransaction,
+  { epk }: ScriptScope,
+  triggered: TriggeredWrite,
+  body: JsonObject | undefined,
+): JsonObject {
+  const parse = (text: Uint8Array) => JSON.parse(asBuffer(text).toString().trimStart()) as JsonObject;
+  const stored =
+    'target' in triggered
+      ? requireVisible(transaction.get(itemKey(epk, triggered.target.id)))
+      : triggered.op === 'upsert' && transaction.get(itemKey(epk, String(body?.id)));
+  if (!stored) return { ...body };
+  const item = parse(stored.body);
+  if (transaction.incoming === undefined) return item;
+  const sent = parse(transaction.incoming);
+  const system = { _rid: item._rid, _self: item._self, _etag: sent._etag, _ts: sent._ts };
+  return { ...body, ...system } as JsonObject;
+}
+
 interface Performed {
   readonly status: 200 | 201 | 204;
   readonly key: ItemKey;
@@ -305,11 +349,12 @@ function perform(
   transaction: ScriptTransaction,
   { epk }: ScriptScope,
   triggered: TriggeredWrite,
-  body: Json | undefined,
+  // Without the client's etag, the digits that the client sent prevail over those of the stored item.
+  { _etag, ...body }: JsonObject,
 ): Performed {
   if ('write' in triggered) {
     const { op, write } = triggered;
-    const id = (body as JsonObject | undefined)?.id;
+    const { id } = body;
     // A trigger may have left any value, even one that has no text: the write refuses it.
     const key = itemKey(epk, typeof id === 'string' ? id : '');
     const status = transaction.get(key) === undefined ? 201 : 200;
@@ -338,17 +383,17 @@ function chargeOf(transaction: ScriptTransaction): number {
 }
 
 /**
- * The answer of a procedure. When other writes took their place in the log before it, the items it wrote have
+ * A script's response. When other writes took their place in the log before it, the items it wrote have
  * other etags and times now than it saw. Etags are unlike anything else, so they can be exchanged in the
  * text, and with an etag the time that stands beside it.
  */
-function bodyText(body: Json | undefined, renamed: readonly [StoredPut, StoredPut][]): Buffer {
+function bodyText(json: string, renamed: readonly [StoredPut, StoredPut][]): Buffer {
   const etagIn = (one: StoredPut) => JSON.stringify(etagOf(one)).slice(1, -1);
   const tailOf = (one: StoredPut) => {
     const ts = Math.floor(unixMs(one.time) / 1000);
     return `${etagIn(one)}","_attachments":"attachments/","_ts":${ts}`;
   };
-  let text = JSON.stringify(body ?? '');
+  let text = json;
   for (const [seen, put] of renamed) {
     text = text.replaceAll(tailOf(seen), tailOf(put));
     text = text.replaceAll(etagIn(seen), etagIn(put));

@@ -3,15 +3,13 @@
  * collection. Whatever the script asks for wrongly is an answer to it, never an error here.
  */
 
-import type { PartitionRecord } from '../../account/index.ts';
+import { hasFeature, type PartitionRecord } from '../../account/index.ts';
 import {
   asBuffer,
+  assert,
   isJsonObject,
   type Json,
   type JsonObject,
-  parseExact,
-  restoreDigits,
-  restoreMovedIntegers,
   stringifyJson,
 } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
@@ -32,10 +30,9 @@ import {
   type EpkRange,
   matchPartitionKey,
   type PartitionKey,
+  parsePatch,
   type ReadItem,
   readItem,
-  setAt,
-  valueAt,
 } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
@@ -46,6 +43,7 @@ import type { IndexingChoice, Preconditions } from '../engine.ts';
 import {
   decideCreate,
   decideDelete,
+  decidePatch,
   decideReplace,
   decideUpsert,
   type ItemDecision,
@@ -54,9 +52,11 @@ import {
   writeCharge,
 } from '../items/item-decision.ts';
 import { keyByRid } from '../items/item-rid.ts';
+import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
 import { LOOKUP_CHARGE, readCharge } from '../requests/charge.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { type FunctionCallerOptions, functionCaller } from './function-caller.ts';
+import { hasLongNumber, itemIn, signZeros, withDigits } from './script-items.ts';
 
 /** The logical partition that a script works on. */
 export interface ScriptScope {
@@ -96,6 +96,8 @@ export class ScriptTransaction {
   readonly waits: ThreadWaits;
   /** The item that the script is called about: the request of a trigger, or the loser of a conflict. */
   incoming: Uint8Array | undefined;
+  /** Whether patches are logged as whole items, which other regions do not merge by property. */
+  writesWholeItems = false;
   readonly #options: ScriptTransactionOptions;
   readonly #scope: ScriptScope;
   readonly #transaction: Transaction;
@@ -134,8 +136,9 @@ export class ScriptTransaction {
       if (this.#isOver(endMs)) throw outOfTime();
       this.#scope.partition.demandOpen();
       try {
-        const isRead = request.op === 'query' || request.op === 'list';
-        answers.push(isRead ? await this.#query(request, endMs) : this.#perform(request));
+        if (request.op === 'query' || request.op === 'list') answers.push(await this.#query(request, endMs));
+        else if (request.op === 'patch') answers.push({ resource: await this.#patch(request, endMs) });
+        else answers.push(this.#perform(request));
       } catch (error) {
         if (!(error instanceof DatabaseError) || NOT_FOR_SCRIPTS.includes(error.code)) throw error;
         answers.push({
@@ -194,23 +197,59 @@ export class ScriptTransaction {
         this.delete(this.#keyOf(request.link), request.options);
         return { resource: undefined };
       default:
-        return { resource: this.#read(this.#keyOf(request.link)) };
+        return this.#read(this.#keyOf(request.link), request.options);
     }
   }
 
-  #read(key: ItemKey): Json {
+  #read(key: ItemKey, { ifNoneMatch }: JsonObject): HostResult {
     const visible = requireVisible(this.get(key));
+    const etag = etagOf(visible);
+    if (ifNoneMatch === etag || ifNoneMatch === '*') {
+      this.#charge += LOOKUP_CHARGE;
+      return { notModified: true, etag };
+    }
     this.#charge += readCharge(visible.body.length);
     this.#readBytes += visible.body.length;
-    return jsonOf(visible);
+    return { resource: jsonOf(visible) };
+  }
+
+  async #patch({ link, body, options }: HostRequest, endMs: number): Promise<Json | undefined> {
+    const { runtime, directory } = this.#options;
+    const { handle } = this.#scope;
+    const key = this.#keyOf(link);
+    const patch = parsePatch(body ?? null, handle.keyPaths);
+    const condition =
+      patch.condition === undefined ? undefined : new PatchCondition(patch.condition, handle, runtime);
+    const isExact = hasFeature(directory.state, 'exactPatches');
+    const decide = decidePatch(handle, patch, conditionsIn(options), condition, isExact);
+    for (;;) {
+      try {
+        const { status, intent } = decide(this.get(key));
+        assert(intent.kind === 'put', 'a patch leaves an item');
+        const { edits, ...whole } = intent;
+        this.#countWritten(this.get(key)?.body.length ?? 0);
+        return this.#apply(key, { status, intent: this.writesWholeItems ? whole : intent });
+      } catch (error) {
+        if (!(error instanceof ConditionPostponed)) throw error;
+        await error.settle(this.#pauses(endMs));
+        if (this.#isOver(endMs)) throw outOfTime();
+      }
+    }
+  }
+
+  /** Lets other requests run during long work, and ends that work with the script. */
+  #pauses(endMs: number): () => Promise<void> {
+    const turn = new CooperativeScheduler(this.#options.runtime).begin();
+    return () => (this.#isOver(endMs) ? Promise.reject(outOfTime()) : turn());
   }
 
   /** Creates an item, or puts it in the place of one that is there. @throws DatabaseError as writes do. */
   write(op: 'create' | 'upsert', body: Json | undefined, options: JsonObject): Json | undefined {
     const { handle } = this.#scope;
-    const given = isJsonObject(body) ? body : {};
-    const makesId = options.disableAutomaticIdGeneration !== true && given.id === undefined;
-    const { item, key } = this.#item(makesId ? { id: this.#options.runtime.uuid(), ...given } : given);
+    const given = itemIn(body);
+    const makesId = options.disableAutomaticIdGeneration !== true && !given.id;
+    const { id, ...rest } = given;
+    const { item, key } = this.#item(makesId ? { id: this.#options.runtime.uuid(), ...rest } : given);
     const terms = conditionsIn(options);
     const decide = op === 'create' ? decideCreate(handle, item, terms) : decideUpsert(handle, item, terms);
     return this.#apply(key, decide(this.get(key)));
@@ -218,7 +257,7 @@ export class ScriptTransaction {
 
   /** @throws DatabaseError as replaces do. */
   replace(key: ItemKey, body: Json | undefined, options: JsonObject): Json | undefined {
-    const { item, key: named } = this.#item(isJsonObject(body) ? body : {});
+    const { item, key: named } = this.#item(itemIn(body));
     if (named !== key) throw new DatabaseError('BadRequest', 'The id of an item cannot be changed.');
     const decide = decideReplace(this.#scope.handle, item, conditionsIn(options));
     return this.#apply(key, decide(this.get(key)));
@@ -238,11 +277,15 @@ export class ScriptTransaction {
       handle.idBytesMax,
     );
     matchPartitionKey(handle.record.definition.partitionKey, { named: key, item: item.members });
-    this.#writtenBytes += item.text.length;
+    this.#countWritten(item.text.length);
+    return { item, key: itemKey(epk, idOf(item.members)) };
+  }
+
+  #countWritten(bytes: number): void {
+    this.#writtenBytes += bytes;
     if (this.#writtenBytes > WRITTEN_BYTES_MAX) {
       throw new DatabaseError('RequestEntityTooLarge', 'The script writes more than a transaction holds.');
     }
-    return { item, key: itemKey(epk, idOf(item.members)) };
   }
 
   /** The sandbox has only doubles. Numbers that a script did not change get their digits back. */
@@ -252,8 +295,7 @@ export class ScriptTransaction {
     const originals = [this.incoming, stored?.body];
     // Where both have the same double, the version that the script started from decides.
     if (stored !== undefined && body._etag === etagOf(stored)) originals.reverse();
-    const exact = originals.flatMap((text) => (text ? [parseExact(asBuffer(text).toString())] : []));
-    return exact.reduce(restoreMovedIntegers, exact.reduce(restoreDigits, body));
+    return withDigits(body, originals);
   }
 
   #apply(key: ItemKey, { status, intent }: ItemDecision): Json | undefined {
@@ -285,7 +327,6 @@ export class ScriptTransaction {
       withUnindexed: request.op === 'list',
     });
     const terms = { endMs, waits: this.waits };
-    const turn = new CooperativeScheduler(runtime).begin();
     try {
       const page = await executePage(compiled, {
         parameters: spec.parameters,
@@ -297,7 +338,7 @@ export class ScriptTransaction {
         environment: beginEnvironment(runtime, handle),
         itemCountMax: pageSizeOf(pageSize),
         bytesMax: PAGE_BYTES_MAX,
-        pause: () => (this.#isOver(endMs) ? Promise.reject(outOfTime()) : turn()),
+        pause: this.#pauses(endMs),
         epkRange,
         ...(place === NO_PLACE ? {} : { continuation: place.toString('base64url') }),
       });
@@ -339,23 +380,6 @@ export class ScriptTransaction {
 /** In linear time: without the look behind, each slash of a long run would begin another search. */
 export function trimSlashes(link: string): string {
   return link.replace(/^\/+|(?<!\/)\/+$/g, '');
-}
-
-/**
- * Gives a zero in the partition key of `body` the sign that it has in `key`. All that enters or leaves the
- * sandbox is JSON as JavaScript writes it, with 0 for -0, and as partition key values the two differ.
- */
-function signZeros(body: JsonObject, paths: ContainerHandle['keyPaths'], key: PartitionKey): void {
-  for (const [place, path] of paths.entries()) {
-    const component = key[place];
-    if (component === 0 && valueAt(body, path) === 0) setAt(body, path, component);
-  }
-}
-
-/** Whether the value has a number that a double may have rounded. */
-function hasLongNumber(value: Json): boolean {
-  if (typeof value === 'number') return !Number.isSafeInteger(value);
-  return typeof value === 'object' && value !== null && Object.values(value).some(hasLongNumber);
 }
 
 function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {

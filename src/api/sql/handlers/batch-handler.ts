@@ -2,9 +2,11 @@ import { rangeIdOf as listedIdOf } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
 import {
   type BatchOperationResult,
+  checkIntendedContainer,
   type ItemResult,
   type ItemTarget,
   type ItemWrite,
+  type RequestContext,
   ResponseBudget,
   type ResultHead,
 } from '../../../engine/index.ts';
@@ -45,18 +47,21 @@ export function isBatch(request: HttpRequest): boolean {
 export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
   const { request } = exchange;
   if (isSet(request, 'x-ms-cosmos-batch-atomic')) return handleAtomicBatch(exchange);
-  checkRange(exchange);
+  checkRouting(exchange);
   const operations = parseBatch(request.body);
   const goesOn = isSet(request, 'x-ms-cosmos-batch-continue-on-error');
   const done = goesOn ? runTogether(exchange, operations) : runUntilFailure(exchange, operations);
   return done.then((outcomes) => bulkResponse(exchange, operations, outcomes));
 }
 
-/** @throws DatabaseError `PartitionKeyRangeGone` when the client's map of ranges is out of date. */
-function checkRange({ request, route, service }: Exchange): void {
+/** @throws DatabaseError when the container or the range that the client has in its cache is gone. */
+function checkRouting({ request, route, service }: Exchange): void {
   const rangeId = rangeIdOf(request);
-  const { partitions } = service.engine.resources.containerOf(containerPath(route));
-  if (rangeId === undefined || partitions.some((one) => listedIdOf(one) === rangeId)) return;
+  const record = service.engine.resources.containerOf(containerPath(route));
+  const context: Mutable<RequestContext> = {};
+  addContext(request, context);
+  checkIntendedContainer({ record }, context);
+  if (rangeId === undefined || record.partitions.some((one) => listedIdOf(one) === rangeId)) return;
   throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' is gone.`);
 }
 
@@ -186,6 +191,11 @@ function bulkResponse(
   operations: readonly BatchOperation[],
   outcomes: readonly Outcome[],
 ): HttpResponse {
+  const [only] = outcomes;
+  // Clients send an oversized operation alone, and expect the error of an oversized request.
+  if (outcomes.length === 1 && typeof only === 'object' && 'error' in only) {
+    if (only.error.code === 'RequestEntityTooLarge') throw only.error;
+  }
   const body = resultsBody(exchange.request, operations, outcomes.map(resultOf));
   const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();

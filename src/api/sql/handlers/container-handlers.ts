@@ -1,12 +1,12 @@
 import { rangesOf } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
+import { ITEM_QUOTA, itemUsage } from '../../../engine/index.ts';
 import { KEYLESS_BODY } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery } from '../http/query-request.ts';
-import { ITEM_QUOTA, itemUsage } from '../http/quota.ts';
 import { containerPath, headerOf, isSet, objectBody, throughputOf } from '../http/request-headers.ts';
 import { emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';

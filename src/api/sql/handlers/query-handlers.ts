@@ -69,11 +69,24 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
     if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec.query));
     if (metrics === undefined) return feedResponse(exchange, answer, headers);
     if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
-    if (wantsIndexes) headers.push('x-ms-cosmos-index-utilization', utilizationText(metrics));
-    if (wantsFirstForm) headers.push('x-ms-cosmos-index-utilization', firstUtilizationText(metrics));
+    if (wantsIndexes || wantsFirstForm) {
+      const confined = withKeyPaths(exchange, query, metrics);
+      const text = wantsIndexes ? utilizationText(confined) : firstUtilizationText(confined);
+      headers.push('x-ms-cosmos-index-utilization', text);
+    }
     if (wantsPlan) headers.push(EXPLAIN, explanationText(answer, metrics));
     return feedResponse(exchange, answer, headers);
   });
+}
+
+/** The service confines a query to a partition key through that key's index, and reports it as used. */
+function withKeyPaths({ service }: Exchange, query: QueryRequest, metrics: QueryMetrics): QueryMetrics {
+  const { explanation } = metrics;
+  if (explanation === undefined || query.partitionKey === undefined) return metrics;
+  const { partitionKey } = service.engine.resources.containerOf(query.path).definition;
+  const paths = partitionKey.paths.slice(0, query.partitionKey.length);
+  const usedIndexes = [...new Set([...explanation.usedIndexes, ...paths.map((path) => `${path}/?`)])];
+  return { ...metrics, explanation: { ...explanation, usedIndexes } };
 }
 
 /** Version 2 of the published form. */

@@ -1,10 +1,10 @@
 import { finish, finishInTurns, type JsonObject } from '../../../base/index.ts';
 import type { FeedResult, ItemResult, ResultHead } from '../../../engine/index.ts';
+import { ITEM_QUOTA, itemUsage } from '../../../engine/index.ts';
 import { CooperativeScheduler, type HttpResponse } from '../../../runtime/index.ts';
 import type { PooledBody } from './body-pool.ts';
 import type { Exchange, Reply } from './exchange.ts';
 import { feedBody, isLongBody } from './feed.ts';
-import { ITEM_QUOTA, itemUsage } from './quota.ts';
 import { readsOneRange } from './request-headers.ts';
 
 /**
