@@ -11,6 +11,11 @@ import type { Fields } from '../fields.ts';
 const CHECK_MS = 200;
 /** A planned failover pauses writes for at most this long. */
 const HANDOVER_WAIT_MS = 5_000;
+/**
+ * For this long after a failover, monitors get a `hello` at every check. Behind the global port, a driver's
+ * monitor and its writes can be in different regions, and a refused write waits for the next `hello`.
+ */
+const REPEAT_MS = 2_000;
 /** After these errors a driver does not use the server until its monitor gets the next `hello`. */
 const STATE_CHANGES: ReadonlySet<unknown> = new Set([
   'NotWritablePrimary',
@@ -33,13 +38,15 @@ export class Topology {
   readonly #context: ApiContext;
   /** By connection id. */
   readonly #waiters = new Map<number, Waiter>();
-  #account: unknown;
-  #changes = 0;
+  #account: ApiContext['engine']['account'];
+  #changes = 1;
+  #repeatUntilMs = -Infinity;
   #isClosed = false;
   #cancelCheck: Cancel | undefined;
 
   constructor(context: ApiContext, processId: ObjectId) {
     this.#context = context;
+    this.#account = context.engine.account;
     this.processId = processId;
   }
 
@@ -50,9 +57,11 @@ export class Topology {
   /** Any change of the account counts: a needless `hello` does no harm. */
   get #counter(): number {
     const { account } = this.#context.engine;
-    if (account !== this.#account) this.#changes++;
+    if (account === this.#account) return this.#changes;
+    if (this.#account.handover !== null || account.regions[0]?.name !== this.#account.regions[0]?.name)
+      this.#repeatUntilMs = this.#context.runtime.monotonicMs() + REPEAT_MS;
     this.#account = account;
-    return this.#changes;
+    return ++this.#changes;
   }
 
   /**
@@ -123,6 +132,6 @@ export class Topology {
     const [current, nowMs] = [this.#counter, runtime.monotonicMs()];
     this.#cancelCheck = runtime.after(CHECK_MS, this.#check);
     for (const [id, { counter, endMs }] of this.#waiters)
-      if (counter < current || endMs <= nowMs) this.release(id);
+      if (counter < current || endMs <= nowMs || nowMs < this.#repeatUntilMs) this.release(id);
   };
 }

@@ -87,6 +87,15 @@ test('a streaming monitor gets heartbeats, and hears early of a state change err
   await regions.until(regions.changes.failOver('B'));
   await regions.run(500);
   expect(heard.at(-1)).toMatchObject({ isWritablePrimary: true });
+
+  // The old write region refuses its writes only now, which makes a driver wait for another heartbeat.
+  heard.length = 0;
+  await regions.run(500);
+  expect(heard.at(-1)).toMatchObject({ isWritablePrimary: true });
+  await regions.run(2_000);
+  heard.length = 0;
+  await regions.run(5_000);
+  expect(heard).toEqual([]);
   monitor.close();
 });
 
