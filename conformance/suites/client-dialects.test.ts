@@ -248,9 +248,9 @@ describe('HTTP', () => {
     ]);
   });
 
-  test('a client in direct mode is told how to choose gateway mode', async () => {
-    const answer = await ask('GET //addresses/?$resolveFor=dbs&$filter=protocol%20eq%20rntbd');
-    expect(answer).toMatchObject({ status: 400, text: expect.stringContaining('ConnectionMode.Gateway') });
+  test('a client in direct mode must sign its request for addresses', async () => {
+    const target = 'GET //addresses/?$resolveFor=dbs&$filter=protocol%20eq%20rntbd';
+    expect(await ask(target, undefined, { authorization: '' })).toMatchObject({ status: 401 });
   });
 
   test('only the web pages listed by --cors are admitted', async () => {

@@ -18,6 +18,7 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
     Regions: server.regions.map(({ name, endpoint }) => `${name} :${new URL(endpoint).port}`).join(', '),
     Data: `${server.dataPath}${options.data === undefined ? ' (deleted at exit)' : ''}`,
     Certificate: server.certificatePath,
+    '.NET': 'append DisableServerCertificateValidation=True; to the SQL line, or trust the certificate',
   };
   return Object.entries(rows).flatMap(([label, text]) => (text ? [`  ${label.padEnd(12)} ${text}`] : []));
 }

@@ -4,6 +4,7 @@
  */
 
 import { connectDirectory } from '../account/index.ts';
+import { directMode } from '../api/sql/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import { type ShardCall, type ShardOutcome, UnservedRequests } from '../engine/index.ts';
 import { type LocalRegion, type RegionAddresses, regionDamage } from '../region/index.ts';
@@ -231,6 +232,7 @@ class RegionProcess {
       handler: (request) => handle(unproxied(request)),
       refuse,
       tls,
+      secondProtocol: directMode(this.#runtime),
       fastPath: this.#processConfig.settings.httpFastPath,
       bodyBytesMax: BODY_BYTES_MAX,
     });

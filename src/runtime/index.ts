@@ -16,6 +16,8 @@ export type {
   HttpRefusal,
   HttpRequest,
   HttpResponse,
+  RequestSink,
+  SecondProtocol,
 } from './http/http.ts';
 export { HttpProxy, unproxied } from './http/http-proxy.ts';
 export { JsonClient } from './http/json-client.ts';

@@ -13,6 +13,7 @@ import type { ConsoleBackend } from '../api/management/index.ts';
 import { awaitConvergence, createManagementApi, type Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import type { HostedAccount } from '../api/provider/index.ts';
+import { directMode } from '../api/sql/index.ts';
 import { serveBackup } from '../backup/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
@@ -453,8 +454,9 @@ class Server {
     return directory;
   }
 
-  get #httpOptions(): Pick<HttpListenOptions, 'bodyBytesMax' | 'fastPath'> {
-    return { bodyBytesMax: BODY_BYTES_MAX, fastPath: this.#options.settings.httpFastPath };
+  get #httpOptions(): Pick<HttpListenOptions, 'bodyBytesMax' | 'fastPath' | 'secondProtocol'> {
+    const secondProtocol = directMode(this.#around.runtime);
+    return { bodyBytesMax: BODY_BYTES_MAX, fastPath: this.#options.settings.httpFastPath, secondProtocol };
   }
 
   async #listen(
@@ -464,7 +466,9 @@ class Server {
     refuse?: HttpListenOptions['refuse'],
   ): Promise<HttpListener> {
     const { host } = this.#options;
-    const options = { host, port, handler, tls, ...this.#httpOptions, ...(refuse && { refuse }) };
+    // The management port, which has no refusals of its own, serves only HTTP.
+    const rest = refuse === undefined ? { secondProtocol: undefined } : { refuse };
+    const options = { host, port, handler, tls, ...this.#httpOptions, ...rest };
     const listener = await listenHttp(options).catch((error: unknown) => {
       const { tenant, terminal } = this.#around;
       if (tenant === undefined) throw error;

@@ -1,4 +1,5 @@
 /** The SQL (NoSQL) API: translates HTTP requests into engine calls, and results into HTTP responses. */
+export { directMode } from './direct/direct-connection.ts';
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
 export { createHttpRefusal, createRefusal } from './http/refusal.ts';

@@ -7,6 +7,7 @@ import { type AccessControl, firewallMessage } from '../protocol/index.ts';
 import { toJsonText } from './encodings/binary-json.ts';
 import { handleAccessFeed, handleAccessMember } from './handlers/access-handlers.ts';
 import { readAccount } from './handlers/account-handler.ts';
+import { checkReplica, readAddresses } from './handlers/address-handlers.ts';
 import { authorize } from './handlers/authorization.ts';
 import { handleConflict, handleConflicts } from './handlers/conflict-handlers.ts';
 import { handleContainer, handleContainers } from './handlers/container-handlers.ts';
@@ -111,6 +112,7 @@ function screen(request: HttpRequest, access: AccessControl): string | undefined
 
 function dispatch(exchange: Exchange): Reply {
   checkSpecialHeaders(exchange);
+  checkReplica(exchange);
   switch (exchange.route.kind) {
     case 'item':
       return handleItem(exchange);
@@ -130,6 +132,8 @@ function dispatch(exchange: Exchange): Reply {
       return handleContainer(exchange);
     case 'ranges':
       return handleRanges(exchange);
+    case 'addresses':
+      return readAddresses(exchange);
     case 'key-delete':
       return handleKeyDelete(exchange);
     case 'offers':
@@ -165,13 +169,6 @@ function withTextBody(request: HttpRequest): HttpRequest {
 
 /** Without a route nothing can have been signed, but a client without any sign-in must hear that first. */
 function unknownRoute(request: HttpRequest): DatabaseError {
-  if (/^\/+addresses\b/.test(request.target)) {
-    return new DatabaseError(
-      'BadRequest',
-      'Direct mode is not supported: set the client to gateway mode. In .NET use ' +
-        'ConnectionMode = ConnectionMode.Gateway, in Java CosmosClientBuilder.gatewayMode().',
-    );
-  }
   if (request.headers.authorization !== undefined) {
     return new DatabaseError(
       'NotFound',

@@ -1,6 +1,6 @@
 /** The composition root of `orrery node`. */
 import { X509Certificate } from 'node:crypto';
-import { createHttpRefusal } from '../../api/sql/index.ts';
+import { createHttpRefusal, directMode } from '../../api/sql/index.ts';
 import type { Logger } from '../../base/index.ts';
 import type { ClusterFlags, NODE_OPTIONS } from '../../config/index.ts';
 import { type ApiListeners, BODY_BYTES_MAX, createLogger, listenApis } from '../../deployment/index.ts';
@@ -71,7 +71,14 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
   const probes = { trusted: own?.trusted ?? cluster.tls.ca, isReady: () => node.isReady };
   const handler = withProbes((request) => node.router.handle(unproxied(request)), probes);
   const http = { tls, fastPath, bodyBytesMax: BODY_BYTES_MAX };
-  const sql = await listenHttp({ ...http, host, port, handler, refuse: createHttpRefusal(runtime) });
+  const sql = await listenHttp({
+    ...http,
+    host,
+    port,
+    handler,
+    refuse: createHttpRefusal(runtime),
+    secondProtocol: directMode(runtime),
+  });
   const management = await listenHttp({
     ...http,
     host: '127.0.0.1',

@@ -1,3 +1,5 @@
+import type { Connection, ConnectionHandler } from '../net/connection.ts';
+
 /** A fully buffered HTTP request. Header names are lower-case, as in node:http. */
 export interface HttpRequest {
   readonly method: string;
@@ -38,6 +40,22 @@ export interface HttpListener {
   close(): Promise<void>;
 }
 
+/** Where the requests of one connection go. */
+export interface RequestSink {
+  readonly handler: HttpHandler;
+  readonly bodyBytesMax: number;
+  /** The client's IP address. */
+  readonly peer: string;
+}
+
+/** Another protocol that carries requests to a listener's handler, on the same port and only over TLS. */
+export interface SecondProtocol {
+  /** Whether a connection that begins with these bytes speaks it; undefined asks for more bytes. */
+  recognize(first: Buffer): boolean | undefined;
+  /** A listener that closes calls the result's `linger`. */
+  accept(connection: Connection, sink: RequestSink): ConnectionHandler;
+}
+
 export interface HttpListenOptions {
   readonly host: string;
   /** 0 picks a free port. */
@@ -49,6 +67,7 @@ export interface HttpListenOptions {
   readonly bodyBytesMax: number;
   /** False leaves every connection to `node:http`; see plain-connections.ts. */
   readonly fastPath?: boolean | undefined;
+  readonly secondProtocol?: SecondProtocol | undefined;
   /** Builds the response to a request rejected before the handler; the default has a plain JSON body. */
   readonly refuse?: (status: HttpRefusal) => HttpResponse;
 }

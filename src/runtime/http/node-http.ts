@@ -11,6 +11,7 @@ import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpRes
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 import { Pipeline } from './pipeline.ts';
 import { PlainConnections } from './plain-connections.ts';
+import { SecondConnections } from './second-connections.ts';
 
 /**
  * HTTP and HTTPS on one TCP port.
@@ -41,6 +42,7 @@ class NodeHttpListener {
   readonly #server: Server;
   readonly #tls: TlsServer | undefined;
   readonly #plain: PlainConnections;
+  readonly #second: SecondConnections;
   readonly #accept: (socket: Socket) => void;
   /** Connections that nobody serves yet: before their first byte, or shaking hands. By peer. */
   readonly #greeting = new Map<string, Socket>();
@@ -80,6 +82,7 @@ class NodeHttpListener {
       socket.resume();
     };
     this.#plain = new PlainConnections({ ...options, handOver });
+    this.#second = new SecondConnections(options);
     this.#accept = options.fastPath === false ? handOver : (socket) => this.#plain.accept(socket);
     this.#server.removeAllListeners('connection');
     this.#server.on('connection', (socket: Socket) => this.#greet(socket));
@@ -87,7 +90,7 @@ class NodeHttpListener {
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
       this.#greeting.delete(peerOf(socket));
       // node:http would let a client that has sent nothing yet delay `close`.
-      if (options.fastPath === false) this.#greet(socket);
+      if (options.fastPath === false || options.secondProtocol !== undefined) this.#greet(socket);
       else this.#accept(socket);
     });
     this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
@@ -115,8 +118,10 @@ class NodeHttpListener {
     await undefined; // lets `#closing` be set first: from here on every answer ends its connection
     for (const socket of this.#greeting.values()) socket.destroy();
     this.#plain.close();
+    this.#second.close();
     const cut = setTimeout(() => {
       this.#plain.cut();
+      this.#second.cut();
       this.#server.closeAllConnections();
     }, GRACE_MS);
     await Promise.all(
@@ -144,7 +149,12 @@ class NodeHttpListener {
     socket.once('end', give);
     socket.once('close', forget);
     socket.setTimeout(FIRST_BYTE_MS, give);
-    socket.once('data', (chunk: Buffer) => {
+    let chunk: Buffer = NO_BODY;
+    const onData = (more: Buffer) => {
+      chunk = chunk.length === 0 ? more : Buffer.concat([chunk, more]);
+      const isSecond = 'encrypted' in socket && this.#second.recognize(chunk);
+      if (isSecond === undefined) return;
+      socket.off('data', onData);
       socket.setTimeout(0, give);
       socket.off('error', give);
       socket.off('end', give);
@@ -155,9 +165,11 @@ class NodeHttpListener {
       } else {
         forget();
         socket.off('close', forget);
-        this.#accept(socket);
+        if (isSecond) this.#second.accept(socket);
+        else this.#accept(socket);
       }
-    });
+    };
+    socket.on('data', onData);
   }
 
   #enqueue(message: IncomingMessage, response: ServerResponse): void {

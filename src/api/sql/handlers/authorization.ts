@@ -52,8 +52,7 @@ async function covers(scope: PermissionScope, exchange: Exchange): Promise<boole
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   const { database, container, member, partitionKey } = scope;
-  if (route.kind === 'account') return true;
-  if (route.database === '') return false;
+  if (route.database === '') return route.kind === 'account' || route.kind === 'addresses';
   const isWrite = changesAnything(exchange);
   if (isWrite && scope.isReadOnly) return false;
   if (resources.databaseRid(route.database) !== resources.databaseRid(database)) return false;
@@ -63,7 +62,7 @@ async function covers(scope: PermissionScope, exchange: Exchange): Promise<boole
     )
       return false;
     // Clients need this metadata to route any request.
-    if (!isWrite && (route.kind === 'container' || route.kind === 'ranges')) return true;
+    if (!isWrite && ['container', 'ranges', 'addresses'].includes(route.kind)) return true;
     if (route.kind === 'items' && isQueryPlan(request)) return true;
   }
   if (partitionKey !== undefined && !staysInKey(partitionKey, exchange)) return false;

@@ -35,10 +35,11 @@ export async function authorizeByRole(
     );
   }
   const scope = scopeOf(exchange);
+  // Every client reads the account and the metadata's address first, however narrow its role is.
+  const isForAll = scope === '' && ['account', 'addresses'].includes(exchange.route.kind);
   for (const action of new Set(actions)) {
     const granted = scopesAllowing(access.security, principals, DATA_ACTIONS[action]);
-    // Every client reads the account first, however narrow its role is.
-    if (granted.some((outer) => exchange.route.kind === 'account' || scopeCovers(outer, scope))) continue;
+    if (granted.some((outer) => isForAll || scopeCovers(outer, scope))) continue;
     throw new DatabaseError(
       'Forbidden',
       `Principal [${principals[0]}] does not have required RBAC permissions to perform action ` +
@@ -56,6 +57,7 @@ function actionsOf(exchange: Exchange): Action[] {
     case 'database':
     case 'container':
     case 'ranges':
+    case 'addresses':
       return isGet ? ['readMetadata'] : [];
     case 'databases':
     case 'containers':

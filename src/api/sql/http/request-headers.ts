@@ -16,6 +16,7 @@ import {
   type Throughput,
 } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
+import { REPLICA_HEADER } from './replica-path.ts';
 import type { Route } from './route.ts';
 
 /** What request headers and bodies mean, as the engine's plain data. All throw `BadRequest` for nonsense. */
@@ -129,6 +130,7 @@ export function itemCountMaxOf(request: HttpRequest): number | undefined {
 
 /** The .NET and Java clients expect a response to come from one range, and parse only one session token. */
 export function readsOneRange(request: HttpRequest): boolean {
+  if (request.headers[REPLICA_HEADER] !== undefined) return true;
   return /cosmos-netstandard-sdk\/|azsdk-java-cosmos\//.test(headerOf(request, 'user-agent') ?? '');
 }
 

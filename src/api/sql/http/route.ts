@@ -16,6 +16,7 @@ export type RouteKind =
   | 'items'
   | 'item'
   | 'ranges'
+  | 'addresses'
   | 'key-delete'
   | 'scripts'
   | 'script'
@@ -67,6 +68,7 @@ function readRoute(target: string): Route | undefined {
   if (parts[1] === 'dbs' && parts[3] === 'colls' && parts[5] === 'docs' && parts.length === 7) {
     return itemRoute(path, parts);
   }
+  if (/^\/addresses\/?(\?|$)/.test(path)) return addressRoute(path);
   if (path.includes('?')) return readRoute(path.slice(0, path.indexOf('?')) || '/');
   if (parts[1] === 'dbs') return belowDatabases(parts);
   if (parts[1] === '_statements' && parts.length === 3)
@@ -164,6 +166,19 @@ function besideContainers(parts: readonly string[], link: string, database: stri
   const permission = decoded(parts[6]);
   const permissionLink = `${memberLink}/permissions/${permission}`;
   return { ...route('access-member', 'permissions', permissionLink, database, '', permission), user: id };
+}
+
+/** Clients sign the feed whose addresses they ask for: the databases, or the items of a container. */
+function addressRoute(target: string): Route | undefined {
+  const feed = addressParameter(target, 'resolveFor')?.replace(/^\/+|\/+$/g, '');
+  const found = feed?.startsWith('dbs') ? readRoute(`/${feed}`) : undefined;
+  return found?.kind === 'databases' || found?.kind === 'items' ? { ...found, kind: 'addresses' } : undefined;
+}
+
+/** A parameter of the address feed, without its `$`. Clients escape a value once or twice; `+` is a plus. */
+export function addressParameter(target: string, name: string): string | undefined {
+  const value = new RegExp(`[?&](?:\\$|%24)${name}=([^&]*)`, 'i').exec(target)?.[1];
+  return value === undefined ? undefined : decoded(decoded(value));
 }
 
 /** `/offers/{rid}`; clients also make `/offers//offers/{rid}` of self links, whose id then holds a slash. */

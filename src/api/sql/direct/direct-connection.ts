@@ -1,0 +1,251 @@
+/** One client connection in direct mode: many requests at a time, answered in any order. */
+import { DatabaseError, type ErrorCode } from '../../../errors/index.ts';
+import type {
+  Cancel,
+  Connection,
+  ConnectionHandler,
+  HttpResponse,
+  RequestSink,
+  Runtime,
+  SecondProtocol,
+} from '../../../runtime/index.ts';
+import { ActivityIds } from '../http/activity-ids.ts';
+import { failureResponse } from '../http/failure.ts';
+import {
+  ByteQueue,
+  beginsDirectMode,
+  FrameError,
+  HEAD_BYTES_MAX,
+  LENGTH_BYTES,
+  PREFIX_BYTES,
+} from './frames.ts';
+import { type ClientFacts, type DirectRequest, readGreeting, readRequest } from './requests.ts';
+import { type Asked, ResponseWriter } from './responses.ts';
+
+type Clock = Pick<Runtime, 'after' | 'soon'>;
+
+/** Clients send at most 30 by default. At either limit the connection is not read until a request ends. */
+const IN_FLIGHT_MAX = 128;
+const IN_FLIGHT_BYTES_MAX = 16 << 20;
+/** Output that is gathered before the socket is asked whether it has room. */
+const GATHERED_BYTES_MAX = 64 << 10;
+/** A body up to so many times the limit is skipped and gets 413; a larger one is a bad frame. */
+const SKIP_FACTOR = 8;
+/** A frame may take between one and two of these to arrive. */
+const FRAME_TIMEOUT_MS = 60_000;
+const NO_BODY = Buffer.alloc(0);
+
+/** Direct mode for a listener of the NoSQL API: each frame becomes a request to the listener's handler. */
+export function directMode(runtime: Clock & Pick<Runtime, 'uuid'>): SecondProtocol {
+  const activityIds = new ActivityIds(runtime);
+  return {
+    recognize: beginsDirectMode,
+    accept: (connection, sink) => new DirectConnection(runtime, activityIds, connection, sink),
+  };
+}
+
+class DirectConnection implements ConnectionHandler {
+  readonly #clock: Clock;
+  readonly #activityIds: ActivityIds;
+  readonly #connection: Connection;
+  readonly #sink: RequestSink;
+  readonly #input = new ByteQueue();
+  readonly #writer = new ResponseWriter();
+  #client: ClientFacts | undefined;
+  /** A request whose body has not arrived yet. */
+  #pending: { readonly head: Buffer; readonly request: DirectRequest } | undefined;
+  /** What is left of a body that is too large. */
+  #skipBytes = 0;
+  #inFlight = 0;
+  #inFlightBytes = 0;
+  #gatheredBytes = 0;
+  #frames = 0;
+  #cancelTimeout: Cancel | undefined;
+  #isTurnPlanned = false;
+  #isOutputFull = false;
+  #isPaused = false;
+  #isClosed = false;
+  /** Set during a shutdown. */
+  #onIdle: (() => void) | undefined;
+
+  constructor(clock: Clock, activityIds: ActivityIds, connection: Connection, sink: RequestSink) {
+    this.#clock = clock;
+    this.#activityIds = activityIds;
+    this.#connection = connection;
+    this.#sink = sink;
+  }
+
+  onData(data: Buffer): void {
+    this.#input.push(data);
+    this.#planTurn();
+  }
+
+  /** Answers the requests in flight, and sends later ones away. */
+  linger(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onIdle = resolve;
+      if (this.#isClosed) resolve();
+      else this.#planTurn();
+    });
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    this.#cancelTimeout?.();
+    this.#onIdle?.();
+  }
+
+  #close(): void {
+    this.#connection.close();
+    this.onClose();
+  }
+
+  /** The turn comes after all sockets were read, and one write carries all that is answered by then. */
+  #planTurn(): void {
+    if (this.#isTurnPlanned) return;
+    this.#isTurnPlanned = true;
+    this.#clock.soon(this.#turn);
+  }
+
+  readonly #turn = (): void => {
+    this.#isTurnPlanned = false;
+    if (this.#isClosed) return;
+    try {
+      while (this.#hasRoom && this.#readFrame()) if (this.#gatheredBytes > GATHERED_BYTES_MAX) this.#flush();
+    } catch (error) {
+      if (!(error instanceof FrameError)) throw error;
+      this.#flush();
+      this.#close();
+      return;
+    }
+    this.#flush();
+    if (this.#onIdle !== undefined && this.#inFlight === 0) this.#close();
+    else this.#regulate();
+  };
+
+  get #hasRoom(): boolean {
+    return !this.#isOutputFull && this.#inFlight < IN_FLIGHT_MAX && this.#inFlightBytes < IN_FLIGHT_BYTES_MAX;
+  }
+
+  get #isWithinFrame(): boolean {
+    return this.#input.length > 0 || this.#pending !== undefined || this.#skipBytes > 0;
+  }
+
+  /** Applies backpressure, and gives up on a client that stops within a frame. */
+  #regulate(): void {
+    if (this.#isPaused === this.#hasRoom) {
+      this.#isPaused = !this.#isPaused;
+      if (this.#isPaused) this.#connection.pause();
+      else this.#connection.resume();
+    }
+    if (this.#cancelTimeout !== undefined || !this.#isWithinFrame) return;
+    const frames = this.#frames;
+    this.#cancelTimeout = this.#clock.after(FRAME_TIMEOUT_MS, () => {
+      this.#cancelTimeout = undefined;
+      if (this.#frames === frames && this.#inFlight === 0 && this.#isWithinFrame) this.#close();
+      else this.#regulate();
+    });
+  }
+
+  /** Consumes a head or a body; false if more input is needed. @throws FrameError */
+  #readFrame(): boolean {
+    const input = this.#input;
+    if (this.#skipBytes > 0) {
+      const count = Math.min(this.#skipBytes, input.length);
+      input.skip(count);
+      this.#skipBytes -= count;
+    }
+    if (input.length < LENGTH_BYTES) return false;
+    const length = input.peekLength();
+    if (this.#pending !== undefined) return this.#readBody(this.#pending.head, this.#pending.request, length);
+    if (length < PREFIX_BYTES || length > HEAD_BYTES_MAX) throw new FrameError('The head has a bad length.');
+    if (input.length < length) return false;
+    const head = input.take(length);
+    this.#frames++;
+    if (this.#client === undefined) {
+      const { host, port } = this.#connection;
+      this.#client = { host: `${host}:${port}`, userAgent: readGreeting(head) };
+      this.#writer.greet(head);
+      return true;
+    }
+    const request = readRequest(head, this.#client);
+    if (request.hasBody) this.#pending = { head, request };
+    else this.#serve(head, request, NO_BODY);
+    return true;
+  }
+
+  #readBody(head: Buffer, request: DirectRequest, length: number): boolean {
+    const input = this.#input;
+    const { bodyBytesMax } = this.#sink;
+    if (length > bodyBytesMax * SKIP_FACTOR) throw new FrameError('The body is far too long.');
+    if (length <= bodyBytesMax && input.length < LENGTH_BYTES + length) return false;
+    this.#pending = undefined;
+    input.skip(LENGTH_BYTES);
+    if (length <= bodyBytesMax) this.#serve(head, request, input.take(length));
+    else {
+      this.#skipBytes = length;
+      this.#fail(askedBy(head, request), 'RequestEntityTooLarge', 'Request size is too large');
+    }
+    return true;
+  }
+
+  #serve(head: Buffer, request: DirectRequest, body: Buffer): void {
+    const { method, target, headers, refusal } = request;
+    const asked = askedBy(head, request);
+    if (refusal !== undefined) {
+      this.#fail(asked, 'BadRequest', refusal);
+      return;
+    }
+    if (this.#onIdle !== undefined) {
+      // After 410 a client finds the address again and repeats the request, even a write.
+      this.#answer(asked, { status: 410, headers: [], body: undefined });
+      return;
+    }
+    const { handler, peer } = this.#sink;
+    const answer = handler({ method, target, headers, body, secure: true, peer });
+    if (!(answer instanceof Promise)) {
+      this.#answer(asked, answer);
+      return;
+    }
+    this.#inFlight++;
+    this.#inFlightBytes += body.length;
+    // A rejection breaks the handler's contract, so it is left to end the process.
+    void answer.then((response) => {
+      this.#inFlight--;
+      this.#inFlightBytes -= body.length;
+      if (this.#isClosed) return;
+      this.#answer(asked, response);
+      this.#planTurn();
+    });
+  }
+
+  #answer(asked: Asked, response: HttpResponse): void {
+    this.#gatheredBytes += PREFIX_BYTES + (response.body?.length ?? 0);
+    if (!this.#writer.respond(asked, response))
+      this.#fail(asked, 'RequestEntityTooLarge', 'A response header is too long for direct mode.');
+  }
+
+  #fail(asked: Asked, code: ErrorCode, message: string): void {
+    const request = { activityId: this.#activityIds.next(), target: '' };
+    this.#answer(asked, failureResponse(request, new DatabaseError(code, message)));
+  }
+
+  #flush(): void {
+    this.#gatheredBytes = 0;
+    let hasRoom = true;
+    for (const piece of this.#writer.take()) hasRoom = this.#connection.write(piece);
+    if (hasRoom || this.#isOutputFull) return;
+    this.#isOutputFull = true;
+    void this.#connection.drained().then(() => {
+      this.#isOutputFull = false;
+      this.#planTurn();
+    });
+  }
+}
+
+function askedBy(head: Buffer, { requestId, method, headers }: DirectRequest): Asked {
+  const token = headers['x-ms-session-token'];
+  // A token that no response could carry is not repeated.
+  const sessionToken = token !== undefined && token.length < 16_384 ? token : undefined;
+  return { head, requestId, sessionToken, wantsBody: method !== 'HEAD' };
+}

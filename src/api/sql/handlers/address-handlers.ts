@@ -1,0 +1,73 @@
+/** Tells clients in direct mode where the ranges are, and when what they were told is out of date. */
+import { type ContainerRecord, rangeIdOf } from '../../../account/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { methodNotAllowed } from '../http/method.ts';
+import { METADATA_PATH, REPLICA_HEADER, replicaOf, replicaPath } from '../http/replica-path.ts';
+import { containerPath, headerOf, hostOf } from '../http/request-headers.ts';
+import { commonHeaders } from '../http/response.ts';
+import { addressParameter } from '../http/route.ts';
+
+const METADATA_RANGE = 'M';
+
+/** Every range has one replica, at the host and port that the client used for this request. */
+export function readAddresses(exchange: Exchange): HttpResponse {
+  const { request, route, service } = exchange;
+  if (request.method !== 'GET') throw methodNotAllowed(request);
+  const host = hostOf(request);
+  if (host === undefined) throw new DatabaseError('BadRequest', 'The address feed needs a Host header.');
+  const filter = addressParameter(request.target, 'filter');
+  if (filter !== undefined && !/^protocol[ +]eq[ +]rntbd$/i.test(filter))
+    throw new DatabaseError('BadRequest', "The address feed supports only the filter 'protocol eq rntbd'.");
+  const authority = /:\d+$/.test(host) ? host : `${host}:${request.secure ? 443 : 80}`;
+  const address = (rangeId: string, path: string) => ({
+    isPrimary: true,
+    protocol: 'rntbd',
+    // The protocol spells it so.
+    physcialUri: `rntbd://${authority}${path}`,
+    partitionKeyRangeId: rangeId,
+    partitionIndex: '0@0',
+    // Tells the .NET client that a quorum read may use the primary.
+    partitionTargetReplicaSetSize: 1,
+  });
+  const container =
+    route.container === '' ? undefined : service.engine.resources.containerOf(containerPath(route));
+  const addresses =
+    container === undefined
+      ? [address(METADATA_RANGE, METADATA_PATH)]
+      : askedRanges(container, request.target).map((rangeId) =>
+          address(rangeId, replicaPath({ containerRid: container.rid, rangeId })),
+        );
+  const body = { _rid: container?.rid ?? '', Addresss: addresses, _count: addresses.length };
+  return { status: 200, headers: commonHeaders(exchange, 0), body: JSON.stringify(body) };
+}
+
+/** A range that is gone is left out, which makes the client read the ranges again. */
+function askedRanges(container: ContainerRecord, target: string): string[] {
+  const asked = addressParameter(target, 'partitionKeyRangeIds')?.split(',');
+  const present = new Set(container.partitions.map(rangeIdOf));
+  return asked === undefined ? [...present] : [...new Set(asked)].filter((id) => present.has(id));
+}
+
+/** The last replica path that was found current, with the state of its container. */
+let current: { readonly path: string; readonly container: ContainerRecord } | undefined;
+
+/**
+ * A client in direct mode picks its session token by the range that it believes to address. So it must learn
+ * of a split or a new container even where the request could be served.
+ * @throws DatabaseError `NameCacheStale`, `PartitionKeyRangeGone`
+ */
+export function checkReplica({ request, route, service }: Exchange): void {
+  const path = headerOf(request, REPLICA_HEADER);
+  if (path === undefined || route.container === '') return;
+  const container = service.engine.resources.containerOf(containerPath(route));
+  if (container === current?.container && path === current.path) return;
+  const replica = replicaOf(path);
+  if (replica === undefined) return;
+  if (replica.containerRid !== container.rid)
+    throw new DatabaseError('NameCacheStale', 'The container was deleted and created again.');
+  if (!container.partitions.some((partition) => rangeIdOf(partition) === replica.rangeId))
+    throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${replica.rangeId}' is gone.`);
+  current = { path, container };
+}

@@ -1,0 +1,57 @@
+/** The connections of an HTTP listener that speak its second protocol. */
+import type { Socket } from 'node:net';
+import { assert } from '../../base/index.ts';
+import type { ConnectionHandler } from '../net/connection.ts';
+import { type Framing, SocketConnection } from '../net/socket-connection.ts';
+import type { HttpListenOptions } from './http.ts';
+
+/** Such clients keep idle connections for ever, so only TCP can notice one whose machine is gone. */
+const KEEP_ALIVE_DELAY_MS = 60_000;
+
+export class SecondConnections {
+  readonly #options: HttpListenOptions;
+  readonly #open = new Map<Socket, ConnectionHandler>();
+
+  constructor(options: HttpListenOptions) {
+    this.#options = options;
+  }
+
+  recognize(first: Buffer): boolean | undefined {
+    const { secondProtocol } = this.#options;
+    return secondProtocol === undefined ? false : secondProtocol.recognize(first);
+  }
+
+  /** Serves a paused socket whose first bytes were recognized and put back. */
+  accept(socket: Socket): void {
+    const { secondProtocol, handler, bodyBytesMax } = this.#options;
+    assert(secondProtocol !== undefined, 'only a protocol recognizes a connection');
+    const framing: Framing = {
+      write: (data) => socket.write(data),
+      pause: () => socket.pause(),
+      resume: () => socket.resume(),
+      end: () => socket.destroySoon(),
+    };
+    const connection = new SocketConnection(socket, framing, (accepted) => {
+      const served = secondProtocol.accept(accepted, {
+        handler,
+        bodyBytesMax,
+        peer: socket.remoteAddress ?? '',
+      });
+      this.#open.set(socket, served);
+      return served;
+    });
+    socket.on('data', (data: Buffer) => connection.deliver(data, false));
+    socket.on('end', () => connection.close()).on('error', () => socket.destroy());
+    socket.once('close', () => this.#open.delete(socket));
+    socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS).resume();
+  }
+
+  /** Each connection ends once it has answered its requests. */
+  close(): void {
+    for (const [socket, handler] of this.#open) if (handler.linger?.() === undefined) socket.destroySoon();
+  }
+
+  cut(): void {
+    for (const socket of this.#open.keys()) socket.destroy();
+  }
+}
