@@ -1,14 +1,7 @@
 /** Combines two items that concurrent upserts made for one unique value, each with a generated id. */
-import { assert, cloneJson, doubleOf, type JsonObject } from '../base/index.ts';
-import {
-  ANNOTATION,
-  canSetAt,
-  numberAt,
-  type PathEdit,
-  SYSTEM_PROPERTIES,
-  setAt,
-  valueAt,
-} from '../resource/index.ts';
+import { assert, cloneJson, doubleOf } from '../base/index.ts';
+import { ANNOTATION, canSetAt, numberAt, type PathEdit, setAt, valueAt } from '../resource/index.ts';
+import { beginCorrection, type Correction } from './correction.ts';
 import { type PendingSeed, seedOf } from './creation.ts';
 import { exactSum, shownSum, termsOf } from './exact-sum.ts';
 import { type ItemState, parseItem, type StoredPut, visiblePut } from './item-state.ts';
@@ -20,22 +13,12 @@ export function uniqueSeedOf({ siblings: [best], pending = [] }: ItemState): Pen
   return seed?.uniqueKey === undefined ? undefined : seed;
 }
 
-export interface Absorbed {
-  /** Without system properties. */
-  readonly item: JsonObject;
-  readonly rid: string;
-  readonly self: string;
-  readonly edits: readonly PathEdit[];
-}
-
 /** The winner with the loser's increments, and with the fields that only the loser's updates have set. */
-export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
+export function absorb(winner: StoredPut, loser: ItemState): Correction {
   const [seed, visible] = [uniqueSeedOf(loser), visiblePut(loser)];
   assert(seed !== undefined && visible !== undefined, 'only an upserted item is absorbed');
-  const [item, source] = [parseItem(winner.body), parseItem(visible.body)];
-  const [rid, self] = [String(item._rid), String(item._self)];
-  for (const name of SYSTEM_PROPERTIES) delete item[name];
-  const edits: PathEdit[] = [];
+  const [correction, source] = [beginCorrection(winner), parseItem(visible.body)];
+  const { item, edits } = correction;
   // An annotation follows its value: beside the winner's own value, it would change that value's type.
   const pending = joinParts(loser.pending ?? [], seed.base).toSorted(
     (a, b) => Number(isAnnotation(a)) - Number(isAnnotation(b)),
@@ -54,7 +37,7 @@ export function absorb(winner: StoredPut, loser: ItemState): Absorbed {
       setAt(item, path, cloneJson(value));
     }
   }
-  return { item, rid, self, edits };
+  return correction;
 }
 
 type AtPath = Pick<PathEdit, 'path'>;

@@ -4,6 +4,7 @@ export { absorb, uniqueSeedOf } from './absorption.ts';
 export { isUnmarked, marksOf, type PutMarks } from './apply-write.ts';
 export { collect } from './collection.ts';
 export { applyOperation, conflictsOf, losersOf } from './conflict.ts';
+export { type Correction, withoutIncrementsOf } from './correction.ts';
 export { exactSum } from './exact-sum.ts';
 export { applyFenced, type Fence, isFenced } from './fence.ts';
 export {

@@ -43,6 +43,7 @@ import { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
+import { repeatOf, undoRepeat } from './write/repeated-writes.ts';
 import { RetryTable } from './write/retry-table.ts';
 import { Rollback } from './write/rollback.ts';
 import {
@@ -103,7 +104,11 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
     });
     this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
-    this.retries = new RetryTable(options.store, options.number, () => this.rollback.fences);
+    this.retries = new RetryTable({
+      ...options,
+      fences: () => this.rollback.fences,
+      isStable: (dot) => this.horizon.heard?.vector.covers(dot) === true,
+    });
     this.#durable = new DurableLog(this.#flushed);
     this.vector = this.#durable.vector;
     this.positions = this.#durable.positions;
@@ -321,12 +326,18 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       if (fresh.length < some.length) basedOn = this.#applied.lsn;
       if (fresh.length === 0) continue;
       this.horizon.admit(fresh, this.#applied.lsn, this.number);
-      const expectedTail = this.#applied.lsn;
-      for (const entry of fresh) this.#applyEntry(entry);
-      const appended = fresh.map((entry) => entry.bytes);
-      durable = this.#append(expectedTail, appended, undefined);
-      // A failure of this one is a failure of those after it.
-      durable.catch(() => undefined);
+      let applied: Uint8Array[] = [];
+      for (const entry of fresh) {
+        const repeat = repeatOf(this, entry);
+        this.#applyEntry(entry);
+        applied.push(entry.bytes);
+        if (repeat === undefined && entry !== fresh.at(-1)) continue;
+        durable = this.#append(this.#applied.lsn - applied.length, applied, undefined);
+        // A failure of this one is a failure of those after it.
+        durable.catch(() => undefined);
+        applied = [];
+        if (repeat !== undefined) undoRepeat(this, repeat);
+      }
     }
     await durable;
     await this.settled(basedOn);

@@ -54,6 +54,44 @@ test('regions that count by upsert at the same time lose no increment', async ()
     expect(await side.findOne({}, { useBigInt64: true })).toEqual({ _id: 'day', n: 100, long: 100n });
 });
 
+test('default clients count each increment once while their region is killed and returns', async () => {
+  const { server, clients } = await start({ flags: ['--regions', 'A,B', '--latency', '20'] });
+  const faults = new FaultClient(server.management);
+  const tally = Array.from({ length: 8 }, (_, _id) => ({ _id, n: 0, unknown: 0 }));
+  let isDone = false;
+  const count = async (own) => {
+    const client = new MongoClient(server.apis.mongo);
+    onTestFinished(() => client.close());
+    const counters = client.db('d').collection('c');
+    while (!isDone) {
+      const writing = counters.updateOne({ _id: own._id }, { $inc: { n: 1 } }, { upsert: true });
+      // The driver does not retry if its monitor noticed the crash first.
+      own[
+        await writing.then(
+          () => 'n',
+          () => 'unknown',
+        )
+      ]++;
+    }
+  };
+  const counting = Promise.all(tally.map(count));
+  const progress = (goals = tally.map(({ n }) => n + 20)) =>
+    expect.poll(() => tally.every(({ _id, n }) => n > goals[_id])).toBe(true);
+  await progress();
+  await faults.kill('A');
+  await progress();
+  await faults.start('A');
+  await progress();
+  isDone = true;
+  await counting;
+  await faults.quiesce();
+  for (const side of clients) {
+    const counted = await side.db('d').collection('c').find().sort('_id').toArray();
+    const isWrong = ({ _id, n, unknown }) => !(counted[_id].n >= n && counted[_id].n <= n + unknown);
+    expect(tally.filter(isWrong), JSON.stringify(counted)).toEqual([]);
+  }
+});
+
 /** A client of the global port whose replies can be withheld, and whose connections can be cut. */
 async function connectThroughRelay(server) {
   const url = new URL(server.apis.mongo);

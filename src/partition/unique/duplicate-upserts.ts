@@ -3,14 +3,13 @@
  * key suppresses all but one. The visible item absorbs each suppressed one, once no region can write to that.
  */
 import { stringifyJson } from '../../base/index.ts';
-import { type Dot, type Origin, unixMs, type VersionVector } from '../../causality/index.ts';
+import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { absorb, etagOf, type StoredPut, uniqueSeedOf } from '../../merge/index.ts';
-import { formatEtag, withSystemProperties } from '../../resource/index.ts';
 import { candidateOf, type HeldItem, isSuppressed } from '../cache/item-cache.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
-import type { Stamp } from '../write/intent.ts';
+import { correctionIntent } from '../write/correction-intent.ts';
 import type { UniqueIndex } from '../write/unique-index.ts';
 
 /** The other items with the unique value for which `item` was upserted. */
@@ -68,18 +67,9 @@ async function commit(
   winner: StoredPut,
   loser: HeldItem,
 ): Promise<void> {
-  const { item, rid, self, edits } = absorb(winner, loser.state);
-  const text = Buffer.from(stringifyJson(item));
-  const render = (stamp: Stamp): Buffer =>
-    withSystemProperties(text, {
-      rid,
-      self,
-      etag: formatEtag(stamp),
-      ts: Math.floor(unixMs(stamp.time) / 1000),
-    });
   try {
     const transaction = partition.begin(epkOf(key));
-    transaction.write(key, { kind: 'put', render, priority: winner.priority, ttl: winner.ttl, edits });
+    transaction.write(key, correctionIntent(winner, absorb(winner, loser.state)));
     transaction.settle(
       loser.key,
       loser.state.siblings.map(({ dot }) => dot),

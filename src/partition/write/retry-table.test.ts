@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { unixMs } from '../../causality/index.ts';
+import { unixMs, VersionVector } from '../../causality/index.ts';
 import { createMemoryStore } from '../../store/index.ts';
 import { RetryTable } from './retry-table.ts';
 
@@ -7,9 +7,9 @@ const MINUTE = (60_000 * 2 ** 20) / (unixMs(2 ** 20) - unixMs(0));
 const outcome = { writeCount: 1, result: Buffer.from('result') };
 const keyOf = (session, statement = 0) => ({ session, sequence: 1, statement });
 
-function open() {
+function open(isStable = () => true) {
   const store = createMemoryStore();
-  const reopen = () => new RetryTable(store, 2, () => []);
+  const reopen = () => new RetryTable({ store, number: 2, origin: 1, fences: () => [], isStable });
   const table = reopen();
   const add = (key, time = 0) =>
     table.add({ ...key, ...outcome }, { itemKey: 'AB/id', operation: { dot: { origin: 1, n: 1 }, time } });
@@ -45,4 +45,29 @@ test('a session is forgotten once it has been idle for 30 minutes', async () => 
     await flush(minute * MINUTE);
   }
   expect(['s0', 's10', 's39'].map((id) => table.find(keyOf(id)))).toEqual([undefined, outcome, outcome]);
+});
+
+test("a session's first command is kept until it is stable, to recognize another region's attempt", async () => {
+  let isStable = false;
+  const { add, flush, reopen } = open(() => isStable);
+  for (const sequence of [1, 2, 3]) add({ ...keyOf('s'), sequence }, 10);
+  const hasRepeated = ({ sequence = 1, itemKey = 'AB/id', time = 5 }) => {
+    const operation = { dot: { origin: 2, n: 1 }, time, context: new VersionVector() };
+    return reopen().hasRepeated({ ...keyOf('s'), sequence }, { itemKey, operation });
+  };
+  const sweep = async (minute) => {
+    add(keyOf('other'), minute * MINUTE);
+    await flush(minute * MINUTE);
+  };
+  await flush();
+  await sweep(60);
+  expect([{}, { sequence: 2 }, { itemKey: 'AB/other' }, { time: 10 }].map(hasRepeated)).toEqual([
+    true,
+    false,
+    false,
+    false,
+  ]);
+  isStable = true;
+  await sweep(120);
+  expect(hasRepeated({})).toBe(false);
 });

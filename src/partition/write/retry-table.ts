@@ -1,19 +1,24 @@
 /**
  * The retry records of each session's last command in one partition (decision 132). Like the items, the table
  * is a view of the log: it is flushed with them, and checkpoints carry it to rebuilds, splits and seeds.
+ *
+ * A session's first command in this region may be the retry of a write that a lost region holds. The table
+ * keeps that command too, until it is stable, so that the write is recognized when it arrives.
  */
 import { ByteReader, ByteWriter } from '../../base/index.ts';
-import { type Dot, type HybridTime, unixMs } from '../../causality/index.ts';
+import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Fence, isFenced } from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
-import { epkOf, type ItemKey } from '../codec/item-key.ts';
+import type { ItemKey } from '../codec/item-key.ts';
 import type { RetryKey, RetryRecord } from '../codec/retry-record.ts';
 import { boundKey, kindEnd, textKey } from '../codec/store-key.ts';
 
 /** How long a session's records outlast its last write, at least. */
 const RETENTION_MS = 30 * 60_000;
+/** The same for writes that another region lacks. */
+const UNSTABLE_RETENTION_MS = 7 * 86_400_000;
 const SWEEP_INTERVAL_MS = 5 * 60_000;
 
 /** A statement's first outcome, or `superseded` if its session has gone on to a later command. */
@@ -23,6 +28,8 @@ interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'> {
   /** By these, a later fence can cancel the write. */
   readonly dot: Dot;
   readonly itemKey: ItemKey;
+  /** 0 if the stored record has none; `itemKey` then has no id. */
+  readonly time: HybridTime;
 }
 
 interface Session {
@@ -30,6 +37,17 @@ interface Session {
   time: HybridTime;
   /** Sparse, by statement: a map for each command costs more. Undefined while only the store has them. */
   executed: Executed[] | undefined;
+  /** `first`: this region has just executed the command. `next`: and the one before it. Not stored. */
+  run?: 'first' | 'next' | undefined;
+}
+
+export interface RetryTableOptions {
+  readonly store: Pick<Store, 'get' | 'snapshot'>;
+  readonly number: PartitionNumber;
+  readonly origin: Origin;
+  readonly fences: () => readonly Fence[];
+  /** Whether every region is known to have the write. */
+  readonly isStable: (dot: Dot) => boolean;
 }
 
 /** The encoded sessions that one flush writes. */
@@ -39,13 +57,17 @@ export class RetryTable {
   readonly #store: Pick<Store, 'get' | 'snapshot'>;
   readonly #partition: PartitionNumber;
   readonly #fences: () => readonly Fence[];
+  readonly #origin: Origin;
+  readonly #isStable: (dot: Dot) => boolean;
   readonly #sessions = new Map<string, Session>();
   readonly #dirty = new Map<string, Session>();
   #sweptMs = -Infinity;
 
-  constructor(store: Store, partition: PartitionNumber, fences: () => readonly Fence[]) {
+  constructor({ store, number, origin, fences, isStable }: RetryTableOptions) {
     this.#store = store;
-    this.#partition = partition;
+    this.#partition = number;
+    this.#origin = origin;
+    this.#isStable = isStable;
     this.#fences = fences;
   }
 
@@ -70,14 +92,55 @@ export class RetryTable {
     return undefined;
   }
 
+  /**
+   * Whether this region has executed another region's statement again: on the same item, later, and before
+   * either had the other's write. Of two regions that ask, at most one gets true.
+   */
+  hasRepeated(key: RetryKey, { itemKey, operation: { dot, time, context } }: Change): boolean {
+    const id = this.#idOf(key);
+    const session = this.#sessions.get(id) ?? this.#load(id);
+    const own = session?.sequence === key.sequence ? this.#executedIn(id, session)[key.statement] : undefined;
+    if (own?.dot.origin !== this.#origin || own.itemKey !== itemKey || context.covers(own.dot)) return false;
+    return (
+      (own.time - time || own.dot.origin - dot.origin) > 0 && !isFenced(this.#fences(), itemKey, own.dot)
+    );
+  }
+
   /** Takes the record of an applied entry; `change` is any of that entry's changes. */
   add(record: RetryRecord, { itemKey, operation: { dot, time } }: Change): void {
-    const { session: id, sequence, statement, writeCount, result } = record;
+    const { sequence, statement, writeCount, result } = record;
+    const id = this.#idOf(record);
     const known = this.#sessions.get(id) ?? this.#load(id);
-    if ((known !== undefined && known.sequence > sequence) || isFenced(this.#fences(), itemKey, dot)) return;
-    const session = known?.sequence === sequence ? known : { sequence, time, executed: [] };
-    this.#executedIn(id, session)[statement] = { writeCount, result, dot, itemKey };
+    if ((known === undefined && id !== record.session) || isFenced(this.#fences(), itemKey, dot)) return;
+    let session = known;
+    if (session?.sequence !== sequence) {
+      if (known !== undefined && known.run !== 'next') this.#keepIfUnstable(id, known);
+      const run = dot.origin !== this.#origin ? undefined : known?.run === undefined ? 'first' : 'next';
+      session = { sequence, time, executed: [], run };
+    }
+    this.#executedIn(id, session)[statement] = { writeCount, result, dot, itemKey, time };
     session.time = Math.max(session.time, time);
+    this.#put(id, session);
+  }
+
+  /** Where the table has a command: under its session, or apart if the session has gone on. */
+  #idOf({ session: id, sequence }: RetryKey): string {
+    const latest = this.#sessions.get(id) ?? this.#load(id);
+    return latest !== undefined && latest.sequence > sequence ? keptId(id, sequence) : id;
+  }
+
+  #keepIfUnstable(id: string, session: Session): void {
+    const executed = this.#executedIn(id, session);
+    if (!this.#isUnstable(executed)) return;
+    const withoutResults = executed.map((one) => ({ ...one, result: new Uint8Array() }));
+    this.#put(keptId(id, session.sequence), { ...session, executed: withoutResults });
+  }
+
+  #isUnstable(executed: readonly Executed[] | undefined): boolean {
+    return executed?.some(({ dot }) => dot.origin === this.#origin && !this.#isStable(dot)) === true;
+  }
+
+  #put(id: string, session: Session): void {
     this.#sessions.set(id, session);
     this.#dirty.set(id, session);
   }
@@ -112,8 +175,12 @@ export class RetryTable {
     const snapshot = this.#store.snapshot();
     try {
       for await (const records of scanBatches(snapshot, range)) {
-        for (const [key, bytes] of records)
-          if (nowMs - unixMs(new ByteReader(bytes).f64()) > RETENTION_MS) batch.set(key, undefined);
+        for (const [key, bytes] of records) {
+          const ageMs = nowMs - unixMs(new ByteReader(bytes).f64());
+          if (ageMs <= RETENTION_MS) continue;
+          const { executed } = decodeSession(new ByteReader(bytes));
+          if (ageMs > UNSTABLE_RETENTION_MS || !this.#isUnstable(executed)) batch.set(key, undefined);
+        }
       }
     } finally {
       await snapshot.close();
@@ -137,12 +204,19 @@ export class RetryTable {
   }
 }
 
-/** Time, sequence, then to the end: statement, write count, result, origin, n, effective partition key. */
+function keptId(session: string, sequence: number): string {
+  return `${session}/${sequence}`;
+}
+
+/**
+ * Time, sequence, then to the end: statement, write count, result, origin, n, item key and time. A record may
+ * have an effective partition key, which holds no slash, in place of the last two.
+ */
 function encodeSession({ time, sequence, executed }: Session): Buffer {
   const writer = new ByteWriter(64).f64(time).uint(sequence);
-  executed?.forEach(({ writeCount, result, dot, itemKey }, statement) => {
+  executed?.forEach(({ writeCount, result, dot, itemKey, time }, statement) => {
     writer.uint(statement).uint(writeCount).bytes(result);
-    writer.uint(dot.origin).uint(dot.n).string(epkOf(itemKey));
+    writer.uint(dot.origin).uint(dot.n).string(itemKey).f64(time);
   });
   return writer.finish();
 }
@@ -150,12 +224,11 @@ function encodeSession({ time, sequence, executed }: Session): Buffer {
 function decodeSession(reader: ByteReader): Session {
   const session = { time: reader.f64(), sequence: reader.uint(), executed: [] as Executed[] };
   while (reader.remaining > 0) {
-    session.executed[reader.uint()] = {
-      writeCount: reader.uint(),
-      result: reader.bytes(),
-      dot: { origin: reader.uint(), n: reader.uint() },
-      itemKey: `${reader.string()}/`,
-    };
+    const [statement, writeCount, result] = [reader.uint(), reader.uint(), reader.bytes()];
+    const dot = { origin: reader.uint(), n: reader.uint() };
+    const key = reader.string();
+    const [itemKey, time] = key.includes('/') ? [key, reader.f64()] : [`${key}/`, 0];
+    session.executed[statement] = { writeCount, result, dot, itemKey, time };
   }
   return session;
 }

@@ -244,3 +244,64 @@ test('a refusal just after a planned failover makes the driver replace its conne
   await expect(run(COMMANDS[0])).rejects.toMatchObject({ code: 91, errorLabels: ['RetryableWriteError'] });
   await expect((await connect('A')).run(COMMANDS[0])).rejects.toMatchObject({ code: 10107 });
 });
+
+describe.each([
+  ['A', 'B', true],
+  ['B', 'A', true],
+  ['A', 'B', false],
+])(
+  'a write that only %s has when it is lost, retried in %s (several write regions: %s)',
+  (lost, other, isMulti) => {
+    const change = (u, txnNumber, id = 's') => ({
+      ...update({ q: { _id: 1 }, u, upsert: true }),
+      lsid: { id },
+      txnNumber,
+    });
+
+    /** Runs `earlier` everywhere, `repeated` in both regions, and `later` in the second. */
+    async function play({ earlier = [], repeated, later = [] }) {
+      await (await open({ multipleWriteRegions: isMulti })).run({ create: 'c' });
+      const { regions, crash } = deployment;
+      const first = await connect(lost);
+      await regions.run(1_000);
+      for (const command of earlier) await first.run(command);
+      await regions.run(1_000);
+      regions.isolate(lost);
+      for (const command of repeated) await first.run(command);
+      crash(lost);
+      if (!isMulti) await regions.until(regions.changes.takeOffline(lost));
+      const second = await connect(other);
+      for (const command of [...repeated, ...later]) await second.run(command);
+      await regions.run(5_000);
+      crash(other);
+      await regions.start(other);
+      regions.heal();
+      await regions.start(lost);
+      if (!isMulti) await regions.until(regions.changes.bringOnline(lost));
+      await regions.run(10_000);
+      const read = { find: 'c', $readPreference: { mode: 'nearest' } };
+      const documentsIn = async (name) => (await (await connect(name)).run(read)).cursor.firstBatch;
+      const [here, there] = [await documentsIn(lost), await documentsIn(other)];
+      expect(here).toEqual(there);
+      return here;
+    }
+
+    test('counts once when the region returns', async () => {
+      const u = { $inc: { n: 1, 'in.half': 0.5 }, $push: { l: 1 } };
+      const repeated = [change(u, 2), change(u, 1, 'new')];
+      const story = { earlier: [change(u, 1)], repeated, later: [change(u, 3), change(u, 4)] };
+      expect(await play(story)).toEqual([{ _id: 1, n: 5, in: { half: 2.5 }, l: [1, 1, 1, 1, 1] }]);
+    });
+
+    test('counts once if it inserted the document', async () => {
+      expect(await play({ repeated: [change(INC, 1)], later: [change(INC, 2)] })).toEqual([{ _id: 1, n: 2 }]);
+    });
+
+    test('takes nothing from a counter that was set since', async () => {
+      const later = [change({ $set: { n: 7 } }, 3)];
+      expect(await play({ earlier: [change(INC, 1)], repeated: [change(INC, 2)], later })).toEqual([
+        { _id: 1, n: 7 },
+      ]);
+    });
+  },
+);

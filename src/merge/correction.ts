@@ -1,0 +1,53 @@
+/** Patches that a region derives from merged writes, without a client. */
+import { doubleOf, type JsonObject } from '../base/index.ts';
+import { sameDot } from '../causality/index.ts';
+import { type PathEdit, SYSTEM_PROPERTIES, setAt, valueAt } from '../resource/index.ts';
+import { exactSum, shownSum, termsOf } from './exact-sum.ts';
+import { type ItemState, isInLineage, parseItem, type StoredPut, visiblePut } from './item-state.ts';
+import type { Patch } from './operation.ts';
+
+export interface Correction {
+  /** After the edits, and without system properties. */
+  readonly item: JsonObject;
+  readonly rid: string;
+  readonly self: string;
+  readonly edits: PathEdit[];
+}
+
+/** @internal A correction of `put` that changes nothing yet. */
+export function beginCorrection(put: StoredPut): Correction {
+  const item = parseItem(put.body);
+  const [rid, self] = [String(item._rid), String(item._self)];
+  for (const name of SYSTEM_PROPERTIES) delete item[name];
+  return { item, rid, self, edits: [] };
+}
+
+/**
+ * Subtracts the increments of `patch` that took effect when it turned `before` into `after`.
+ * Undefined if none did: the patch lost, or its numbers had been replaced.
+ */
+export function withoutIncrementsOf(
+  patch: Patch,
+  before: ItemState,
+  after: ItemState,
+): Correction | undefined {
+  const [old, now] = [visiblePut(before), visiblePut(after)];
+  const isOfLineage = (put: StoredPut) => isInLineage(put) && sameDot(put.patch.base, patch.base);
+  if (old === undefined || now === undefined || !isOfLineage(old) || !isOfLineage(now)) return undefined;
+  const [earlier, correction] = [parseItem(old.body), beginCorrection(now)];
+  const { item, edits } = correction;
+  for (const edit of patch.edits) {
+    const { path } = edit;
+    const from = valueAt(item, path);
+    if (edit.kind !== 'increment' || doubleOf(from) === undefined) continue;
+    if (exactSum([...termsOf(from), ...negated(termsOf(valueAt(earlier, path)))])[0] === 0) continue;
+    const by = negated(termsOf(edit.by));
+    edits.push({ ...edit, by: shownSum(by), from });
+    setAt(item, path, shownSum(exactSum([...termsOf(from), ...by])));
+  }
+  return edits.length > 0 ? correction : undefined;
+}
+
+function negated(terms: readonly number[]): number[] {
+  return terms.map((term) => -term);
+}
