@@ -353,12 +353,23 @@ describe('pages', () => {
     text: readFileSync(join(ROOT, path), 'utf8'),
   }));
 
-  test('every link leads to a file', () => {
+  test('every link leads to a file, and to a heading in it', () => {
+    const anchorsOf = (text: string) =>
+      [...text.matchAll(/^#+ (.*)/gm)].map(([, title = '']) =>
+        title
+          .toLowerCase()
+          .replace(/[^\w -]/g, '')
+          .replaceAll(' ', '-'),
+      );
+    const leadsSomewhere = (file: string, anchor: string | undefined) =>
+      existsSync(file) && (anchor === undefined || anchorsOf(readFileSync(file, 'utf8')).includes(anchor));
     const broken = pages.flatMap(({ path, text }) =>
-      [...text.matchAll(/\]\((?!https?:)([^)#\s]+)(#[^)]*)?\)/g)]
-        .map(([, target = '']) => target)
-        .filter((target) => !existsSync(join(ROOT, dirname(path), target)))
-        .map((target) => `${path} -> ${target}`),
+      [...text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]*))?\)/g)]
+        .filter(
+          ([, target, anchor]) =>
+            !leadsSomewhere(join(ROOT, target ? join(dirname(path), target) : path), anchor),
+        )
+        .map(([link]) => `${path} -> ${link}`),
     );
     expect(broken).toEqual([]);
   });
@@ -390,6 +401,9 @@ describe('pages', () => {
 describe('errors', () => {
   const advice: Readonly<Record<Advice, string>> = {
     'fix-request': 'Fix the request; the same one will fail again.',
+    'depends-on-data':
+      'The resource is absent, or exists already. The same request can succeed once that changes.',
+    'read-again': 'The resource has changed. Read it again, and retry with its new ETag.',
     'other-replica': 'Retry in another region, or in the same one after a short delay.',
     'after-refresh': 'Refresh the metadata (container, partition key ranges), then retry.',
     'after-delay': 'Wait for the time in `x-ms-retry-after-ms`, then retry.',
@@ -406,7 +420,7 @@ describe('errors', () => {
     return [
       '# Errors',
       '',
-      'Every failure that a caller may act on. The SQL protocol shows *name* as `code` in the body, *status* as the',
+      'Every failure that a caller may act on. The NoSQL API shows *name* as `code` in the body, *status* as the',
       'HTTP status and what follows the slash as `x-ms-substatus`; other APIs map them to their own protocols.',
       '',
       'This page is generated from `src/errors/catalogue.ts`: `npx vitest run --project tidy -u` regenerates it.',

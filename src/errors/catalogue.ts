@@ -1,6 +1,8 @@
 /** What a caller who meets the error should do. */
 export type Advice =
   | 'fix-request'
+  | 'depends-on-data'
+  | 'read-again'
   | 'other-replica'
   | 'after-refresh'
   | 'after-delay'
@@ -28,16 +30,16 @@ export const CATALOGUE = {
   Forbidden: { status: 403, name: 'Forbidden', advice: 'fix-request' },
   WriteForbidden: { status: 403, substatus: 3, name: 'Forbidden', advice: 'other-region' },
   RegionGone: { status: 403, substatus: 1008, name: 'Forbidden', advice: 'other-region' },
-  NotFound: { status: 404, name: 'NotFound', advice: 'fix-request' },
+  NotFound: { status: 404, name: 'NotFound', advice: 'depends-on-data' },
   ReadSessionNotAvailable: { status: 404, substatus: 1002, name: 'NotFound', advice: 'other-replica' },
-  OwnerNotFound: { status: 404, substatus: 1003, name: 'NotFound', advice: 'fix-request' },
+  OwnerNotFound: { status: 404, substatus: 1003, name: 'NotFound', advice: 'depends-on-data' },
   MethodNotAllowed: { status: 405, name: 'MethodNotAllowed', advice: 'fix-request' },
   RequestTimeout: { status: 408, name: 'RequestTimeout', advice: 'unknown-outcome' },
   ScriptTimeout: { status: 408, name: 'RequestTimeout', advice: 'fix-request' },
-  Conflict: { status: 409, name: 'Conflict', advice: 'fix-request' },
+  Conflict: { status: 409, name: 'Conflict', advice: 'depends-on-data' },
   NameCacheStale: { status: 410, substatus: 1000, name: 'Gone', advice: 'after-refresh' },
   PartitionKeyRangeGone: { status: 410, substatus: 1002, name: 'Gone', advice: 'after-refresh' },
-  PreconditionFailed: { status: 412, name: 'PreconditionFailed', advice: 'fix-request' },
+  PreconditionFailed: { status: 412, name: 'PreconditionFailed', advice: 'read-again' },
   RequestEntityTooLarge: { status: 413, name: 'RequestEntityTooLarge', advice: 'fix-request' },
   ResponseTooLarge: { status: 413, substatus: 3402, name: 'RequestEntityTooLarge', advice: 'fix-request' },
   TooManyRequests: { status: 429, substatus: 3200, name: '429', advice: 'after-delay' },

@@ -9,7 +9,7 @@ export const LATENCY_BOUNDS_MS = [
 /**
  * How an operation ended: `refused` is the caller's doing, a script that runs too long included,
  * `throttled` a 429, `timedOut` a missed deadline, `failed` everything that was our fault. The last two
- * count against availability, and `throttled` does not count at all: see docs/operating.md.
+ * count against availability, and `throttled` does not count at all: see docs/management-routes.md.
  */
 export type OutcomeClass = 'ok' | 'refused' | 'throttled' | 'timedOut' | 'failed';
 

@@ -16,7 +16,7 @@ const NOTES = {
   start: `\`npm start --\` takes the same flags.
 
 Regions, write mode, level, topology and automatic failover belong to the account. The first start stores
-them, and they can be [changed](operating.md) while the server runs. A later start takes them from the data
+them, and they can be [changed](failover.md) while the server runs. A later start takes them from the data
 directory. It is refused if a given \`--regions\`, \`--write\`, \`--consistency\` or \`--staleness\` differs from the account's.
 A flag without effect, such as another \`--topology\`, logs a warning. Ports, host and \`--key\` are not stored.
 
