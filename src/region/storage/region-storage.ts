@@ -90,7 +90,10 @@ export class RegionStorage {
     };
     // On a full disk a pass may wait for room, which deletions make.
     const isExempt = () => this.#isStopped || this.#isSeeding || storage.space?.isFull === true;
-    this.#pacer = new TrimPacer({ runtime: options.runtime, onDue, isExempt }, this.#passQuotaBytes());
+    this.#pacer = new TrimPacer(
+      { runtime: options.runtime, onDue, isExempt, itemBytes: () => this.#itemBytes() },
+      this.#passQuotaBytes(),
+    );
     this.hostOptions = {
       awaitTrim: this.#pacer.backpressure,
       onAppend: this.#pacer.noteAppend,
@@ -111,10 +114,14 @@ export class RegionStorage {
   /** A pass takes longer the more it has to copy and read, so writers get more room for it. */
   #passQuotaBytes(): number {
     const { checkpointBytes, passQuotaBytes = PASS_QUOTA_BYTES } = this.#storage;
+    return Math.max(passQuotaBytes, 4 * checkpointBytes, this.#itemBytes(), this.#inheritedBytes);
+  }
+
+  #itemBytes(): number {
     const host = this.#openJobs?.context.host;
     let itemBytes = 0;
     for (const number of host?.numbers() ?? []) itemBytes += host?.get(number)?.applied.itemBytes ?? 0;
-    return Math.max(passQuotaBytes, 4 * checkpointBytes, itemBytes, this.#inheritedBytes);
+    return itemBytes;
   }
 
   /** Reads what earlier processes left. */

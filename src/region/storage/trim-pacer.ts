@@ -11,18 +11,22 @@ export interface TrimPacerOptions {
   readonly onDue: () => void;
   /** True while a pass may be waiting for something that writes bring about, or that takes its own time. */
   readonly isExempt: () => boolean;
+  /** The size of the shard's items. */
+  readonly itemBytes: () => number;
 }
 
 /**
  * Limits how much the log grows from the end of one pass of checkpoints, trims and compaction to the end of
  * the next. Half of the quota is free. The rest is admitted ever more slowly, so that a long pass slows
  * writers without stopping them. A pass renews the quota even if it freed nothing, so writers never wait for
- * a holder of the log. See decision 142.
+ * a holder of the log. What the items grow by is live data, and does not count. See decision 142.
  */
 export class TrimPacer {
   readonly #options: TrimPacerOptions;
   #quotaBytes: number;
   #usedBytes = 0;
+  /** The size of the items up to which their growth is accounted for. Unknown before the first pass. */
+  #itemBytes: number | undefined;
   #bytesUntilDue: number;
   #pacedSinceMs: number | undefined;
   #waiting: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
@@ -48,11 +52,13 @@ export class TrimPacer {
   beginPass(quotaBytes: number): void {
     this.#quotaBytes = quotaBytes;
     this.#bytesUntilDue = quotaBytes / 4;
+    this.#itemBytes ??= this.#options.itemBytes();
   }
 
   /** Renews the quota, and lets every waiting writer go on. */
   endPass(): void {
     this.#usedBytes = 0;
+    this.#itemBytes = this.#options.itemBytes();
     this.#pacedSinceMs = undefined;
     this.#release();
   }
@@ -75,10 +81,20 @@ export class TrimPacer {
   #delayMs(): number {
     const { runtime, isExempt } = this.#options;
     if (isExempt()) return 0;
+    this.#deductGrowth();
     const share = (2 * this.#usedBytes) / this.#quotaBytes - 1;
+    if (share <= 0) return 0;
     if (share >= 1) return Number.POSITIVE_INFINITY;
     this.#pacedSinceMs ??= runtime.monotonicMs();
     return this.#pacedSinceMs + (PACE_MS * share) / (1 - share) - runtime.monotonicMs();
+  }
+
+  #deductGrowth(): void {
+    const itemBytes = this.#options.itemBytes();
+    if (this.#itemBytes === undefined || itemBytes <= this.#itemBytes) return;
+    // A split or a move adds items without log, which must not build up credit.
+    this.#usedBytes = Math.max(0, this.#usedBytes - (itemBytes - this.#itemBytes));
+    this.#itemBytes = itemBytes;
   }
 
   #recheck(): void {

@@ -86,6 +86,14 @@ test('writers are not slowed while passes keep up', async () => {
   expect(deployment.runtime.elapsedMs - startMs).toBeLessThan(1_000);
 });
 
+test('a load of new items is not slowed, however long a pass takes', async () => {
+  await open({ checkpointMs: 60_000 });
+  const startMs = deployment.runtime.elapsedMs;
+  for (let id = 0; id < (3 * QUOTA_BYTES) / VALUE.length; id++)
+    await deployment.until(deployment.write('A', `${id}`, VALUE));
+  expect(deployment.runtime.elapsedMs - startMs).toBeLessThan(5_000);
+});
+
 test('a dead region adds only --log-keep to the bound', async () => {
   await open({ regions: ['A', 'B'], compactMs: 3_000, storage: { logKeepBytes: QUOTA_BYTES } });
   deployment.crash('B');
