@@ -37,7 +37,7 @@ export function initialAccountState(plan: AccountPlan): AccountState {
   }
   const { regions } = plan;
   if (regions.length === 0 || new Set(regions).size < regions.length || regions.length > ORIGIN_MAX) {
-    throw new DatabaseError('BadRequest', 'An account has at least one region, and no region twice.');
+    throw new DatabaseError('BadRequest', 'An account needs at least one region, and each region only once.');
   }
   const records = regions.map((name, index) => ({ name, origin: index + 1, place: index }));
   return {

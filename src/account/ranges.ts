@@ -87,7 +87,7 @@ export function changeOf(container: ContainerRecord, range: ListedRange): 'split
 export function demandAtRest(container: ContainerRecord, range: ListedRange): void {
   const change = changeOf(container, range);
   if (change === undefined) return;
-  throw new DatabaseError('Conflict', `The partition key range '${range.id}' is being ${change} already.`);
+  throw new DatabaseError('Conflict', `The partition key range '${range.id}' is already being ${change}.`);
 }
 
 /** Ids of partitions and ranges come from one sequence and never repeat: this one is free, like all above. */

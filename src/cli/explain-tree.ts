@@ -108,7 +108,7 @@ function planBranch({
   const told = [`${atLeast === atMost ? atMost : `${atLeast} to ${atMost}`} entries expected`];
   if (read !== undefined) told.push(`${read.entries} read in ${read.ms.toFixed(2)} ms`);
   else if (operator === 'index') told.push('not read');
-  if (!isExact) told.push('items have to be looked at');
+  if (!isExact) told.push('items must be loaded');
   const rest = further === undefined ? [] : [leaf(`${further} more`)];
   return leaf(`${what}  (${told.join(', ')})`, [...terms.map(planBranch), ...rest]);
 }

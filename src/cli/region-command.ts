@@ -76,7 +76,7 @@ function readRegionsOrder(
     return { method: 'GET', path: '/regions', tell: (answer) => describeList(answer as readonly Listed[]) };
   }
   if (action === 'order') {
-    if (words.length === 0) problems.push('regions order needs all regions, the first one first');
+    if (words.length === 0) problems.push('regions order needs all regions, highest priority first');
     const tell = () => [`failover priorities: ${words.join(', ')}`];
     return { method: 'PATCH', path: '/account', body: { regions: words }, tell };
   }
@@ -114,10 +114,10 @@ function describeChange({ region, status, isDrained }: Changed): string {
   switch (status) {
     case 'removed':
       return isDrained === false
-        ? `${region} is removed; what only it had written is lost`
-        : `${region} is removed; the others have all that it wrote`;
+        ? `${region} is removed; its unreplicated writes are lost`
+        : `${region} is removed; the other regions have all its writes`;
     case 'joining':
-      return `${region} is catching up, and serves as soon as it has everything`;
+      return `${region} is catching up, and serves once it has caught up`;
     default:
       return `${region} is ${status}`;
   }

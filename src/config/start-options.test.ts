@@ -129,7 +129,7 @@ describe('what is refused', () => {
     [['--port', '1e3'], /whole number/],
     [['--regions', 'A,,B'], /empty name/],
     [['--regions', 'West US,westus'], /names 'westus' twice/],
-    [['--regions', 'A/B'], /'A\/B' is no region name/],
+    [['--regions', 'A/B'], /'A\/B' is not a region name/],
     [['--regions', 'A,B,C,D,E,F,G,H,I'], /9 regions do not fit/],
     [['--data', 'd', '--ephemeral'], /contradict/],
     [['--key', 'secret!'], /--key must be base64/],

@@ -84,7 +84,7 @@ export class AutomaticFailover {
     try {
       await replace(writer, async () => (await this.lostWriter()) === writer);
       const [successor] = directory.state.regions;
-      logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} takes the writes`);
+      logger.warn(`region ${writer} is lost and was taken offline: ${successor?.name} is the write region`);
     } catch {
       // If nobody can take its place yet, the next look finds it lost still.
     }

@@ -217,7 +217,7 @@ describe('a region', () => {
     await deployment.start('One');
     await expect
       .poll(() => lines.join('\n'), { timeout: 10_000 })
-      .toContain('It serves, but can bring no other');
+      .toContain('It serves, but cannot replicate');
     expect(lines.join('\n')).toContain(`region One: log segment ${first} is damaged at offset`);
     expect(await statusOf('One')).toBe(401);
   });

@@ -172,7 +172,7 @@ export class ProcessDeployment implements Deployment {
         continue;
       }
       this.#options.logger.error(
-        `region ${region}: it does not answer and writes no more; its process is ended`,
+        `region ${region}: it did not confirm going offline, so the server kills its process`,
       );
       await this.kill(region).catch(() => undefined);
     }
@@ -386,7 +386,7 @@ export class ProcessDeployment implements Deployment {
   #begin(region: string): Promise<void> {
     return this.#inTurn(region, async () => {
       if (this.#running.has(region))
-        throw new DatabaseError('Conflict', `The region '${region}' is running already.`);
+        throw new DatabaseError('Conflict', `The region '${region}' is already running.`);
       await this.#launch(region);
       await this.#tellPlaces([region]);
     });

@@ -108,7 +108,7 @@ export class RegionChanges {
     if (!isThere && !isForced && before !== undefined) {
       throw new DatabaseError(
         'Conflict',
-        `The region '${region}' does not answer. Start it, or remove it by force and lose what only it has.`,
+        `The region '${region}' does not answer. Start it, or force its removal and lose its unsent writes.`,
       );
     }
     if (!isForced && before !== undefined) await this.#demandWayBack(before);
@@ -124,7 +124,7 @@ export class RegionChanges {
       if (!wasOffline) await hosts.join(region);
       throw new DatabaseError(
         'ServiceUnavailable',
-        `The region '${region}' stays: no other region came to have all of its writes in good time.`,
+        `The region '${region}' was not removed: no other region replicated all its writes in time.`,
       );
     }
     await this.#dismiss(region);
@@ -139,7 +139,7 @@ export class RegionChanges {
     if ((await hosts.status(regions[0]?.name ?? ''))?.isServing === true) return;
     throw new DatabaseError(
       'ServiceUnavailable',
-      `The region '${name}' stays: the write region does not serve, and it may have to take over.`,
+      `The region '${name}' was kept: the write region is down, and may have to fail over to it.`,
     );
   }
 
@@ -160,7 +160,7 @@ export class RegionChanges {
       if ((await this.#comesNear(to)) && (await this.#handOver(to))) return;
       throw new DatabaseError(
         'ServiceUnavailable',
-        `The write region stays: '${to}' does not come to have all writes in good time.`,
+        `The failover was cancelled: '${to}' did not catch up in time.`,
       );
     });
   }
@@ -214,7 +214,7 @@ export class RegionChanges {
   takeOffline(region: string, isMeant: () => Promise<boolean> = async () => true): Promise<void> {
     const { directory, hosts } = this.#options;
     return this.#turns.take(async () => {
-      if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is well again.`);
+      if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is healthy again.`);
       if (this.#isOnlyWriter(region)) return this.#replace(region, directory);
       await this.#takeOfflineWithShards(region);
       await hosts.fence(region);
@@ -271,7 +271,10 @@ export class RegionChanges {
         const drain = (from: string, to: string) => this.#isDrained(from, () => [to], HANDOVER_MS);
         const drained = others.map((other) => (isMultiple ? drain(first, other) : drain(other, first)));
         if ((await Promise.all(drained)).includes(false))
-          throw new DatabaseError('ServiceUnavailable', 'The write mode stays: a region is down or lags.');
+          throw new DatabaseError(
+            'ServiceUnavailable',
+            'The write mode was not changed: a region is down or lags.',
+          );
         await directory.execute({ kind: 'changeWriteMode', isMultiple });
         // Readers must know whose leases they need before a new write region begins.
         await Promise.all([first, ...others].map((region) => hosts.fence(region)));

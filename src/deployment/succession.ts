@@ -60,7 +60,7 @@ export class Succession {
     }
     throw new DatabaseError(
       'ServiceUnavailable',
-      `No region is well enough to write in the place of '${lost}'.`,
+      `No healthy region can replace the write region '${lost}'.`,
     );
   }
 

@@ -173,13 +173,13 @@ test('groups of nothing are repeated at no cost', () => {
     ).toBe(true);
 });
 
-test('a search can be left in the middle, and ends when there are too many ways', () => {
+test('a search can be left in the middle, and ends when there are backtracking limit', () => {
   const search = new BacktrackingMatcher(compileBacktracking('^(?=(a+)+$)', ''), `${'a'.repeat(60)}b`);
   const steps = search.test();
   let pieces = 0;
   expect(() => {
     while (steps.next().done !== true) pieces++;
-  }).toThrow('too many ways');
+  }).toThrow('backtracking limit');
   expect(pieces).toBeGreaterThan(100);
   expect(finish(new BacktrackingMatcher(compileBacktracking('(?=.*z)', ''), 'a'.repeat(1_000)).test())).toBe(
     false,

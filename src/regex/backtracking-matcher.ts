@@ -85,7 +85,7 @@ export class BacktrackingMatcher {
           return [start, this.#place];
         }
         if (this.#steps > STEPS_MAX)
-          throw refusePattern(this.#pattern.source, 'there are too many ways to find it in a text like this');
+          throw refusePattern(this.#pattern.source, 'the backtracking limit was exceeded');
         yield;
       }
     }

@@ -144,7 +144,7 @@ export class LocalRegion {
   open(): Promise<void> {
     return this.#turns.take(async () => {
       if (this.#open !== undefined)
-        throw new DatabaseError('Conflict', `The region '${this.name}' is running already.`);
+        throw new DatabaseError('Conflict', `The region '${this.name}' is already running.`);
       this.#stopRetrying();
       this.#gate.isAdmitted = false;
       this.#damage = undefined;
@@ -221,8 +221,8 @@ export class LocalRegion {
   /** What nobody has asked for yet is no reason to refuse what is asked for. */
   #warnOfRot({ message }: LogDamagedError): void {
     this.#options.logger.warn(
-      `region ${this.name}: ${message}. It serves, but can bring no other region up to date from there: ` +
-        'wipe and start it while the others have what it held',
+      `region ${this.name}: ${message}. It serves, but cannot replicate that part of its log. ` +
+        'Wipe and start it once the other regions have all its writes',
     );
   }
 

@@ -55,11 +55,11 @@ export class RegionClock {
     return {
       wrong:
         `its wall clock is ${Math.abs(aheadMs)} ms too far ${aheadMs > 0 ? 'ahead of' : 'behind'} those ` +
-        'of most regions and is not believed; set it right',
+        'of most regions, and is ignored; correct the clock',
       doubted:
-        'its wall clock is more than half a minute from that of the only other region, and nobody can tell ' +
-        'which is wrong; set it right',
-      right: 'its wall clock is believed again',
+        'its wall clock is more than half a minute from that of the only other region; ' +
+        'check both clocks',
+      right: 'its wall clock agrees with the other regions again',
     }[standing];
   }
 }

@@ -96,7 +96,7 @@ export async function openRegionStore(
   } catch (error) {
     if (!(error instanceof StoreFailedError)) throw error;
     logger.warn(
-      `region ${region}: the store cannot be opened (${error.message}); building it anew from the log`,
+      `region ${region}: the store cannot be opened (${error.message}); rebuilding it from the log`,
     );
     await destroyLevelStore(paths.store);
     return open();

@@ -37,7 +37,7 @@ export class StoreRecovery {
     if (reason instanceof StoreFailedError && isDiskFull(reason)) return 'await room';
     if (reason instanceof SeedsReadyError) return 'reopen';
     if (reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError) {
-      logger.error(`region ${region}: ${reason.message}; building the store anew from the log`);
+      logger.error(`region ${region}: ${reason.message}; rebuilding the store from the log`);
       return 'rebuild';
     }
     logger.error(`region ${region} failed: ${stackOf(reason)}`);
@@ -52,7 +52,7 @@ export class StoreRecovery {
       return await use(await openStore());
     } catch (error) {
       if (!(error instanceof StoreFailedError)) throw error;
-      logger.warn(`region ${region}: the store is damaged (${error.message}); building it anew from the log`);
+      logger.warn(`region ${region}: the store is damaged (${error.message}); rebuilding it from the log`);
       await destroyLevelStore(path);
       return use(await openStore());
     }

@@ -380,7 +380,7 @@ describe('trouble', () => {
     deployment.removed.add('B');
     deployment.replication('A').membersChanged();
     await deployment.run(5_000);
-    expect(deployment.replication('B').status().peers[0]?.lastError).toMatch(/is no member/);
+    expect(deployment.replication('B').status().peers[0]?.lastError).toMatch(/is not a member/);
   });
 
   test('regions of different accounts and strangers are refused', async () => {

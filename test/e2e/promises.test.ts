@@ -121,7 +121,8 @@ describe('a wall clock that most regions contradict', () => {
     while (!/"msg":"region Two: its wall clock is \d+ ms too far ahead/m.test(server.stderr)) await pause(50);
     await manage(ready, 'DELETE', `/faults/${json.id}`);
     while ((await correction()) !== 0) await pause(50);
-    while (!/"msg":"region Two: its wall clock is believed again/m.test(server.stderr)) await pause(50);
+    while (!/"msg":"region Two: its wall clock agrees with the other regions again/m.test(server.stderr))
+      await pause(50);
     expect(server.stderr).not.toMatch(/region (One|Three)/);
   });
 });

@@ -97,7 +97,7 @@ describe('the store is only a view', () => {
     }
     const { ready, server } = await start();
     await expectEverywhere(ready, ids);
-    expect(server.stderr).toContain('building it anew from the log');
+    expect(server.stderr).toContain('rebuilding it from the log');
   });
 });
 
@@ -311,7 +311,7 @@ test('a region makes its views anew for what an older disk led to and nobody rem
   await manage(ready, 'DELETE', `/faults/${second?.id}`);
   await expect
     .poll(() => server.stderr, { timeout: 10_000 })
-    .toMatch(/region One: write .* building the store/);
+    .toMatch(/region One: write .* rebuilding the store/);
   expect(await post('/faults/quiesce', { timeoutMs: 20_000 })).toEqual({ equal: true });
   for (const { endpoint } of ready.regions) expect(await idsIn(endpoint)).toEqual(new Set(['y']));
 });

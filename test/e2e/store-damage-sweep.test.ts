@@ -125,7 +125,7 @@ test.each([
       running = await start(flags);
       await work(running, versions, `${file} ${harm} while down`);
     }
-    expect(own.running.map(({ stderr }) => stderr).join('')).toContain('anew from the log');
+    expect(own.running.map(({ stderr }) => stderr).join('')).toContain('rebuilding');
     await expect.poll(() => queryVersions(running.b, running.b)).toEqual(versions);
   },
   240_000,

@@ -171,7 +171,7 @@ test('the write mode changes only once the regions have exchanged their writes',
   expect(await write(east, 'cut')).toBe(201);
   const pending = await arm.databaseAccounts.beginUpdate(...A, { enableMultipleWriteLocations: false });
   await expect(update({ tags: {} })).rejects.toMatchObject({ statusCode: 412 });
-  await expect(pending.pollUntilDone()).rejects.toThrow('The write mode stays');
+  await expect(pending.pollUntilDone()).rejects.toThrow('The write mode was not changed');
   await server.faults.quiesce();
   await update({
     enableMultipleWriteLocations: false,

@@ -20,7 +20,10 @@ export function step(state: AccountState): { readonly revision: number } {
 /** The next of numbers that never repeat, if there is one. @throws DatabaseError `Forbidden` */
 export function allot(number: number, max: number): number {
   if (number <= max) return number;
-  throw new DatabaseError('Forbidden', `The account has used up its ${max} numbers of this kind.`);
+  throw new DatabaseError(
+    'Forbidden',
+    `The account has used all ${max} identifiers for this kind of resource.`,
+  );
 }
 
 /** Revisions never repeat, so neither do etags; 0 is no region's origin. */

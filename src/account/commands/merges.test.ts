@@ -145,7 +145,7 @@ describe('a merge', () => {
     const account = new Account(17 * 6_000);
     const lowest = () => rangesOf(account.container)[0]?.id ?? '';
     for (let parts = 1; parts < 16; parts++) account.merge(lowest());
-    expect(() => account.merge(lowest())).toThrow('more than 16');
+    expect(() => account.merge(lowest())).toThrow('at most 16');
   });
 });
 

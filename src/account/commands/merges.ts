@@ -53,7 +53,7 @@ export function beginMerge(
   if (ranges.length - merges.length <= rangesMin)
     throw refusal(rangeId, `the container's throughput calls for ${rangesMin} ranges`);
   if (lower.partitions.length + upper.partitions.length > MERGED_PARTITIONS_MAX)
-    throw refusal(rangeId, `no range is made of more than ${MERGED_PARTITIONS_MAX}`);
+    throw refusal(rangeId, `at most ${MERGED_PARTITIONS_MAX} ranges can merge into one`);
   const id = String(nextRangeId(container));
   const merge: MergeRecord = {
     id,
@@ -102,7 +102,7 @@ export function reportMerge(
   const known = merges.find(({ id }) => id === report.mergeId);
   if (known === undefined) throw new DatabaseError('NotFound', 'The ranges are not being merged.');
   if (report.epoch !== epoch || dueReport(known, report)?.round !== report.round)
-    throw new DatabaseError('Conflict', 'The merge is at another point.');
+    throw new DatabaseError('Conflict', 'The report is for another round of the merge.');
   const merge = standingOf(known, epoch);
   const ready = [...merge.ready, report.origin];
   const goal = merge.round === 'told' ? joined(merge.goal, report.positions) : merge.goal;

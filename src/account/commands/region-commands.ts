@@ -78,7 +78,7 @@ function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>):
   if (problem !== undefined) throw new DatabaseError('BadRequest', `${problem}.`);
   const twin = state.regions.find((one) => foldedRegionName(one.name) === foldedRegionName(name));
   if (twin !== undefined) {
-    throw new DatabaseError('Conflict', `The account has the region '${twin.name}' already.`);
+    throw new DatabaseError('Conflict', `The account already has the region '${twin.name}'.`);
   }
   demandNoHandover(state);
   demandWithinFences(state.geoFences ?? [], [name]);
@@ -89,7 +89,7 @@ function addRegion(state: AccountState, { region, placesMax }: Of<'addRegion'>):
   checkBounds(state);
   const place = freePlace(state);
   if (placesMax !== undefined && place >= placesMax) {
-    throw new DatabaseError('BadRequest', `There is room for ${placesMax} regions, and all of it is taken.`);
+    throw new DatabaseError('BadRequest', `The account has reached its limit of ${placesMax} regions.`);
   }
   const origin = allot(state.next.origin, ORIGIN_MAX);
   const result: RegionRecord = { name, origin, place, phase: 'joining' };
@@ -128,7 +128,7 @@ function freePlace({ regions }: AccountState): number {
 function admitRegion(state: AccountState, { region, origin }: Of<'admitRegion'>): Decision<RegionRecord> {
   const record = demandRegion(state, region);
   if (record.origin !== origin) {
-    throw new DatabaseError('Conflict', `The region '${region}' has begun a new storage life.`);
+    throw new DatabaseError('Conflict', `The region '${region}' has been wiped or restored since.`);
   }
   // Catching up goes on beside other changes: it may have been admitted, given up or told to go meanwhile.
   if (record.phase !== 'joining') return { change: step(state), result: record };
@@ -144,7 +144,7 @@ function beginRemoval(state: AccountState, { region }: Of<'beginRemoval'>): Deci
   if (!state.multipleWriteRegions && record === state.regions[0]) {
     throw new DatabaseError(
       'BadRequest',
-      `Cannot remove the write region '${region}'; let another region write first (failover).`,
+      `Cannot remove the write region '${region}'; fail over to another region first.`,
     );
   }
   return moved(state, record, 'leaving');
@@ -171,11 +171,14 @@ function changePriorities(state: AccountState, { regions }: Of<'changePriorities
   const ordered = regions.flatMap((name) => serving.find((one) => one.name === name) ?? []);
   if (ordered.length !== regions.length || new Set(ordered).size !== serving.length) {
     const names = serving.map(({ name }) => name).join(', ');
-    throw new DatabaseError('BadRequest', `Failover priorities name each of these regions once: ${names}.`);
+    throw new DatabaseError(
+      'BadRequest',
+      `Failover priorities must name each of these regions once: ${names}.`,
+    );
   }
   const isMoved = ordered[0] !== state.regions[0];
   if (isMoved && !state.multipleWriteRegions) {
-    throw new DatabaseError('BadRequest', 'The write region moves by a failover, not by an order.');
+    throw new DatabaseError('BadRequest', 'The write region must stay first. To change it, fail over.');
   }
   const others = state.regions.filter(({ phase }) => phase !== undefined);
   // Between two hubs the epoch rises.
@@ -188,19 +191,16 @@ function beginHandover(state: AccountState, { to, isForced }: Of<'beginHandover'
   demandNoHandover(state);
   const [writer] = state.regions;
   if (state.multipleWriteRegions) {
-    throw new DatabaseError(
-      'BadRequest',
-      'Every region of this account takes writes: there is none to move.',
-    );
+    throw new DatabaseError('BadRequest', 'Failover needs an account with one write region.');
   }
   if (state.automaticFailover && !isForced) {
     throw new DatabaseError(
       'BadRequest',
-      'The write region cannot be changed by hand while automatic failover is on; turn it off first.',
+      'A manual failover is refused while automatic failover is on; turn that off first.',
     );
   }
   if (writer === undefined || writer === successor) {
-    throw new DatabaseError('BadRequest', `'${to}' is the write region already.`);
+    throw new DatabaseError('BadRequest', `'${to}' is already the write region.`);
   }
   const handover = { from: writer.name, to };
   // A write region that knows of a due fence commits nothing. One that does not know is in the old epoch,
@@ -234,7 +234,7 @@ function cancelHandover(state: AccountState): Decision<undefined> {
 /** The handover under way, if the write region is that one of the two. */
 function demandHandover({ handover, regions }: AccountState, writer: 'from' | 'to'): Handover {
   if (handover !== null && regions[0]?.name === handover[writer]) return handover;
-  throw new DatabaseError('Conflict', 'The write region does not move, or has moved already.');
+  throw new DatabaseError('Conflict', 'No failover is in progress.');
 }
 
 function takeOffline(state: AccountState, command: Of<'takeOffline'>): Decision<RegionRecord> {
@@ -276,7 +276,7 @@ function demandKnowing(state: AccountState, region: RegionRecord): void {
   const { name } = region;
   throw new DatabaseError(
     'Conflict',
-    `The region '${name}' may lack writes that were answered: it does not keep step with the quorum set.`,
+    `The region '${name}' may lack acknowledged writes: it is not in the quorum set.`,
   );
 }
 
@@ -390,6 +390,6 @@ function demandNoHandover({ handover }: AccountState): void {
   if (handover === null) return;
   throw new DatabaseError(
     'Conflict',
-    `The write region is moving to '${handover.to}'; try again after that.`,
+    `A failover to '${handover.to}' is in progress; try again when it ends.`,
   );
 }

@@ -142,13 +142,13 @@ class Recovery {
   }
 
   finish(): RecoveredState {
-    if (this.#snapshot.length === 0) throw new LogDamagedError('the directory log has no whole snapshot');
+    if (this.#snapshot.length === 0) throw new LogDamagedError('the directory log has no complete snapshot');
     const body = Buffer.concat(this.#snapshot);
     const snapshot = completed(JSON.parse(body.toString()) as AccountState);
     const changes = this.#changes.map((bytes) => JSON.parse(bytes.toString()) as AccountChange);
     for (const [index, { revision }] of changes.entries()) {
       if (revision === snapshot.revision + 1 + index) continue;
-      throw new LogDamagedError(`the directory log lacks what leads to revision ${revision}`);
+      throw new LogDamagedError(`the directory log lacks the entries before revision ${revision}`);
     }
     const changeBytes = this.#changes.reduce((sum, bytes) => sum + bytes.length, 0);
     const state = stateAfter(snapshot, changes);

@@ -169,7 +169,9 @@ export function connectDirectory(options: ConnectOptions): Promise<Directory> {
       // Does nothing when the state had come.
       reject(unreachableDirectory());
     };
-    const cancel = runtime.after(timeoutMs, () => end('the state did not come in time'));
+    const cancel = runtime.after(timeoutMs, () =>
+      end('the account directory did not send its state in time'),
+    );
     channel.onClose(() => end('the channel to the account directory closed'));
     frames.receive(
       (kind, body) => {

@@ -117,5 +117,5 @@ function fieldsOf(account: AccountState, seen: readonly AccountState[]) {
 }
 
 function moving(): DatabaseError {
-  return new DatabaseError('Conflict', 'A write region is moving; try again after that.');
+  return new DatabaseError('Conflict', 'A failover is in progress; try again when it ends.');
 }

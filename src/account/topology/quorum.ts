@@ -23,7 +23,10 @@ export function replaceQuorum(
   origins: readonly Origin[],
 ): AccountState['quorum'] {
   if (state.quorum.epoch !== expectedEpoch) {
-    throw new DatabaseError('Conflict', `The quorum set is that of epoch ${state.quorum.epoch} by now.`);
+    throw new DatabaseError(
+      'Conflict',
+      `The quorum set has changed; its epoch is now ${state.quorum.epoch}.`,
+    );
   }
   const members = servingRegions(state).map((region) => region.origin);
   const kept = members.filter((origin) => origins.includes(origin));

@@ -18,7 +18,7 @@ export function displayedRegionName(name: string): string {
 export function regionNameProblem(name: string): string | undefined {
   if (name.length <= CHARACTERS_MAX && /^[\p{L}\p{N}][\p{L}\p{N} ._-]*$/u.test(name)) return undefined;
   return (
-    `'${name.slice(0, 80)}' is no region name; use at most ${CHARACTERS_MAX} letters, digits, spaces, ` +
+    `'${name.slice(0, 80)}' is not a region name; use at most ${CHARACTERS_MAX} letters, digits, spaces, ` +
     'dots, dashes and underscores'
   );
 }

@@ -163,5 +163,5 @@ test('more places than fit a header are refused before anybody relies on them', 
   const seen = at(...Array.from({ length: 200 }, () => 20_000_000));
   const places = Array.from({ length: 64 }, (_, place) => positionAfter(seen, { rangeId: `${place}` }));
   const identity = { container: 'x', mode: 'latest' } as const;
-  expect(() => encodeChangeToken(SEAL, identity, { madeMs: 5, places })).toThrow('by range');
+  expect(() => encodeChangeToken(SEAL, identity, { madeMs: 5, places })).toThrow('one range at a time');
 });

@@ -46,7 +46,7 @@ export function encodeChangeToken(seal: TokenSeal, identity: ChangeIdentity, tok
   }
   throw new DatabaseError(
     'BadRequest',
-    'The changes of so many ranges in so many regions are read by range.',
+    'The continuation is too large. Read the change feed one range at a time.',
   );
 }
 

@@ -25,7 +25,7 @@ test('an entry of somebody who had not seen what was forgotten is not taken in',
   forgetful.admit([entry(1, at([1, 2], [2, 3], [3, 1])), entry(2, at([1, 9], [2, 3], [3, 2]))], 7);
   const admit = () => forgetful.admit([entry(1, at([1, 2], [2, 3])), entry(2, at([1, 2], [2, 2]))], 7);
   expect(admit).toThrow(ViewsForgetfulError);
-  expect(admit).toThrow('write 3.2 was made by somebody who had (1:2 2:2), while all had (1:2 2:3)');
+  expect(admit).toThrow(/write 3.2 needs merge state .* is \(1:2 2:2\), .* up to \(1:2 2:3\)/);
 });
 
 test('those who were members then had it on their disks, and only they', () => {

@@ -105,8 +105,8 @@ export class CollectionHorizon {
       if (first === undefined || first.operation.context.coversAll(this.#at.vector)) continue;
       const { dot, context } = first.operation;
       throw new ViewsForgetfulError(
-        `write ${dot.origin}.${dot.n} was made by somebody who had (${context}), while all had ` +
-          `(${this.#at.vector}) before, and the views at ${lsn} have dropped what that takes`,
+        `write ${dot.origin}.${dot.n} needs merge state that was garbage-collected: its causal context ` +
+          `is (${context}), and the views at LSN ${lsn} are collected up to (${this.#at.vector})`,
         partition,
         context,
       );

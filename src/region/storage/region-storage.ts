@@ -79,7 +79,7 @@ export class RegionStorage {
     this.#options = options;
     this.#storage = storage;
     this.#catalog = new CheckpointCatalog(storage.blobs, ({ message }) => {
-      this.#warn(`the checkpoint ${message}; it is passed over and replaced`);
+      this.#warn(`the checkpoint ${message}; the region skips and replaces it`);
       this.#hasLostCheckpoint = true;
     });
     this.#hold = new BackupHold(options.runtime, storage.blobs);

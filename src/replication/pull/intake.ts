@@ -141,7 +141,8 @@ export class Intake {
 function readHead(bytes: Uint8Array): EntryHead {
   const head = peekEntry(bytes);
   const { origin, n } = head.dot;
-  if (origin < 1 || origin > ORIGIN_MAX || n < 1) throw new LogDamagedError(`no write can be ${origin}.${n}`);
+  if (origin < 1 || origin > ORIGIN_MAX || n < 1)
+    throw new LogDamagedError(`${origin}.${n} is not a valid dot`);
   return head;
 }
 

@@ -213,7 +213,7 @@ export class PullLink {
     // comes in the order of the source's log, in which nothing has to wait for anything.
     else if (++this.#stallTicks > STALL_TICKS) {
       this.#wantAllNext = true;
-      attempt.end('others were waited for in vain');
+      attempt.end('the writes that an entry depends on did not arrive in time');
     }
   }
 

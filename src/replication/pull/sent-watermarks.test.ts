@@ -16,7 +16,7 @@ test('others may have what the region began with and what it has sent, and no mo
   told.note(7, 5);
   told.note(7, 4);
   expect(told.problem(7, 2, has(5))).toBeUndefined();
-  expect(told.problem(7, 2, has(6))?.message).toMatch(/told 5 .* partition 7, .* origin 2 has 6/);
+  expect(told.problem(7, 2, has(6))?.message).toMatch(/sent 5 .* partition 7, .* origin 2 has 6/);
 });
 
 test('of a partition that is not open nothing is known', () => {
@@ -34,5 +34,5 @@ test('a region has what others know it to have had, or its disk is older', () =>
   expect(lossOf({ partition: 7, peer: 2, known, applied })).toBeUndefined();
   const problem = lossOf({ partition: 7, peer: 2, known, applied: has(99) });
   expect(problem).toBeInstanceOf(DiskOutdatedError);
-  expect(problem?.message).toMatch(/an earlier time: of partition 7 .* has \(1:99 2:99\), .* \(1:2 3:4\)/);
+  expect(problem?.message).toMatch(/an earlier time: .* \(1:99 2:99\) of partition 7, .* \(1:2 3:4\)/);
 });

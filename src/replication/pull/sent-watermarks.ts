@@ -11,7 +11,7 @@ export class DiskOutdatedError extends Error {
   override name = 'DiskOutdatedError';
 
   constructor(finding: string) {
-    const wayOut = 'Wipe it: it comes back with all that the others have';
+    const wayOut = 'Wipe the region, and it copies the data of the others';
     super(`the disk is a copy from an earlier time: ${finding}. ${wayOut}`);
   }
 }
@@ -29,8 +29,8 @@ export function lossOf(of: {
   const { partition, peer, known, applied } = of;
   if (applied.coversAll(known)) return undefined;
   return new DiskOutdatedError(
-    `of partition ${partition} this region has (${applied}), and has told that it had (${known}), as the ` +
-      `region with origin ${peer} knows`,
+    `this region has (${applied}) of partition ${partition}, but has reported (${known}) to the ` +
+      `region with origin ${peer}`,
   );
 }
 
@@ -74,7 +74,7 @@ export class SentWatermarks {
     const [told, known] = [this.#toldOf(partition), vector.get(this.#self)];
     if (!this.#told.has(partition) || known <= told) return undefined;
     return new DiskOutdatedError(
-      `this region told ${told} of its own writes to partition ${partition}, and the region with origin ` +
+      `this region sent ${told} of its writes to partition ${partition}, but the region with origin ` +
         `${peer} has ${known}`,
     );
   }

@@ -172,7 +172,7 @@ export class SourceSession {
     const { region, origin } = hello;
     if (hello.account !== account) throw this.#refuse(`this is account '${account}'`);
     if (hello.epoch !== epoch()) throw this.#refuse(`this is membership epoch ${epoch()}`);
-    if (!isMember(region, origin)) throw this.#refuse(`${region} (${origin}) is no member of the account`);
+    if (!isMember(region, origin)) throw this.#refuse(`${region} (${origin}) is not a member of the account`);
     this.#peer = { region, origin };
     this.#wants = new Set(hello.wants);
     this.#send({ kind: 'welcome', region: self.region, origin: self.origin });
@@ -187,7 +187,7 @@ export class SourceSession {
     const had = this.#options.knownOf(partition, origin);
     if (!vector.coversAll(had)) {
       this.#send({ kind: 'known', rows: [{ partition, vector: had }] });
-      throw new ProtocolError('the puller has lost something that it had');
+      throw new ProtocolError('the pulling region has lost writes that it had confirmed');
     }
     this.#subscriptions.set(partition, { sent: vector.clone(), known, nextLsn: undefined });
     this.markOpened(partition);
@@ -227,7 +227,7 @@ export class SourceSession {
     if (subscription === undefined || this.#peer === undefined) return;
     const isOpen = this.#options.table.get(number) !== undefined;
     if (isOpen && !this.#options.onKnown(number, this.#peer.origin, subscription.known))
-      throw new ProtocolError('this region has lost something that it had');
+      throw new ProtocolError('this region has lost writes that it had confirmed');
     this.#restart(number, subscription);
   }
 

@@ -1,5 +1,5 @@
 /**
- * What spatial and full-text indexes can tell of a condition: mostly only which items have to be looked at.
+ * What spatial and full-text indexes can tell of a condition: mostly only which items must be loaded.
  */
 import { rounded, type Steps } from '../../base/index.ts';
 import {

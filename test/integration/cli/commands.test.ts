@@ -406,7 +406,7 @@ describe('orrery explain', () => {
       '      ├─ index scan /c/?  9 entries in 3 reads  0.13 ms, not used',
       '      ├─ item load  4 items of 99 bytes in 1 read  0.25 ms',
       '      └─ condition',
-      '         └─ intersection  (0 to 9 entries expected, items have to be looked at)',
+      '         └─ intersection  (0 to 9 entries expected, items must be loaded)',
       '            ├─ index /a/? 1  (4 entries expected, 4 read in 0.50 ms)',
       '            ├─ index /b/? 2  (0 to 9 entries expected, not read)',
       '            ├─ union  (5 entries expected)',

@@ -26,7 +26,7 @@ test('a region on an older copy of its disk is found out, tells nobody anything,
   await deployment.run(5_000);
   expect(deployment.failures).not.toEqual([]);
   for (const failure of deployment.failures) expect(failure).toBeInstanceOf(DiskOutdatedError);
-  expect(String(deployment.failures[0])).toContain('Wipe it');
+  expect(String(deployment.failures[0])).toContain('Wipe the region');
   expect(await read('B', 'second life')).toBeUndefined();
   deployment.crash('A');
   await deployment.wipe('A');
