@@ -4,6 +4,7 @@ import { startBusyClients } from '../harness/busy-clients.ts';
 import { FaultClient } from '../harness/fault-client.ts';
 import { changeRegion, startOnFixedPorts } from '../harness/restartable-server.ts';
 import { connect, makeContainer, makeDatabase, SDKS } from '../harness/sdks.ts';
+import { QUERY_HEADERS, sendTo } from '../harness/wire.ts';
 
 /** Starts a server, the busy clients and a change stream. */
 async function start(flags: string[]) {
@@ -69,6 +70,24 @@ test('with the default regions, which all write, they outlast the loss of the fi
   await running.restart();
   await expectAllToWork('after a restart');
 });
+
+test.each([[[]], [['--isolation=process']]])(
+  'an offline region refuses each request with the substatus after which .NET and Java retry it %j',
+  async (more) => {
+    const { server } = await startOnFixedPorts(['--regions=A,B', '--write=single', ...more]);
+    await changeRegion(server, 'offline', 'A');
+    const refusalOf = async (line, body?, headers?) => {
+      const response = await sendTo(server.region(0).endpoint, line, body, headers);
+      return `${response.status}/${response.headers['x-ms-substatus']}`;
+    };
+    const docs = '/dbs/d/colls/c/docs';
+    expect(await refusalOf(`GET ${docs}/1`)).toBe('403/1008');
+    expect(await refusalOf(`POST ${docs}`, { query: 'SELECT * FROM c' }, QUERY_HEADERS)).toBe('403/1008');
+    expect(await refusalOf(`POST ${docs}`, { id: '1' })).toBe('403/3');
+    expect(await refusalOf(`DELETE ${docs}/1`)).toBe('403/3');
+    expect(await refusalOf('POST /dbs', { id: 'd' })).toBe('403/3');
+  },
+);
 
 test('at Strong with workers, the region of highest priority takes over from outside the quorum set', async () => {
   const { server } = await startOnFixedPorts([

@@ -25,6 +25,7 @@ import { withCors } from './http/cors.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
+import { redirecting } from './http/refusal.ts';
 import { routeOf } from './http/route.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
@@ -64,7 +65,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
 
   const fail = (request: HttpRequest, activityId: string, error: unknown): HttpResponse => {
     if (!(error instanceof DatabaseError)) onFault(error);
-    return failureResponse({ activityId, target: request.target }, error);
+    return failureResponse({ activityId, target: request.target }, redirecting(request, error));
   };
 
   const handler: HttpHandler = (request) => {
