@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 
 const SUITES = {
   python: 'python/run.mjs',
+  dotnet: 'dotnet/run.mjs',
   az: 'az/run.mjs',
   'cassandra-python': 'cassandra-python/run.mjs',
   'mongo-tools': 'mongo-judges/tools.mjs',
