@@ -32,7 +32,7 @@ if (!/^10\./m.test(sdks)) {
 }
 
 const page = readFileSync(pathOf('../../docs/clients.md'), 'utf8');
-const [, program, printed] = /```csharp\n(.*?)```\s+It prints `(.*?)`/s.exec(page);
+const [, program, printed] = /```csharp\n(.*?)```.*?It prints `(.*?)`/s.exec(page);
 build(program.replace('"http://127.0.0.1:8081"', 'args[0]'));
 const server = await start();
 try {
