@@ -17,6 +17,7 @@ import {
 } from '../deployment/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import type { SlowOperation } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { type Runtime, sleep } from '../runtime/index.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
@@ -145,13 +146,19 @@ export class ClusterDeployment implements Deployment {
     return sum.update(await this.#ask(region, 'metrics'), this.#options.runtime.nowMs());
   }
 
-  async takeUnserved(region: string): Promise<UnservedCounts[]> {
-    const { members, peers } = this.#options;
-    const nodes = members.live().filter((member) => member.region === region);
-    const answers = nodes.map(({ address }) =>
-      peers.call(address, 'takeUnserved', undefined).catch(() => []),
-    );
-    return (await Promise.all(answers)).flat();
+  takeUnserved(region: string): Promise<UnservedCounts[]> {
+    return this.#gather(region, (address) => this.#options.peers.call(address, 'takeUnserved', undefined));
+  }
+
+  slowOperations(region: string): Promise<readonly SlowOperation[]> {
+    return this.#gather(region, (address) => this.#options.peers.call(address, 'slowOperations', undefined));
+  }
+
+  /** The answers of the region's live nodes. A node that fails, or does not know the call, adds nothing. */
+  async #gather<T>(region: string, ask: (address: string) => Promise<T | T[]>): Promise<T[]> {
+    const nodes = this.#options.members.live().filter((member) => member.region === region);
+    const answers = await Promise.all(nodes.map(({ address }) => ask(address).catch((): T[] => [])));
+    return answers.flat() as T[];
   }
 
   async backup(region: string, request: BackupRequest): Promise<Buffer | undefined> {

@@ -15,6 +15,7 @@ import type { Origin } from '../causality/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
+import { SlowLog } from '../monitor/index.ts';
 import type { ApiAddressOf } from '../region/index.ts';
 import type { NetworkListener } from '../runtime/index.ts';
 import { ClientRouter } from './client-router.ts';
@@ -66,6 +67,7 @@ export class ClusterNode {
   /** Empty while the account does not have the node's region. */
   readonly shards = new Map<number, Shard>();
   readonly #options: ClusterNodeOptions;
+  readonly #slowLog: SlowLog;
   readonly #network: ServiceNetwork;
   readonly #listener: NetworkListener;
   readonly #coordinator: Coordinator;
@@ -103,6 +105,7 @@ export class ClusterNode {
     const { runtime, logger, region } = options.shared;
     const { network, copy, saved } = parts;
     this.#options = options;
+    this.#slowLog = new SlowLog(runtime, options.shared.settings);
     this.#network = network;
     this.#listener = parts.listener;
     this.peers = new Peers(runtime, network);
@@ -188,6 +191,7 @@ export class ClusterNode {
       status: (shard) => leased(shard)?.status(),
       metrics: (shard) => leased(shard)?.metrics(),
       takeUnserved: () => this.unserved.take(),
+      slowOperations: () => this.#slowLog.list(),
       horizons: (shard) => {
         const region = leased(shard)?.region;
         return region === undefined ? [] : collectedHorizons(region);
@@ -283,6 +287,7 @@ export class ClusterNode {
       ...this.#options.shared,
       network: this.#network,
       unserved: this.unserved,
+      slowLog: this.#slowLog,
       endpoints,
       apiAddressOf,
       regionsInProcess: () => 1,

@@ -2,6 +2,7 @@
 
 import type { BackupRequest, RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { ShardCall, ShardOutcome, UnservedCounts } from '../engine/index.ts';
+import type { SlowOperation } from '../monitor/index.ts';
 import {
   answerCalls,
   Caller,
@@ -24,6 +25,7 @@ export interface NodeCalls {
   metrics(shard: number): RegionMetrics | undefined;
   /** The node's unserved requests since the previous call. */
   takeUnserved(): UnservedCounts;
+  slowOperations(): SlowOperation[];
   backup(call: { readonly shard: number; readonly request: BackupRequest }): Buffer | undefined;
   horizons(shard: number): readonly CollectedHorizon[];
   /** Whether the shards that the node leads have applied this revision of the account. */

@@ -103,7 +103,7 @@ export const NODE_OPTIONS = {
     help: "Refill an empty account directory from this node's copy of the account.",
   },
   ...shared('apis', 'mongoPort', 'cassandraPort', 'gremlinPort', 'tablePort', 'operationTimeout'),
-  ...shared('rateLimit', 'probeSeconds', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
+  ...shared('rateLimit', 'probeSeconds', 'slowMs', 'oidcIssuer', 'oidcAudience', 'cacheSize', 'httpFastPath'),
   ...shared('checkpointBytes', 'logKeep', 'strict', 'cors', 'tlsCert', 'tlsKey', 'logLevel', 'json'),
 } as const satisfies OptionTable;
 

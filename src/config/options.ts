@@ -195,6 +195,14 @@ export const OPTIONS = {
     max: 3600,
     help: 'Interval of the consistency prober; 0 turns it off.',
   },
+  slowMs: {
+    type: 'integer',
+    placeholder: 'N',
+    default: 100,
+    min: 0,
+    max: 3_600_000,
+    help: 'List operations that take this many milliseconds or more in GET /slow.',
+  },
   strict: {
     type: 'switch',
     default: false,

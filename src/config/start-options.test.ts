@@ -26,7 +26,7 @@ describe('what is given', () => {
       allowPublicKey: false,
       unsafeBounds: false,
       operationTimeoutMs: 5_000,
-      settings: { strict: false, probeSeconds: 10, cors: [] },
+      settings: { strict: false, probeSeconds: 10, slowMs: 100, cors: [] },
       logLevel: 'info',
       topology: { kind: 'auto' },
       automaticFailover: false,

@@ -107,6 +107,7 @@ export function readOptions(
     rateLimit: values.rateLimit,
     httpFastPath: values.httpFastPath,
     probeSeconds: values.probeSeconds,
+    slowMs: values.slowMs,
     ...readTokenSettings(values, values.key === WELL_KNOWN_KEY, problems),
     checkpointBytes: values.checkpointBytes,
     logKeepBytes: readSize('--log-keep', values.logKeep, problems),

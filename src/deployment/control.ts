@@ -5,6 +5,7 @@ import type { Settings } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import type { SlowOperation } from '../monitor/index.ts';
 import type { LocalRegionOptions, RegionAddresses } from '../region/index.ts';
 import type { LinkFault, ListedLinkFault } from '../replication/index.ts';
 import type { Caller, Channel, Network } from '../runtime/index.ts';
@@ -57,6 +58,7 @@ export type ControlRequest =
   | { readonly kind: 'status' }
   | { readonly kind: 'metrics' }
   | { readonly kind: 'unserved' }
+  | { readonly kind: 'slow' }
   | { readonly kind: 'collect' }
   | { readonly kind: 'backup'; readonly request: BackupRequest }
   | { readonly kind: 'close' };
@@ -77,6 +79,7 @@ export type ControlResult =
   | { readonly kind: 'status'; readonly status: RegionStatus }
   | { readonly kind: 'metrics'; readonly metrics: RegionMetrics }
   | { readonly kind: 'unserved'; readonly counts: UnservedCounts }
+  | { readonly kind: 'slow'; readonly operations: readonly SlowOperation[] }
   | { readonly kind: 'bytes'; readonly base64: string }
   | { readonly kind: 'opened'; readonly addresses: RegionAddresses | undefined }
   | { readonly kind: 'done' }

@@ -4,6 +4,7 @@ import { type Directory, servingRegions } from '../account/index.ts';
 import type { BackupRequest, Deployment, RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
+import type { SlowOperation } from '../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -241,6 +242,10 @@ export class LocalDeployment implements Deployment {
 
   async metrics(region: string): Promise<RegionMetrics | undefined> {
     return this.#member(region).metrics();
+  }
+
+  async slowOperations(region: string): Promise<readonly SlowOperation[]> {
+    return this.#member(region).slowLog.list();
   }
 
   async takeUnserved(region: string): Promise<UnservedCounts[]> {

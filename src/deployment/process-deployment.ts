@@ -436,12 +436,15 @@ export class ProcessDeployment implements Deployment {
     return answer?.kind === 'metrics' ? answer.metrics : undefined;
   }
 
+  async slowOperations(region: string): ReturnType<Deployment['slowOperations']> {
+    const answer = await this.#poll(region, { kind: 'slow' });
+    return answer?.kind === 'slow' ? answer.operations : [];
+  }
+
   async takeUnserved(region: string): Promise<UnservedCounts[]> {
     const answer = await this.#poll(region, { kind: 'unserved' });
-    return [
-      this.#fallbacks.unservedOf(region).take(),
-      ...(answer?.kind === 'unserved' ? [answer.counts] : []),
-    ];
+    const own = this.#fallbacks.unservedOf(region).take();
+    return answer?.kind === 'unserved' ? [own, answer.counts] : [own];
   }
 
   /** The counter of the region on `port`, or else of the first region. */

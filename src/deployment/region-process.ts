@@ -156,6 +156,8 @@ class RegionProcess {
       }
       case 'unserved':
         return { kind: 'unserved', counts: this.#unserved.take() };
+      case 'slow':
+        return { kind: 'slow', operations: this.#region?.slowLog.list() ?? [] };
       case 'collect':
         await this.#region?.region?.collect();
         return { kind: 'done' };

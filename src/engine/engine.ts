@@ -1,8 +1,8 @@
 import type { AccountState, ConsistencyLevel, ContainerRecord, DatabaseRecord } from '../account/index.ts';
 import type { Json, JsonObject } from '../base/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
-import type { ContainerModel, EpkRange, Model, PartitionKey, Throughput } from '../resource/index.ts';
-import type { Explanation, QuerySpec, TraceDetail } from '../sql/index.ts';
+import type { ContainerModel, EpkRange, Filter, Model, PartitionKey, Throughput } from '../resource/index.ts';
+import type { Explanation, MissingIndexes, QuerySpec, TraceDetail } from '../sql/index.ts';
 import type { AccessResources } from './catalog/access-resources.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
@@ -80,6 +80,8 @@ export interface FeedResult extends ResultHead {
   readonly rows: readonly (Buffer | string)[];
   readonly continuation: string | undefined;
   readonly metrics: QueryMetrics | undefined;
+  /** The number of items loaded for this page of a list, query or scan. */
+  readonly examinedCount?: number;
 }
 
 export interface QueryMetrics {
@@ -278,6 +280,8 @@ export interface Resources {
   databaseRid(database: string): string;
   /** The partition key definition, for query plans. */
   containerOf(path: ContainerPath): ContainerRecord;
+  /** The indexes that a query or a scan's filter lacks; none if the query or the path is not valid. */
+  missingIndexes(path: ContainerPath, query: QuerySpec | Filter): MissingIndexes;
   /** The usage of a container, or of one of its ranges. */
   usage(path: ContainerPath, rangeId?: string): ContainerUsage | Promise<ContainerUsage>;
 }

@@ -1,4 +1,4 @@
-/** An account's metrics history, SLA figures and alerts. */
+/** An account's metrics history, SLA figures, alerts and slow operations. */
 
 export { type AlertRule, parseAlertRule, parseWebhook } from './alert-rule.ts';
 export {
@@ -23,4 +23,11 @@ export {
 export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
+export {
+  type OperationReport,
+  SHAPE_LENGTH_MAX,
+  SLOW_OPERATIONS_MAX,
+  SlowLog,
+  type SlowOperation,
+} from './slow-log.ts';
 export { aggregate, percentile, type Summary } from './summary.ts';

@@ -6,6 +6,7 @@ import { Alerts } from './alerts.ts';
 import { Files } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
+import { slowThresholdMs } from './slow-log.ts';
 
 export interface MonitorOptions {
   readonly runtime: Runtime;
@@ -64,6 +65,10 @@ export class Monitor {
 
   get isRateLimited(): boolean {
     return isRateLimited(this.state, this.#options.settings);
+  }
+
+  get slowThresholdMs(): number {
+    return slowThresholdMs(this.#options.settings);
   }
 
   /** The last reading of each region, in failover order. */

@@ -10,6 +10,7 @@ import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
 import { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
+import { SlowLog } from '../monitor/index.ts';
 import {
   type Cancel,
   type Disk,
@@ -39,6 +40,8 @@ export interface LocalRegionOptions
   readonly media?: RegionMedia;
   /** The counter that the shards and listeners of a process share; by default the region has its own. */
   readonly unserved?: UnservedRequests | undefined;
+  /** Shared in the same way. */
+  readonly slowLog?: SlowLog | undefined;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
   readonly runtime: Runtime;
@@ -89,6 +92,7 @@ interface Open extends RegionDisk {
 export class LocalRegion {
   readonly name: string;
   readonly unserved: UnservedRequests;
+  readonly slowLog: SlowLog;
   readonly handle: RegionGate['handle'];
   readonly refuse: RegionGate['refuse'];
   readonly #options: LocalRegionOptions;
@@ -107,6 +111,7 @@ export class LocalRegion {
     this.name = region;
     this.#options = options;
     this.unserved = options.unserved ?? new UnservedRequests();
+    this.slowLog = options.slowLog ?? new SlowLog(runtime, options.settings);
     this.#gate = new RegionGate({ runtime, directory, region, unserved: this.unserved });
     this.handle = this.#gate.handle;
     this.refuse = this.#gate.refuse;
@@ -237,6 +242,7 @@ export class LocalRegion {
       isKeyPublic: access.isKeyPublic,
       endpoints,
       settings: this.#options.settings,
+      slowLog: this.slowLog,
       onFault: (error: unknown) => {
         if (isOver()) return;
         if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);

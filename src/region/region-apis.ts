@@ -27,7 +27,7 @@ export type ApiAddressOf = (
   region: string,
 ) => { readonly host?: string; readonly port: number | undefined } | undefined;
 
-export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault'> {
+export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault' | 'slowLog'> {
   readonly keys: () => AccountKeys;
   readonly access?: AccessControl;
   readonly unserved?: UnservedRequests;
@@ -164,14 +164,14 @@ export class RegionApis {
   }
 
   #contextOf(api: ApiName): ApiContext {
-    const { engine, runtime, settings, onFault, apiAddressOf } = this.#options;
+    const { engine, runtime, settings, onFault, apiAddressOf, slowLog } = this.#options;
     const strict = settings?.strict ?? false;
     const addresses: ApiContext['addresses'] = (client) =>
       servingRegions(engine.account).flatMap(({ name }) => {
         const { host = client.host, port } = apiAddressOf?.(api, name) ?? {};
         return port === undefined ? [] : [{ name, host, port }];
       });
-    return { engine, runtime, strict, onFault, addresses, keys: () => this.#currentKeys() };
+    return { engine, runtime, strict, onFault, slowLog, addresses, keys: () => this.#currentKeys() };
   }
 
   #currentKeys(): readonly ApiKey[] {

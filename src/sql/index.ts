@@ -24,11 +24,18 @@ export { CarryOvers } from './execution/carry-over.ts';
 export { executePage, executePartial } from './execution/execute.ts';
 export type { ExecuteOptions, PartialGroups, QueryPage } from './execution/execute-options.ts';
 export { evaluateOverResources, matchesCondition, resourceSteps } from './execution/resource-query.ts';
-export type { Explanation, PlanNode } from './explain/explanation.ts';
+export {
+  type Explanation,
+  type MissingIndexes,
+  missingIndexesOf,
+  type PlanNode,
+  unindexedPaths,
+} from './explain/explanation.ts';
 export { sumExplanations } from './explain/explanation-sum.ts';
 export { queryAdvice } from './explain/query-advice.ts';
 export { type TraceDetail, type TracedPage, tracedPage } from './explain/traced-page.ts';
 export { FUNCTION_FAMILIES } from './functions/function-table.ts';
 export { RANK_FUNCTIONS } from './functions/rank-functions.ts';
 export type { QuerySpec } from './query-spec.ts';
+export { queryShape } from './syntax/query-shape.ts';
 export { refuseReservedNames } from './syntax/reserved-words.ts';

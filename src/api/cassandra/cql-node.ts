@@ -74,7 +74,10 @@ export class CqlNode implements Node {
   }
 
   compile(text: string, keyspace: string | undefined): Plan {
-    return compilePlan(parseCql(text), this.catalog, keyspace);
+    const statement = parseCql(text);
+    const plan = compilePlan(statement, this.catalog, keyspace);
+    plan.source = { kind: statement.kind, text };
+    return plan;
   }
 
   /** The id is the same in every region. */
@@ -122,6 +125,8 @@ export class CqlNode implements Node {
       values,
       nowSeconds: Math.floor(this.context.runtime.nowMs() / 1000),
       charge: 0,
+      examined: 0,
+      arrivedMs: this.context.runtime.monotonicMs(),
     };
   }
 }

@@ -58,6 +58,10 @@ export interface Request {
   readonly nowSeconds: number;
   /** The request units spent so far. */
   charge: number;
+  /** The items that were loaded so far. */
+  examined: number;
+  /** A reading of the monotonic clock. */
+  readonly arrivedMs: number;
 }
 
 /** A result column or a bind marker. */

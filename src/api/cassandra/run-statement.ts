@@ -1,9 +1,11 @@
 /** CQL over `POST /_statements/cassandra`. */
+
 import { isSafeNumber, parse } from 'lossless-json';
 import type { Json } from '../../base/index.ts';
 import { type Statement, StatementError, type StatementResult } from '../protocol/index.ts';
 import type { CqlNode } from './cql-node.ts';
 import { CqlError, refuse } from './errors.ts';
+import { noteIfSlow } from './slow-report.ts';
 import type { CqlType } from './types/cql-type.ts';
 import { toJson } from './types/json.ts';
 
@@ -33,7 +35,11 @@ export async function runStatement(
     if (plan.variables.length > 0) refuse('Bind markers need a driver');
     const pagingState = continuation ? Buffer.from(continuation, 'base64url') : undefined;
     const request = node.request(plan, session, { pageSize: PAGE_SIZE, pagingState }, []);
-    const result = await plan.run(request);
+    const result = await plan.run(request).catch((error: unknown) => {
+      noteIfSlow(request, [plan], undefined);
+      throw error;
+    });
+    noteIfSlow(request, [plan], result);
     if (result.kind !== 'rows') return { rows: [], charge: request.charge };
     const rows = result.rows.map((row) =>
       Object.fromEntries(result.columns.map(({ name, type }, index) => [name, displayed(type, row[index])])),

@@ -56,8 +56,12 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
       const execution = createExecution();
       statements.add(execution);
       try {
-        return await runStatement(execution, statement);
+        const result = await runStatement(execution, statement);
+        execution.returned = result.rows.length;
+        execution.noteIfSlow(false);
+        return result;
       } catch (error) {
+        execution.noteIfSlow(true);
         throw error instanceof GremlinError ? new StatementError(error.message, error.position) : error;
       } finally {
         execution.budget.close();

@@ -2,6 +2,7 @@ import type { Directory } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage, UnservedCounts } from '../../engine/index.ts';
+import type { SlowOperation } from '../../monitor/index.ts';
 import type { LinkFault } from '../../replication/index.ts';
 import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 
@@ -34,6 +35,8 @@ export interface Deployment {
   metrics(region: string): Promise<RegionMetrics | undefined>;
   /** The region's unserved requests since the previous call, from each process that answers. */
   takeUnserved(region: string): Promise<UnservedCounts[]>;
+  /** The slow operations that the region's processes list; nothing from one that does not answer. */
+  slowOperations(region: string): Promise<readonly SlowOperation[]>;
   /** Describes the disk corruption that keeps a region down, if any. */
   damage(region: string): string | undefined;
 }

@@ -33,6 +33,7 @@ import { metricsText } from './metrics-text.ts';
 import {
   deleteAlert,
   listAlerts,
+  listSlow,
   type MonitorCall,
   putAlert,
   showAlert,
@@ -99,6 +100,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'POST', pattern: /^\/backup$/, isFault: false, run: backup },
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   monitored('GET', /^\/slas$/, showSlas),
+  monitored('GET', /^\/slow$/, listSlow),
   monitored('GET', /^\/alerts$/, listAlerts),
   monitored('GET', /^\/alerts\/([^/]+)$/, showAlert),
   monitored('PUT', /^\/alerts\/([^/]+)$/, putAlert),
@@ -290,12 +292,10 @@ async function actOnRegion(
 }
 
 function monitored(method: string, pattern: RegExp, answer: (call: MonitorCall) => Promise<object>): Route {
-  const run: Route['run'] = async ({ monitor }, request, name) => {
+  const run: Route['run'] = async ({ monitor, deployment }, request, name) => {
     if (monitor === undefined) throw new DatabaseError('NotFound', 'This server keeps no metrics history.');
-    return json(
-      200,
-      (await answer({ monitor, name, query: queryOf(request), body: bodyOf(request) })) as Json,
-    );
+    const call = { monitor, deployment, name, query: queryOf(request), body: bodyOf(request) };
+    return json(200, (await answer(call)) as Json);
   };
   return { method, pattern, isFault: false, run };
 }

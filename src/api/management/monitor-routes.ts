@@ -1,4 +1,5 @@
-/** `/slas` and `/alerts`. */
+/** `/slas`, `/slow` and `/alerts`. */
+
 import type { Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -8,11 +9,14 @@ import {
   type Monitor,
   parseAlertRule,
   RETENTION_MS,
+  SLOW_OPERATIONS_MAX,
   slaReport,
 } from '../../monitor/index.ts';
+import type { Deployment } from './deployment.ts';
 
 export interface MonitorCall {
   readonly monitor: Monitor;
+  readonly deployment: Deployment;
   readonly query: URLSearchParams;
   /** The rule's name in the path. */
   readonly name: string;
@@ -28,6 +32,17 @@ export async function showSlas({ monitor, query }: MonitorCall): Promise<object>
     throw new DatabaseError('BadRequest', `minutes must be a number from 1 to ${MINUTES_MAX}`);
   await monitor.refresh();
   return slaReport(monitor, minutes * MINUTE_MS);
+}
+
+export async function listSlow({ deployment, monitor, query }: MonitorCall): Promise<object> {
+  const limit = Number(query.get('limit') ?? SLOW_OPERATIONS_MAX);
+  if (!Number.isInteger(limit) || limit < 1 || limit > SLOW_OPERATIONS_MAX)
+    throw new DatabaseError('BadRequest', `limit must be an integer from 1 to ${SLOW_OPERATIONS_MAX}`);
+  const lists = deployment.regions.map(async (region) =>
+    (await deployment.slowOperations(region)).map((operation) => ({ region, ...operation })),
+  );
+  const operations = (await Promise.all(lists)).flat().sort((a, b) => b.time - a.time);
+  return { thresholdMs: monitor.slowThresholdMs, operations: operations.slice(0, limit) };
 }
 
 export async function listAlerts({ monitor }: MonitorCall): Promise<object> {

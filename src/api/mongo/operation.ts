@@ -6,6 +6,7 @@ import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
 import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
+import type { Query } from './query/query.ts';
 import { timestampAt } from './session/cluster-time.ts';
 import type { Cursors } from './session/cursors.ts';
 import type { Sessions } from './session/sessions.ts';
@@ -68,8 +69,18 @@ export class Operation extends Fields {
   readonly client: Client;
   readonly database: string;
   readonly startedMs: number;
+  /** `startedMs` on the monotonic clock. */
+  readonly arrivedMs: number;
   /** Request units so far. */
   charge = 0;
+  /** The documents that were loaded so far. */
+  examined = 0;
+  /** The first query on each collection. */
+  readonly queries: Query[] = [];
+  /** For a `getMore`: the operation that opened the cursor. */
+  continued: Operation | undefined;
+  /** Whether the operation is a change stream, which waits on purpose. */
+  isAwaiting = false;
   /** The size of the stored documents that matched so far. */
   matchedBytes = 0;
   /** What the read concern asks of the engine. */
@@ -90,7 +101,8 @@ export class Operation extends Fields {
     this.client = client;
     this.database = this.string('$db') ?? this.missing('$db');
     this.startedMs = services.runtime.nowMs();
-    this.restartTimeout();
+    this.arrivedMs = services.runtime.monotonicMs();
+    this.restartTimeout(this.arrivedMs);
   }
 
   /** The collection that the command's first field names. */
@@ -100,8 +112,8 @@ export class Operation extends Fields {
     throw new MongoError('InvalidNamespace', `Invalid collection name for ${this.name}`);
   }
 
-  restartTimeout(): void {
-    this.#deadlineMs = this.services.runtime.monotonicMs() + (this.count('maxTimeMS') || TIMEOUT_MS_DEFAULT);
+  restartTimeout(nowMs = this.services.runtime.monotonicMs()): void {
+    this.#deadlineMs = nowMs + (this.count('maxTimeMS') || TIMEOUT_MS_DEFAULT);
   }
 
   /** The time until the command times out. */

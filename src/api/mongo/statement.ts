@@ -1,4 +1,5 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
+
 import { type Statement, StatementError, type StatementResult } from '../protocol/index.ts';
 import {
   type Doc,
@@ -12,6 +13,7 @@ import {
   toExtendedJson,
 } from './bson/index.ts';
 import { execute, isCommandName } from './commands/dispatch.ts';
+import { noteIfSlow } from './commands/slow-report.ts';
 import { Fields } from './fields.ts';
 import { Operation, type Services } from './operation.ts';
 
@@ -28,7 +30,7 @@ export async function runStatement(services: Services, statement: Statement): Pr
     };
     const operation = new Operation(services, client, body);
     // A reply may hold documents that are already encoded.
-    const reply = new Fields('reply', decodeDocument(encodeDocument(await execute(operation))));
+    const reply = new Fields('reply', decodeDocument(encodeDocument(await executeNoted(operation))));
     const failure = reply.documents('writeErrors')?.[0];
     if (failure !== undefined) throw new StatementError(String(failure.get('errmsg')));
     const cursor = reply.nested('cursor');
@@ -55,4 +57,14 @@ function commandOf({ container, text, continuation }: Statement): Doc {
   const isCommand =
     isCommandName(name) && (typeof value.get(name) === 'string' || /[A-Z]|^(ping|hello|explain)$/.test(name));
   return isCommand || container === '' ? value : doc({ find: container, filter: value });
+}
+
+async function executeNoted(operation: Operation): Promise<Doc> {
+  let reply: Doc | undefined;
+  try {
+    reply = await execute(operation);
+    return reply;
+  } finally {
+    noteIfSlow(operation, reply);
+  }
 }

@@ -28,5 +28,6 @@ export {
   type StatementResult,
 } from './protocol.ts';
 export { scanPages } from './scan-pages.ts';
+export { listShape, policyAdditions, withShortLists } from './slow-reports.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
 export { tableRequestKind } from './table-request-kind.ts';

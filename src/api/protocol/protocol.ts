@@ -1,6 +1,8 @@
 /** What the MongoDB, Cassandra, Gremlin and Table APIs implement, and what their region gives them. */
+
 import type { Json } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
+import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime } from '../../runtime/index.ts';
 
 export type ApiName = 'mongo' | 'cassandra' | 'gremlin' | 'table';
@@ -29,6 +31,8 @@ export interface ApiContext {
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
+  /** Absent: no operation is listed as slow. */
+  readonly slowLog?: SlowLog | undefined;
   /** Reports an unexpected error: one that is neither a DatabaseError nor caused by the client. */
   readonly onFault: (error: unknown) => void;
 }

@@ -27,6 +27,7 @@ import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
 import { redirecting } from './http/refusal.ts';
 import { routeOf } from './http/route.ts';
+import { noteIfSlow } from './http/slow-report.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
 
@@ -36,6 +37,7 @@ export interface SqlApiOptions {
   readonly engine: Engine;
   readonly runtime: Runtime;
   readonly runStatement?: Service['runStatement'];
+  readonly slowLog?: Service['slowLog'];
   /** Asked on each request: give another object when a key changes, the same one otherwise. */
   readonly keys: () => AccountKeys;
   /** Absent: only keys and resource tokens are accepted, from any address. */
@@ -58,7 +60,8 @@ export interface SqlApi {
 /** The NoSQL protocol over HTTP; a failure of any kind is an answer with the protocol's status and body. */
 export function createSqlApi(options: SqlApiOptions): SqlApi {
   const { engine, runtime, keys, access, isKeyPublic = false, endpoints, onFault } = options;
-  const service: Service = { engine, runtime, runStatement: options.runStatement, endpoints };
+  const { runStatement, slowLog } = options;
+  const service: Service = { engine, runtime, runStatement, slowLog, endpoints };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
   const serve = options.settings?.strict ? dispatchStrictly : dispatch;
@@ -70,6 +73,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
 
   const handler: HttpHandler = (request) => {
     const activityId = activityIds.next();
+    let begun: Exchange | undefined;
     try {
       const startedMs = runtime.monotonicMs();
       if (isKeyPublic) refuseReboundPage(request);
@@ -86,15 +90,20 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         isReadOnly: grant !== 'all',
         tokenKey: route.type === 'permissions' ? authentication.signerOf(request) : undefined,
       };
+      begun = exchange;
       let verdict: Promise<void> | undefined;
       if (grant !== 'all') verdict = authorize(exchange, grant);
       else if (access && token !== undefined && !access.isProviderToken(token))
         verdict = authorizeByRole(exchange, access, token);
       const answer = verdict === undefined ? serve(exchange) : verdict.then(() => serve(exchange));
-      if (!(answer instanceof Promise)) return answer;
-      return answer.catch((error: unknown) => fail(request, activityId, error));
+      if (!(answer instanceof Promise)) return noteIfSlow(exchange, answer);
+      return answer.then(
+        (response) => noteIfSlow(exchange, response),
+        (error: unknown) => noteIfSlow(exchange, fail(request, activityId, error)),
+      );
     } catch (error) {
-      return fail(request, activityId, error);
+      const response = fail(request, activityId, error);
+      return begun === undefined ? response : noteIfSlow(begun, response);
     }
   };
   return {

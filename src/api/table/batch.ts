@@ -79,6 +79,7 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
     index = 0;
     const first = writes[0] as Write;
     const scope = { path: pathOf(first.exchange.request.table), partitionKey: [first.key.partitionKey] };
+    exchange.meter.table = first.exchange.request.table;
     let stored: (Item | undefined)[] = [];
     const { charge } = await exchange.context.engine.items.transact(scope, (transaction) => {
       stored = writes.map((write, at) => {

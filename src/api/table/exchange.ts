@@ -1,4 +1,5 @@
 import type { ApiContext } from '../protocol/index.ts';
+import type { Condition } from './filter.ts';
 import type { Grant } from './grant.ts';
 import type { ODataWriter } from './odata-writer.ts';
 import type { TableRequest } from './request.ts';
@@ -10,6 +11,20 @@ export interface Exchange {
   readonly requestId: string;
   readonly grant: Grant;
   readonly writer: ODataWriter;
-  /** The request units used so far. The operations of a batch share the meter. */
-  readonly meter: { charge: number };
+  /** The operations of a batch share the meter. */
+  readonly meter: Meter;
+}
+
+/** What a request has used so far. */
+export interface Meter {
+  /** A reading of the monotonic clock. */
+  readonly arrivedMs: number;
+  /** Request units. */
+  charge: number;
+  /** The table of a transaction. */
+  table?: string;
+  /** Of a read: its filter, and the entities that were loaded and returned. */
+  condition?: Condition;
+  examined?: number;
+  returned?: number;
 }

@@ -22,6 +22,8 @@ export interface Page {
   readonly rows: string[];
   next: EntityKey | undefined;
   charge: number;
+  /** The items that the engine loaded. */
+  examined: number;
 }
 
 type Scan = Pick<ScanRequest, 'partitionKey' | 'filter' | 'order'>;
@@ -33,14 +35,15 @@ const SCAN_SIZE_MAX = 1001;
 const KEY_ORDER = [{ path: ['$pk'] }, { path: ['id'] }];
 
 export async function queryPage(engine: Engine, query: Query): Promise<Page> {
-  const page: Page = { rows: [], next: undefined, charge: 0 };
+  const page: Page = { rows: [], next: undefined, charge: 0, examined: 0 };
   const { rows } = page;
   let examined = 0;
   let length = 0;
   // One more than fits shows whether a next page exists. Scans grow as the condition rejects entities.
   const scanSize = () => Math.min(SCAN_SIZE_MAX, query.top - rows.length + 1 + (examined - rows.length));
-  for await (const { rows: items, charge } of scanAll(engine, query, scanSize)) {
+  for await (const { rows: items, charge, examinedCount } of scanAll(engine, query, scanSize)) {
     page.charge += charge;
+    page.examined += examinedCount;
     for (const item of items) {
       const entity = new Entity(item);
       // The SQL API can write items without a PartitionKey.

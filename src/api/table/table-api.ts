@@ -3,10 +3,11 @@ import type { ApiContext, HttpApi } from '../protocol/index.ts';
 import { authenticate } from './authentication.ts';
 import { runBatch } from './batch.ts';
 import { errorResponse, isExpected, TableError } from './errors.ts';
-import type { Exchange } from './exchange.ts';
+import type { Exchange, Meter } from './exchange.ts';
 import { ODataWriter } from './odata-writer.ts';
 import { readEntities, runFilter } from './reads.ts';
 import { header, readRequest } from './request.ts';
+import { noteIfSlow } from './slow-report.ts';
 import { createTable, deleteTable, listTables, readTable } from './tables.ts';
 import { writeEntity } from './writes.ts';
 
@@ -17,14 +18,15 @@ const PRINTABLE_ID = /^[ -~]{1,1024}$/;
 export function createTableApi(context: ApiContext): HttpApi {
   return {
     handle: (http) => handle(context, http),
-    runStatement: (statement) => runFilter(context.engine, statement),
+    runStatement: (statement) => runFilter(context, statement),
     close: () => undefined,
   };
 }
 
 async function handle(context: ApiContext, http: HttpRequest): Promise<HttpResponse> {
   const requestId = context.runtime.uuid();
-  const meter = { charge: 0 };
+  const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), charge: 0 };
+  let exchange: Exchange | undefined;
   let response: HttpResponse;
   try {
     const request = readRequest(http);
@@ -35,11 +37,13 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<HttpRespo
         'Service properties, statistics and table ACLs are not supported.',
       );
     const writer = new ODataWriter(request, request, context.engine.account.id);
-    response = await dispatch({ context, request, requestId, grant, writer, meter });
+    exchange = { context, request, requestId, grant, writer, meter };
+    response = await dispatch(exchange);
   } catch (error) {
     if (!isExpected(error)) context.onFault(error);
     response = errorResponse(error, requestId);
   }
+  if (exchange !== undefined) noteIfSlow(context, exchange.request, meter, response.status >= 400);
   const headers = [...response.headers, 'x-ms-request-id', requestId, 'x-ms-version', SERVICE_VERSION];
   headers.push('x-ms-request-charge', String(Math.round(meter.charge * 100) / 100));
   const clientId = header(http, 'x-ms-client-request-id') ?? '';

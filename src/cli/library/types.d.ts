@@ -11,6 +11,7 @@ export interface StartOptions {
   strict?: boolean;
   rateLimit?: boolean;
   probeSeconds?: number;
+  slowMs?: number;
   data?: string;
   port?: number;
   host?: string;

@@ -58,6 +58,7 @@ export class Workers {
         return metrics === undefined ? { kind: 'failed', message: 'not open' } : { kind: 'metrics', metrics };
       }
       case 'unserved':
+      case 'slow':
         return this.#own(request);
       case 'backup':
         return this.#backUp(request);

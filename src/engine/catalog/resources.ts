@@ -17,6 +17,7 @@ import {
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { conversionPercent } from '../../partition/index.ts';
+import type { Filter } from '../../resource/index.ts';
 import {
   type ContainerModel,
   checkReplacement,
@@ -33,9 +34,11 @@ import {
   throughputRate,
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import type { MissingIndexes, QuerySpec } from '../../sql/index.ts';
 import type { ContainerPath, ContainerUsage, Resources } from '../engine.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
+import { missingIndexes } from './missing-indexes.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
 import { withUniqueKeys } from './unique-key-proposal.ts';
 
@@ -134,6 +137,10 @@ class AccountResources implements Resources {
 
   readContainer(path: ContainerPath): JsonObject {
     return containerResource(this.#containers.container(path));
+  }
+
+  missingIndexes(path: ContainerPath, query: QuerySpec | Filter): MissingIndexes {
+    return missingIndexes({ containers: this.#containers, runtime: this.#runtime }, path, query);
   }
 
   containerOf(path: ContainerPath): ContainerRecord {

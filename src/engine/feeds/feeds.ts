@@ -206,6 +206,7 @@ export class Feeds {
         // A client has seen all of these ranges, and must not be shown anything older of any.
         sessionToken: page.tokens.join(','),
         rows: page.rows,
+        examinedCount: page.retrievedCount,
         continuation: left.length === 0 ? undefined : encodeFeedToken(seal, identity, rest),
         metrics: request.metrics === undefined ? undefined : measure(page, times),
       };

@@ -32,8 +32,8 @@ export interface GateOptions {
 
 const PROVIDER_PATH = /^\/+(subscriptions|providers|tenants)(\/|$)/i;
 const PROBE_PATH = /^\/(healthz|readyz)$/;
-/** Responses that can hold a key, a webhook's secret or the body of an earlier request. */
-const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit)(\/|$)/;
+/** Responses that can hold a key, a webhook's secret or parts of an earlier request. */
+const CONFIDENTIAL_PATH = /^\/(apis|alerts|audit|slow)(\/|$)/;
 const WEBHOOK_PATH = /\/(alerts|actionGroups)(\/|$)/i;
 
 /** Wraps the management API. The handler never rejects. */

@@ -20,6 +20,7 @@ import {
   type ExceptAccess,
   estimateAccess,
   type FilterAccess,
+  type IndexCoverage,
   indexedPath,
   type PointsAccess,
   type QuerySource,
@@ -106,11 +107,7 @@ export function explain(
   const planned = planAccess(compiled, source.indexer, frame);
   const access = withComposites(planned, source.indexer);
   const names = new Map<string, string>();
-  const missing = new Set<string>();
-  for (const segments of pathsOf(compiled)) {
-    names.set(idText(indexedPath(segments).id), pathText(segments));
-    if (!source.indexer.coverage(segments).indexed) missing.add(policyPath(pathText(segments)));
-  }
+  for (const segments of pathsOf(compiled)) names.set(idText(indexedPath(segments).id), pathText(segments));
   for (const path of propertiesIn(compiled.tree, itemAliases(compiled.tree))) {
     for (const inside of INSIDE) {
       const segments = [...path, ...inside];
@@ -139,9 +136,33 @@ export function explain(
     steps: stepsOf(reads, names),
     usedIndexes: [...used].sort(),
     usedComposites: [...usedComposites],
-    missingIndexes: [...missing].sort(),
+    missingIndexes: unindexedPaths([...pathsOf(compiled)], source.indexer),
     missingComposites: missingComposites(compiled.condition, planned, source.indexer).map(specsOf),
   };
+}
+
+/** The parts of an Explanation that need no execution. */
+export interface MissingIndexes {
+  readonly paths: Explanation['missingIndexes'];
+  readonly composites: Explanation['missingComposites'];
+}
+
+export function missingIndexesOf(
+  compiled: CompiledQuery,
+  options: Pick<ExecuteOptions, 'parameters' | 'environment'> & { readonly indexer: IndexCoverage },
+): MissingIndexes {
+  const { parameters, environment, indexer } = options;
+  const planned = planAccess(compiled, indexer, frameFor(compiled, parameters, environment));
+  return {
+    paths: unindexedPaths([...pathsOf(compiled)], indexer),
+    composites: missingComposites(compiled.condition, planned, indexer).map(specsOf),
+  };
+}
+
+/** Those of the paths that have no index, as policies write them. */
+export function unindexedPaths(paths: readonly (readonly PathSegment[])[], indexer: IndexCoverage): string[] {
+  const missing = paths.filter((segments) => !indexer.coverage(segments).indexed);
+  return [...new Set(missing.map((segments) => policyPath(pathText(segments))))].sort();
 }
 
 function stepsOf(reads: readonly Read[], names: ReadonlyMap<string, string>): ExplainedStep[] {

@@ -1,5 +1,7 @@
 /** Chooses how a SELECT reaches its rows: by key, by secondary index or by a scan. */
+
 import { ANY_ELEMENT, type Filter, type FilterValue } from '../../../resource/index.ts';
+import { quoteName } from '../cql/tokens.ts';
 import { refuse } from '../errors.ts';
 import type { Request } from '../request.ts';
 import { hashOf, partitionKeyOf } from '../rows/keys.ts';
@@ -29,14 +31,17 @@ function indexPartOf({ form, operator, left }: Restriction): string | undefined 
   return operator === 'contains key' ? 'keys' : undefined;
 }
 
-/** Undefined where equal values need not be equal JSON scalars, or the value is not in the row's item. */
+/** False where equal values need not be equal JSON scalars, or the value is not in the row's item. */
+function isIndexable({ columns: [{ kind }], operandType }: Restriction): boolean {
+  return kind !== 'static' && Boolean(operandType.scalar) && operandType.kind !== 'decimal';
+}
+
 function indexFilter(restriction: Restriction, request: Request): Filter | undefined {
+  if (!isIndexable(restriction)) return undefined;
   const {
-    columns: [{ property, type, kind }],
-    operandType,
+    columns: [{ property, type }],
     operator,
   } = restriction;
-  if (kind === 'static' || !operandType.scalar || operandType.kind === 'decimal') return undefined;
   const path = isCollection(type) ? [property, ANY_ELEMENT] : [property];
   if (type.kind === 'map') path.push(operator === 'contains key' ? 'key' : 'value');
   return { kind: 'equals', path, value: requiredOperands(restriction, request)[0] as FilterValue };
@@ -48,14 +53,15 @@ const INDEX_ORDERED = new Set(['tinyint', 'smallint', 'int', 'ascii', 'text']);
 /** The value of zero bytes, which every type has and which sorts first. */
 const EMPTY = '';
 
+function isIndexOrdered({ form, columns: [{ kind, type }] }: Restriction): boolean {
+  return form === 'column' && kind === 'regular' && INDEX_ORDERED.has(type.kind);
+}
+
 /** The bounds on the first regular column whose index can serve them. */
 function indexedBounds(table: Table, restrictions: readonly Restriction[]): Restriction[] {
-  const isServed = ({ form, columns: [{ name, kind, type }] }: Restriction) =>
-    form === 'column' &&
-    kind === 'regular' &&
-    INDEX_ORDERED.has(type.kind) &&
+  const hasIndex = ({ columns: [{ name }] }: Restriction) =>
     table.stored.indexes.some(({ column }) => column === name);
-  const bounds = restrictions.filter(isBound).filter(isServed);
+  const bounds = restrictions.filter(isBound).filter(isIndexOrdered).filter(hasIndex);
   return bounds.filter(({ columns }) => columns[0] === bounds[0]?.columns[0]);
 }
 
@@ -73,6 +79,22 @@ function rangeFilter(bounds: readonly Restriction[], request: Request): Filter |
   return bounds.some(isLowerBound)
     ? range
     : { kind: 'or', terms: [range, { kind: 'equals', path, value: EMPTY }] };
+}
+
+/** The statement that creates an index for a query which scans the whole table. */
+export function suggestedIndex(table: Table, { all, partition }: Where): string | undefined {
+  if (partition || table.hasCounters) return undefined;
+  const candidates = [
+    ...all.filter((one) => indexPartOf(one) !== undefined && isIndexable(one)),
+    ...all.filter((one) => isBound(one) && isIndexOrdered(one)),
+  ].map((one) => ({ column: one.columns[0].name, part: indexPartOf(one) ?? '' }));
+  const isIndexed = candidates.some(({ column, part }) =>
+    table.stored.indexes.some((index) => index.column === column && index.part === part),
+  );
+  if (candidates[0] === undefined || isIndexed) return undefined;
+  const { column, part } = candidates[0];
+  const target = part === '' ? quoteName(column) : `${part.toUpperCase()}(${quoteName(column)})`;
+  return `CREATE INDEX ON ${quoteName(table.keyspace.name)}.${quoteName(table.name)} (${target})`;
 }
 
 export function compileAccess(

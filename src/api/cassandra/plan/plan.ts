@@ -1,4 +1,5 @@
 /** Compiles a statement against the schema. */
+
 import type { Batch, BatchType, CqlStatement } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts';
@@ -6,6 +7,7 @@ import { commitMutations, type Mutation, truncate } from '../rows/mutations.ts';
 import { type Catalog, checkModifiable } from '../schema/catalog.ts';
 import { define } from '../schema/define.ts';
 import { describe } from '../schema/describe.ts';
+import type { Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compileModification } from './modification.ts';
 import { compileSelect } from './select.ts';
@@ -19,6 +21,10 @@ export interface Plan {
   readonly isRead?: boolean;
   /** A read of the keyspace `system`, which needs no storage. */
   readonly readsTopology?: boolean;
+  /** For the report of a slow statement: its text, its first table, and the index that it lacks. */
+  source?: { readonly kind: CqlStatement['kind']; readonly text: string };
+  readonly table?: Table | undefined;
+  readonly suggestedIndex?: string | undefined;
   /** Present if the statement can be part of a batch. */
   readonly mutations?: (request: Request) => Mutation[];
   run(request: Request): Promise<Result>;
@@ -31,17 +37,22 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
     case 'select': {
       const table = catalog.table(statement.table, keyspace);
       const readsTopology = table.keyspace.name === 'system';
-      return { variables, isRead: true, readsTopology, ...compileSelect(statement, { table, variables }) };
+      return {
+        variables,
+        table,
+        isRead: true,
+        readsTopology,
+        ...compileSelect(statement, { table, variables }),
+      };
     }
     case 'insert':
     case 'update':
     case 'delete': {
-      const { routing, mutations } = compileModification(statement, {
-        table: catalog.table(statement.table, keyspace),
-        variables,
-      });
+      const table = catalog.table(statement.table, keyspace);
+      const { routing, mutations } = compileModification(statement, { table, variables });
       return {
         variables,
+        table,
         routing,
         mutations,
         run: (request) => commitMutations(request, mutations(request), false),
@@ -52,7 +63,7 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
     case 'truncate': {
       const table = catalog.table(statement.table, keyspace);
       checkModifiable(table.keyspace.name);
-      return { variables, run: (request) => truncate(request, table) };
+      return { variables, table, run: (request) => truncate(request, table) };
     }
     case 'use': {
       const { name } = catalog.keyspace(statement.keyspace);
@@ -95,6 +106,7 @@ function compileBatch(
   });
   return {
     variables,
+    table: statements[0] && catalog.table(statements[0].table, keyspace),
     run: (request) =>
       runBatch(
         request,

@@ -9,7 +9,7 @@ import { RowReader, type Verdict } from '../rows/row-reader.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { TYPES } from '../types/cql-type.ts';
 import { compareText } from '../types/values.ts';
-import { type BoundAccess, compileAccess } from './access.ts';
+import { type BoundAccess, compileAccess, suggestedIndex } from './access.ts';
 import { coveredColumns } from './covered-columns.ts';
 import { Page, type PageRules } from './page.ts';
 import { compileSelection, type Selection } from './selection.ts';
@@ -68,7 +68,12 @@ export function compileSelect(select: Select, scope: Scope) {
       read(unpaged, access, each),
     );
   };
-  return { columns: selection.specs, routing: routingMarkers(where), run };
+  return {
+    columns: selection.specs,
+    routing: routingMarkers(where),
+    suggestedIndex: suggestedIndex(table, where),
+    run,
+  };
 }
 
 /** Reads up to the limit from each partition, with the sort key as an extra column, and sorts by that. */
@@ -90,6 +95,7 @@ async function mergePartitions(
     partitionLimit: Math.min(limit, partitionLimit),
   });
   request.charge = unpaged.charge;
+  request.examined = unpaged.examined;
   const sorted = result.rows.toSorted(
     ([a], [b]) => (isReversed ? -1 : 1) * compareText(a as string, b as string),
   );

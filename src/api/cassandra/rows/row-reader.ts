@@ -146,6 +146,7 @@ export class RowReader {
     const { items } = this.#request.node.context.engine;
     const { rows, charge } = await items.readMany({ path: this.#table.path, keys, ...this.#context });
     this.#request.charge += charge;
+    this.#request.examined += rows.length;
     return rows.map(parseItem);
   }
 

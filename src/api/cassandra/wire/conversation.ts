@@ -1,11 +1,13 @@
 /** The messages of one connection: handshake, authentication, statements and events. */
+
 import { sameSecret } from '../../../base/index.ts';
 import type { Cancel } from '../../../runtime/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type Plan, runBatch } from '../plan/plan.ts';
-import type { Session } from '../request.ts';
+import type { Request, Result, Session } from '../request.ts';
 import { CQL_VERSION } from '../rows/system-rows.ts';
+import { noteIfSlow } from '../slow-report.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
 import { bindValues, readParameters, readStatement, violation } from './requests.ts';
 import { type Attempt, writePrepared, writeResult } from './responses.ts';
@@ -145,7 +147,7 @@ export class Conversation {
       : this.#node.compile(readStatement(body), this.#session.keyspace);
   }
 
-  async #execute(plan: Plan, body: Reader, attempt: Attempt): Promise<Response> {
+  #execute(plan: Plan, body: Reader, attempt: Attempt): Promise<Response> {
     const parameters = readParameters(body);
     attempt.consistency = parameters.consistency;
     attempt.writeType = plan.isRead ? undefined : 'SIMPLE';
@@ -155,22 +157,22 @@ export class Conversation {
       parameters,
       bindValues(plan.variables, parameters),
     );
-    const result = await plan.run(request);
-    return { opcode: OPCODES.result, charge: request.charge, write: (out) => writeResult(out, result) };
+    return resultOf(request, [plan], plan.run(request));
   }
 
-  async #batch(body: Reader, attempt: Attempt): Promise<Response> {
+  #batch(body: Reader, attempt: Attempt): Promise<Response> {
     const type = BATCH_TYPES[body.byte()] ?? violation('Invalid BATCH message type');
     const statements = body.list(() => {
-      const { variables, mutations } = this.#readPlan(body, body.byte() === 1);
+      const plan = this.#readPlan(body, body.byte() === 1);
+      const { variables, mutations } = plan;
       if (mutations === undefined)
         refuse('Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.');
-      return { mutations, values: bindValues(variables, { values: body.list(() => body.value()) }) };
+      return { plan, mutations, values: bindValues(variables, { values: body.list(() => body.value()) }) };
     });
     const request = this.#node.request({}, this.#session, readParameters(body), []);
     attempt.consistency = request.options.consistency;
     attempt.writeType = 'UNLOGGED_BATCH';
-    const result = await runBatch(
+    const running = runBatch(
       request,
       type,
       statements.map(
@@ -179,6 +181,23 @@ export class Conversation {
             mutations({ ...request, values }),
       ),
     );
-    return { opcode: OPCODES.result, charge: request.charge, write: (out) => writeResult(out, result) };
+    return resultOf(
+      request,
+      statements.map(({ plan }) => plan),
+      running,
+    );
   }
+}
+
+function resultOf(request: Request, plans: readonly Plan[], running: Promise<Result>): Promise<Response> {
+  return running.then(
+    (result): Response => {
+      noteIfSlow(request, plans, result);
+      return { opcode: OPCODES.result, charge: request.charge, write: (out) => writeResult(out, result) };
+    },
+    (error: unknown) => {
+      noteIfSlow(request, plans, undefined);
+      throw error;
+    },
+  );
 }

@@ -23,6 +23,7 @@ import type { ScanScheduler } from './scan-scheduler.ts';
 const PAGE_ITEMS = 1_000;
 /** Even items of the maximum size stay below the engine's limit for one `readMany`. */
 const READ_ITEMS = 120;
+const FILTERS_KEPT = 8;
 const CACHE_BYTES = 4 * 2 ** 20;
 const IS_EDGE: Filter = { kind: 'equals', path: ['_isEdge'], value: true };
 const IS_VERTEX: Filter = { kind: 'missing', path: ['_isEdge'] };
@@ -47,6 +48,9 @@ export class Graph {
   readonly reads = new ReadSet();
   /** Request units so far. */
   charge = 0;
+  /** The items that were loaded so far, and the filters of the first scans. */
+  examined = 0;
+  readonly filters: Filter[] = [];
   /** Keeps one object per element for the whole request, so that a traversal sees its own updates. */
   keepsIdentity = false;
   onRead: ((operation: StoreOperation) => void) | undefined;
@@ -256,6 +260,7 @@ export class Graph {
       ...options,
       ...(partitionKey && { partitionKey }),
     };
+    if (this.filters.length < FILTERS_KEPT) this.filters.push({ kind: 'and', terms });
     const nextSize = (): number => (options.countOnly ? wanted : PAGE_ITEMS);
     let startMs = this.#budget.elapsedMs;
     for await (const page of scanPages(this.#scans, request, { nextSize })) {
@@ -266,12 +271,17 @@ export class Graph {
   }
 
   async #account(
-    { rows, charge }: Pick<ScanResult, 'rows' | 'charge'>,
+    {
+      rows,
+      charge,
+      examinedCount,
+    }: Pick<ScanResult, 'rows' | 'charge'> & { readonly examinedCount?: number },
     startMs: number,
     isCrossPartition: boolean,
   ): Promise<number> {
     const size = rows.reduce((sum, row) => sum + row.length, 0);
     this.charge += charge;
+    this.examined += examinedCount ?? rows.length;
     this.onRead?.({ count: rows.length, size, time: this.#budget.elapsedMs - startMs, isCrossPartition });
     await this.#budget.spend(size + 10_000);
     return size;

@@ -1,6 +1,7 @@
 /** Runs the traversals of one request. */
+
 import type { ContainerPath } from '../../../engine/index.ts';
-import type { ApiContext } from '../../protocol/index.ts';
+import { type ApiContext, policyAdditions } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Graph } from '../graph/graph.ts';
 import { GraphWriter } from '../graph/graph-writer.ts';
@@ -9,6 +10,7 @@ import type { Locks } from '../graph/locks.ts';
 import { WriteConflict } from '../graph/read-set.ts';
 import type { ScanScheduler } from '../graph/scan-scheduler.ts';
 import { parseScript } from '../language/parser.ts';
+import { traversalShape } from '../language/shape.ts';
 import {
   type Argument,
   allCalls,
@@ -54,6 +56,9 @@ export class Execution {
   readonly budget: Budget;
   /** Whether the request has a step that changes the graph. */
   writes = false;
+  /** The results that the client was sent so far. */
+  returned = 0;
+  #statements: readonly Traversal[] = [];
   readonly #context: ApiContext;
   readonly #scans: ScanScheduler;
   readonly #graphs: Graph[] = [];
@@ -98,6 +103,26 @@ export class Execution {
     }
   }
 
+  /** Adds the finished request to the slow operations if it is one. */
+  noteIfSlow(failed: boolean): void {
+    const { slowLog, engine } = this.#context;
+    const durationMs = this.budget.elapsedMs;
+    const path = this.#graphs[0]?.path;
+    if (path === undefined || this.#statements.length === 0 || !slowLog?.isSlow(durationMs)) return;
+    const terms = this.#graphs.flatMap(({ filters }) => filters);
+    slowLog.add(durationMs, {
+      api: 'gremlin',
+      ...path,
+      operation: 'traversal',
+      shape: this.#statements.map((statement) => traversalShape(statement)).join('; '),
+      charge: this.charge,
+      itemsRead: this.#graphs.reduce((sum, { examined }) => sum + examined, 0),
+      itemsReturned: this.returned,
+      failed,
+      suggestedIndexes: policyAdditions(engine.resources.missingIndexes(path, { kind: 'and', terms })),
+    });
+  }
+
   get #hasWritten(): boolean {
     return this.#writers.some(({ hasWritten }) => hasWritten);
   }
@@ -116,6 +141,7 @@ export class Execution {
     if (calls.length > stepsMax) fail('compile', `A request may have ${stepsMax} steps.`);
     if (strict) calls.forEach(checkServiceSupport);
     const compiled = statements.map((statement) => this.#compile(statement.calls, grant, script));
+    this.#statements = statements;
     for (const { flow } of compiled.slice(0, -1)) await drain(flow);
     const last = compiled.at(-1) as Results;
     return this.writes ? { ...last, flow: await started(last.flow) } : last;

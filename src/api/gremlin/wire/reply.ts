@@ -72,7 +72,8 @@ export class Reply {
   }
 
   /** Sends full batches as 206, and the last batch as 200. */
-  async stream({ flow, layout, isCount }: Results, { budget }: Execution): Promise<void> {
+  async stream({ flow, layout, isCount }: Results, execution: Execution): Promise<void> {
+    const { budget } = execution;
     const asTraversers = this.request.op === 'bytecode';
     const requested = this.request.args.get('batchSize');
     const batchSize = typeof requested === 'number' && requested >= 1 ? requested : DEFAULT_BATCH_SIZE;
@@ -89,6 +90,7 @@ export class Reply {
             bytes = 0;
           }
           rows.push(traverser);
+          execution.returned += asTraversers ? traverser.bulk : 1;
           bytes += TRAVERSER_BYTES + weigh(traverser.value);
         }
       }

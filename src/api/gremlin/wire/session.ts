@@ -165,8 +165,10 @@ export class Session implements ConnectionHandler {
         this.#authorize(credentials),
       );
       await reply.stream(results, execution);
+      execution.noteIfSlow(false);
     } catch (error) {
       reply.fail(error);
+      execution.noteIfSlow(true);
     } finally {
       execution.budget.close();
       this.#running.delete(execution);

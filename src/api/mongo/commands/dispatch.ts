@@ -1,4 +1,5 @@
 /** The command table, and the checks and reply fields that all commands share. */
+
 import { findRegion, servingRegions } from '../../../account/index.ts';
 import {
   Binary,
@@ -27,6 +28,7 @@ import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
 import { READ_COMMANDS } from './reads.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
+import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
@@ -72,13 +74,16 @@ const SIGNATURE = new RawDocument(encodeDocument(doc({ hash: new Binary(Buffer.a
 
 /** Answers a command from the wire. Never rejects: an error becomes the reply. */
 export async function dispatch(services: Services, client: Client, body: Doc): Promise<Doc> {
+  let running: Operation | undefined;
   try {
     const operation = new Operation(services, client, body);
     const { name, startedMs } = operation;
     if (COMMANDS.get(name)?.access !== 'open' && !services.keys().some(({ key }) => key === client.key?.key))
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
     const seen = operation.document('$clusterTime')?.get('clusterTime');
+    running = operation;
     const reply = await execute(operation);
+    noteIfSlow(operation, reply);
     client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
     const { account, region } = services.engine;
     const origin = findRegion(account, operation.readContext?.servedBy ?? region)?.origin ?? 0;
@@ -89,6 +94,7 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
     const clusterTime = new Map<string, Value>().set('clusterTime', time).set('signature', SIGNATURE);
     return reply.set('$clusterTime', clusterTime).set('operationTime', time);
   } catch (error) {
+    if (running !== undefined) noteIfSlow(running, undefined);
     return errorReply(error, services, body);
   }
 }

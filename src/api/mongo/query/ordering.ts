@@ -100,6 +100,7 @@ async function* bySort(query: Query, sort: Doc, limit?: number): Batches {
   const index =
     isEligible && plan ? [...plan.used, ...plan.usable].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);
+  if (isEligible) query.stats.sortField = field;
   if (!index || !paths || !(await hasBsonOrder(query, paths))) {
     query.stats.sortsInMemory = true;
     return yield* sortInMemory(query, query.batches(), sort, limit);

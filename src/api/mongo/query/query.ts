@@ -44,8 +44,13 @@ export class Query {
   readonly options: QueryOptions;
   readonly matcher: Matcher;
   readonly plan: Plan | undefined;
-  /** What the engine did, for `explain`. */
-  readonly stats = { examined: 0, usesIndex: false, sortsInMemory: false };
+  /** What the engine did, for `explain` and the report of a slow command. */
+  readonly stats = {
+    examined: 0,
+    usesIndex: false,
+    sortsInMemory: false,
+    sortField: undefined as string | undefined,
+  };
   readonly #decode: (row: Buffer) => Doc;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
@@ -56,6 +61,8 @@ export class Query {
     this.#decode = rowDecoder(options.fields);
     this.matcher = compileFilter(filter, context);
     this.plan = collection && new Plan(collection, filter, context.collation !== undefined, hint);
+    const { queries } = operation;
+    if (!queries.some((one) => one.collection?.record.rid === collection?.record.rid)) queries.push(this);
   }
 
   /** The matching documents. `expected` is the number that the caller will probably take. */
@@ -143,6 +150,7 @@ export class Query {
     const request = { path: collection.path, keys: [plan.key], ...operation.readContext };
     const { rows, charge } = await operation.services.engine.items.readMany(request);
     operation.charge += charge;
+    operation.examined += rows.length;
     this.stats.examined += rows.length;
     return rows;
   }

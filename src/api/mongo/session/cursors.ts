@@ -68,6 +68,7 @@ export class Cursors {
     const options = operation.nested('cursor')?.allow(['batchSize']) ?? operation;
     const namespace = `${operation.database}.${collection}`;
     const usedMs = operation.startedMs;
+    operation.isAwaiting = source.resumeToken !== undefined;
     const cursor: Cursor = { operation, namespace, source, pending: [], position: 0, usedMs, isBusy: false };
     const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
     let id = 0n;
@@ -89,7 +90,9 @@ export class Cursors {
     cursor.isBusy = true;
     cursor.usedMs = request.startedMs;
     operation.restartTimeout();
+    request.continued = operation;
     operation.charge = 0;
+    operation.examined = 0;
     operation.matchedBytes = 0;
     try {
       const waitMs = request.count('maxTimeMS') ?? AWAIT_MS_DEFAULT;

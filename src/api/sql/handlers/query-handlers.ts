@@ -50,6 +50,7 @@ export function handleItemQuery(exchange: Exchange): Reply {
 function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   const { request, route, service } = exchange;
   const query: Mutable<QueryRequest> = { ...feedScope(request, route), spec };
+  exchange.query = spec;
   if (asksForEver(request)) query.followsSplits = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');

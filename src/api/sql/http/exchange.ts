@@ -1,6 +1,8 @@
 import type { RegionEndpoint } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
+import type { SlowLog } from '../../../monitor/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
+import type { QuerySpec } from '../../../sql/index.ts';
 import type { Statement, StatementResult } from '../../protocol/index.ts';
 import type { Route } from './route.ts';
 
@@ -14,6 +16,7 @@ export interface ClientOrigin {
 export interface Service {
   readonly engine: Engine;
   readonly runtime: Runtime;
+  readonly slowLog?: SlowLog | undefined;
   /** Runs a statement in the language of another API. */
   readonly runStatement?: ((api: string, statement: Statement) => Promise<StatementResult>) | undefined;
   readonly endpoints: (origin: ClientOrigin) => readonly RegionEndpoint[];
@@ -31,6 +34,9 @@ export interface Exchange {
   readonly activityId: string;
   /** Reading of the monotonic clock. */
   readonly startedMs: number;
+  /** Handlers set these for the report of a slow operation. */
+  query?: QuerySpec | undefined;
+  itemsRead?: number | undefined;
 }
 
 export type Reply = HttpResponse | Promise<HttpResponse>;

@@ -92,6 +92,7 @@ export function itemResponse(exchange: Exchange, answer: ItemResult, isMinimal =
 /** `extra` headers are appended. A large page is made while others have their turn. */
 export function feedResponse(exchange: Exchange, answer: FeedResult, extra: readonly string[] = []): Reply {
   const { rows, continuation, containerRid } = answer;
+  exchange.itemsRead = answer.examinedCount;
   const respond = ({ body, release }: PooledBody): HttpResponse => {
     const headers = dataHeaders(exchange, answer);
     headers.push('x-ms-item-count', String(rows.length));

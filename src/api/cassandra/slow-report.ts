@@ -1,0 +1,54 @@
+/** Reports a slow statement. */
+import { listShape, withShortLists } from '../protocol/index.ts';
+import { type Token, Tokens } from './cql/tokens.ts';
+import type { Plan } from './plan/plan.ts';
+import type { Request, Result } from './request.ts';
+
+const TOKENS_MAX = 2000;
+/** A longer statement is not split into tokens a second time, which would hold up other clients. */
+const SHAPED_LENGTH_MAX = 256 * 1024;
+
+/**
+ * Adds a statement on rows, or a batch of them, to the slow operations if it is one. `result` is undefined if
+ * it failed.
+ */
+export function noteIfSlow(request: Request, plans: readonly Plan[], result: Result | undefined): void {
+  const { slowLog, runtime } = request.node.context;
+  const durationMs = runtime.monotonicMs() - request.arrivedMs;
+  if (!slowLog?.isSlow(durationMs)) return;
+  const { table, source, suggestedIndex } = plans[0] ?? {};
+  if (table === undefined || source === undefined || table.keyspace.isSystem) return;
+  const shape = listShape(new Set(plans), (plan) => statementShape(plan.source?.text ?? ''));
+  slowLog.add(durationMs, {
+    api: 'cassandra',
+    database: table.path.database,
+    container: table.path.container,
+    operation: plans.length > 1 ? 'batch' : source.kind,
+    shape,
+    charge: request.charge,
+    itemsRead: source.kind === 'select' ? request.examined : null,
+    itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
+    failed: result === undefined,
+    suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
+  });
+}
+
+/** The start of a valid statement without its comments, with `?` for each constant. */
+export function statementShape(text: string): string {
+  if (text.length > SHAPED_LENGTH_MAX) return '…';
+  const tokens = new Tokens(text);
+  let shape = '';
+  for (let count = 0; count < TOKENS_MAX && tokens.peek().kind !== 'end'; count++) {
+    const token = tokens.take();
+    const isApart = count > 0 && /[\s/]/.test(text.charAt(token.position - 1));
+    shape += (isApart ? ' ' : '') + tokenShape(token, text);
+  }
+  return withShortLists(shape);
+}
+
+function tokenShape({ kind, text, position }: Token, source: string): string {
+  if (kind === 'quoted') return `"${text.replaceAll('"', '""')}"`;
+  // The lexer takes an ISO 8601 duration for a word.
+  const isName = kind === 'word' && text !== 'null' && !/^pt?\d+[ymwdhs][\dymdths]*$/.test(text);
+  return isName || kind === 'symbol' ? source.slice(position, position + text.length) : '?';
+}

@@ -1,0 +1,69 @@
+/** A command without its values: names of fields, collections and operators stay. */
+import { listShape } from '../../protocol/index.ts';
+import { type Doc, firstName, isDoc, isNumeric, toNumber, type Value } from '../bson/index.ts';
+
+type Shaper = (value: Value) => string;
+
+const PLAIN_NAME = /^[$\p{L}_][$\p{L}\p{N}_]*$/u;
+const hidden: Shaper = () => '?';
+
+/** A field's name as the shell takes it in a document. */
+export function shellName(name: string): string {
+  return PLAIN_NAME.test(name) ? name : JSON.stringify(name);
+}
+
+/** Shapes a document by its fields, or each member of an array. Any other value goes to `scalar`. */
+function fields(shaperOf: (name: string) => Shaper | undefined, scalar = hidden): Shaper {
+  const shape: Shaper = (value) => {
+    if (Array.isArray(value)) return `[${listShape(value, shape)}]`;
+    if (!isDoc(value)) return scalar(value);
+    const shown = [...value].filter(([name]) => shaperOf(name) !== undefined);
+    return `{${listShape(shown, ([name, inner]) => `${shellName(name)}: ${shaperOf(name)?.(inner)}`)}}`;
+  };
+  return shape;
+}
+
+const among = (shapers: Record<string, Shaper>, otherwise?: Shaper) => (name: string) =>
+  Object.hasOwn(shapers, name) ? shapers[name] : otherwise;
+const hasOperators = (value: Value): boolean => isDoc(value) && firstName(value)?.startsWith('$') === true;
+const name: Shaper = (value) => (typeof value === 'string' ? JSON.stringify(value) : '?');
+const direction: Shaper = (value) => (isNumeric(value) ? String(Math.sign(toNumber(value))) : '?');
+const sort = fields(() => direction);
+
+/** The operand of an operator is a value, unless the operator is listed here. */
+const condition: Shaper = (value) => (hasOperators(value) ? filter(value) : '?');
+const filter: Shaper = fields((field) => {
+  if (['$and', '$or', '$nor', '$elemMatch'].includes(field)) return filter;
+  if (field === '$expr') return expression;
+  return field === '$not' || !field.startsWith('$') ? condition : hidden;
+});
+
+/** In an expression, a string that starts with `$` is a field path or a variable. */
+const expression: Shaper = fields(
+  (field) => {
+    if (['$match', 'query', 'restrictSearchWithMatch'].includes(field)) return filter;
+    if (['$literal', '$documents', '$function', '$accumulator'].includes(field)) return hidden;
+    if (field === '$lookup') return lookup;
+    return field === '$sort' ? sort : expression;
+  },
+  (value) => (typeof value === 'string' && value.startsWith('$') ? JSON.stringify(value) : '?'),
+);
+const lookup = fields(among({ from: name, localField: name, foreignField: name, as: name }, expression));
+
+const operands = fields(() => hidden);
+const modifiers = fields(() => operands);
+const update: Shaper = (value) => {
+  if (Array.isArray(value)) return expression(value);
+  return hasOperators(value) ? modifiers(value) : '?';
+};
+const statement = fields(among({ q: filter, u: update, multi: hidden, upsert: hidden }));
+
+const options = among({
+  ...{ filter, query: filter, sort, update, pipeline: expression, projection: operands, key: name },
+  ...{ updates: statement, deletes: statement, documents: hidden, skip: hidden, limit: hidden },
+});
+
+export function commandShape(body: Doc): string {
+  const command = firstName(body);
+  return fields((field) => (field === command ? name : options(field)))(body);
+}

@@ -1,0 +1,72 @@
+/** Reports a slow command, with the indexes that its queries lacked. */
+import { type Doc, isDoc } from '../bson/index.ts';
+import { fieldPaths } from '../catalog/field-paths.ts';
+import { covers } from '../catalog/index-definition.ts';
+import type { Operation } from '../operation.ts';
+import { conjunctsOf, lowerField } from '../query/lowering.ts';
+import type { Query } from '../query/query.ts';
+import { commandShape, shellName } from './command-shape.ts';
+
+/** The commands that read or write documents. */
+const REPORTED = new Set([
+  ...['find', 'aggregate', 'count', 'distinct', 'getMore', 'insert', 'update', 'delete', 'findAndModify'],
+  ...['findandmodify', 'commitTransaction'],
+]);
+const INDEX_FIELDS_MAX = 8;
+
+/** Adds the command to the slow operations if it is one. `reply` is undefined if the command failed. */
+export function noteIfSlow(operation: Operation, reply: Doc | undefined): void {
+  const { slowLog, runtime } = operation.services;
+  const durationMs = runtime.monotonicMs() - operation.arrivedMs;
+  if (!slowLog?.isSlow(durationMs) || !REPORTED.has(operation.name)) return;
+  const { body, name, queries, examined, isAwaiting } = operation.continued ?? operation;
+  if (isAwaiting) return;
+  const container = body.get(name);
+  slowLog.add(durationMs, {
+    api: 'mongo',
+    database: operation.database,
+    container: typeof container === 'string' ? container : '',
+    operation: operation.name,
+    shape: commandShape(body),
+    charge: operation.charge,
+    itemsRead: queries.length === 0 ? null : examined,
+    itemsReturned: reply === undefined ? 0 : returnedCount(reply),
+    failed: reply === undefined || reply.has('writeErrors'),
+    suggestedIndexes: queries.flatMap((query) => suggestedIndex(query) ?? []),
+  });
+}
+
+function returnedCount(reply: Doc): number {
+  const cursor = reply.get('cursor');
+  const batch = isDoc(cursor) ? (cursor.get('firstBatch') ?? cursor.get('nextBatch')) : reply.get('values');
+  return Array.isArray(batch) ? batch.length : Number((reply.get('value') ?? null) !== null);
+}
+
+/** An index on the fields that have none: equalities, then the sort, then ranges. */
+function suggestedIndex({ collection, plan, options, stats }: Query): string | undefined {
+  if (collection === undefined || plan?.key !== undefined) return undefined;
+  const conditions = indexableFields(options.filter, options.context.collation !== undefined);
+  const fields = new Set([
+    ...conditions.filter(({ isEquality }) => isEquality).map(({ field }) => field),
+    ...(stats.sortField === undefined ? [] : [stats.sortField]),
+    ...conditions.map(({ field }) => field),
+  ]);
+  const key = [...fields]
+    .filter((field) => field !== '_id' && !collection.indexes.some((index) => covers(index, field)))
+    .slice(0, INDEX_FIELDS_MAX)
+    .map((field) => `${shellName(field)}: 1`);
+  if (key.length === 0) return undefined;
+  return `db.getCollection(${JSON.stringify(collection.path.container)}).createIndex({${key.join(', ')}})`;
+}
+
+function indexableFields(filter: Doc, isCollated: boolean): { field: string; isEquality: boolean }[] {
+  return [...conjunctsOf(filter)].flatMap(([field, operators]) => {
+    if (field === '$or') {
+      const branches = operators.flatMap(([, operand]) => (Array.isArray(operand) ? operand : []));
+      return branches.filter(isDoc).flatMap((branch) => indexableFields(branch, isCollated));
+    }
+    const paths = field.startsWith('$') ? undefined : fieldPaths(field);
+    if (paths === undefined || lowerField(paths, operators, isCollated) === undefined) return [];
+    return { field, isEquality: operators.some(([name]) => name === '$eq' || name === '$in') };
+  });
+}

@@ -1,0 +1,35 @@
+/** What the APIs share when they report a slow operation. */
+import type { MissingIndexes } from '../../engine/index.ts';
+import { SHAPE_LENGTH_MAX } from '../../monitor/index.ts';
+
+/** The shapes of a list's members, with commas. A run of equal shapes shows once, followed by `…`. */
+export function listShape<T>(members: Iterable<T>, shapeOf: (member: T) => string): string {
+  let text = '';
+  let last: string | undefined;
+  let count = 0;
+  for (const member of members) {
+    if (text.length > SHAPE_LENGTH_MAX || ++count > SHAPE_LENGTH_MAX) break;
+    const shape = shapeOf(member);
+    if (shape !== last) text += last === undefined ? shape : `, ${shape}`;
+    else if (!text.endsWith(', …')) text += ', …';
+    last = shape;
+  }
+  return text;
+}
+
+/** Shortens each run of placeholders in a statement's shape to `?, …`. */
+export function withShortLists(shape: string): string {
+  return shape.replaceAll(/\?(?: ?, ?\?)+/g, '?, …');
+}
+
+/** The missing indexes as parts of an indexing policy. */
+export function policyAdditions({ paths, composites }: MissingIndexes): string[] {
+  const partOf = (spec: string) => ({
+    path: spec.slice(0, spec.lastIndexOf(' ')),
+    order: spec.endsWith(' DESC') ? 'descending' : 'ascending',
+  });
+  return [
+    ...(paths.length === 0 ? [] : [{ includedPaths: paths.map((path) => ({ path })) }]),
+    ...composites.map((specs) => ({ compositeIndexes: [specs.map(partOf)] })),
+  ].map((addition) => JSON.stringify(addition));
+}

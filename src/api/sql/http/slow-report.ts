@@ -1,0 +1,65 @@
+/** Reports a slow request on items. */
+import { namesOf, type OperationReport } from '../../../monitor/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import { queryShape } from '../../../sql/index.ts';
+import { policyAdditions, withShortLists } from '../../protocol/index.ts';
+import type { Exchange } from './exchange.ts';
+import { isQuery, isQueryPlan } from './query-request.ts';
+import { containerPath, headerOf, isSet } from './request-headers.ts';
+
+/** Planning a longer query in one turn would hold up other clients. */
+const ADVISED_BYTES_MAX = 64 * 1024;
+const ITEM_OPERATIONS: Readonly<Record<string, string>> = {
+  GET: 'read',
+  HEAD: 'read',
+  PUT: 'replace',
+  PATCH: 'patch',
+  DELETE: 'delete',
+};
+
+/** Adds the request to the slow operations if it is one. Returns the response. */
+export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResponse {
+  const { slowLog, runtime } = exchange.service;
+  const durationMs = runtime.monotonicMs() - exchange.startedMs;
+  if (!slowLog?.isSlow(durationMs)) return response;
+  const operation = operationOf(exchange);
+  if (operation !== undefined) slowLog.add(durationMs, reportOf(exchange, operation, response));
+  return response;
+}
+
+/** Undefined for metadata, and for a statement, which its own API reports. */
+function operationOf({ route, request }: Exchange): string | undefined {
+  if (route.kind === 'item') return ITEM_OPERATIONS[request.method];
+  if (route.kind === 'key-delete') return 'delete partition key';
+  if (route.kind === 'script') return request.method === 'POST' ? 'execute' : undefined;
+  if (route.kind !== 'items' || isQueryPlan(request)) return undefined;
+  if (request.method !== 'POST') return headerOf(request, 'a-im') === undefined ? 'list' : 'change feed';
+  if (isSet(request, 'x-ms-cosmos-is-batch-request')) return 'batch';
+  if (isQuery(request)) return 'query';
+  return isSet(request, 'x-ms-documentdb-is-upsert') ? 'upsert' : 'create';
+}
+
+function reportOf(exchange: Exchange, operation: string, response: HttpResponse): OperationReport {
+  const { service, route, request, query, itemsRead } = exchange;
+  const { account, resources } = service.engine;
+  const [database, container] = namesOf(account, route.container) ?? [route.database, route.container];
+  const numberIn = (name: string): number => {
+    const place = response.headers.indexOf(name);
+    return place < 0 ? 0 : Number(response.headers[place + 1]);
+  };
+  const found = operation === 'read' ? Number(response.status === 200) : undefined;
+  const target = route.kind === 'script' ? `sprocs/${route.id}` : route.kind === 'item' ? 'docs/?' : 'docs';
+  const isAdvised = query !== undefined && request.body.length <= ADVISED_BYTES_MAX;
+  return {
+    api: 'sql',
+    database,
+    container,
+    operation,
+    shape: query ? withShortLists(queryShape(query.query)) : `${request.method} ${target}`,
+    charge: numberIn('x-ms-request-charge'),
+    itemsRead: found ?? itemsRead ?? null,
+    itemsReturned: found ?? numberIn('x-ms-item-count'),
+    failed: response.status >= 400,
+    suggestedIndexes: isAdvised ? policyAdditions(resources.missingIndexes(containerPath(route), query)) : [],
+  };
+}
