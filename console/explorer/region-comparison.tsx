@@ -5,6 +5,7 @@ import { setParams, useLoad } from '../ui/state.ts';
 import type { ItemSource } from './item-source.ts';
 
 const POLL_MS = 2000;
+const TITLE_NAMES_MAX = 3;
 
 interface Props {
   source: ItemSource;
@@ -17,6 +18,17 @@ interface Replica {
   region: string;
   item?: Item | null;
   error?: Error;
+}
+
+/** The regions that hold the same version, or gave the same error, in the order of their first members. */
+function groupsOf(replicas: Replica[]): (Replica & { regions: string[] })[] {
+  const groups = new Map<string, Replica & { regions: string[] }>();
+  for (const replica of replicas) {
+    const { region, item, error } = replica;
+    const key = error ? `error ${error.message}` : `${item?._etag} ${itemText(item)}`;
+    groups.set(key, { ...replica, regions: [...(groups.get(key)?.regions ?? []), region] });
+  }
+  return [...groups.values()];
 }
 
 /** One item as each region has it now. */
@@ -44,8 +56,12 @@ export function RegionComparison({ source, regions, id, partitionKey }: Props) {
               <Button onClick={() => setParams({ view: undefined })}>Back to the editor</Button>
             </div>
             <div class="columns">
-              {replicas.map(({ region, item, error }) => (
-                <Card key={region} title={region}>
+              {groupsOf(replicas).map(({ regions: names, item, error }) => (
+                <Card
+                  key={names[0]}
+                  title={names.length > TITLE_NAMES_MAX ? `${names.length} regions` : names.join(', ')}
+                >
+                  {names.length > TITLE_NAMES_MAX && <small class="muted">{names.join(', ')}</small>}
                   <Problem error={error} />
                   {item === null && <Empty title="Not in this region" />}
                   {item && <Diff text={itemText(item)} other={itemText(rivalOf(item))} tone="warn" />}

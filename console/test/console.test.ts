@@ -122,10 +122,8 @@ test.each([
   await act(choice);
   await see('No open conflicts');
   await click('See the result');
-  await page
-    .getByText(outcome)
-    .nth(REGIONS.length - 1)
-    .waitFor();
+  await see(outcome);
+  await see('All regions agree');
   await click('Connect an application');
   await see('Connection string');
 });
@@ -220,7 +218,8 @@ test('a Cassandra row is created, edited and deleted', async () => {
   await type('Item', row(1188));
   await click('Save in West US');
   await click('Compare regions');
-  await page.getByText('"radius": 1188').nth(2).waitFor();
+  await see('All regions agree');
+  await see('"radius": 1188');
   await click('Back to the editor');
   await act('Delete');
   await page.getByRole('link', { name: 'Pluto' }).waitFor({ state: 'detached' });
@@ -322,7 +321,8 @@ test('the map changes priorities, consistency and write mode, and fails over', a
   await type('Item', '{"id": "Mars", "kind": "rocky", "rovers": 6}');
   await click('Save in North Europe');
   await click('Compare regions');
-  await page.getByText('"rovers": 6').nth(2).waitFor();
+  await see('"rovers": 6');
+  await see('All regions agree');
 });
 
 test('another account has its own console', async () => {
