@@ -21,7 +21,7 @@ const below = (module: string): string[] => ORDER.slice(ORDER.indexOf(module) + 
 
 /** Allowed module dependencies. All may use `errors` and `base`; those that wire others, all below them. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
-  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config'],
+  cli: ['cluster', 'server', 'backup', 'deployment', 'region', 'config', 'resource'],
   cluster: below('cluster'),
   server: below('server'),
   backup: ['region', 'api', 'account', 'partition', 'log', 'causality', 'runtime'],
@@ -81,7 +81,7 @@ interface Ban {
 }
 
 /** Client-side code, which the simulator does not run. */
-const CLIENTS = ['cli/data', 'cli/library', 'cli/start-command.ts', 'cli/storage-status.ts'];
+const CLIENTS = ['cli/copy', 'cli/data', 'cli/library', 'cli/start-command.ts', 'cli/storage-status.ts'];
 
 const BANNED: readonly Ban[] = [
   {

@@ -83,7 +83,7 @@ export {
   samePartitionKey,
   splitPath,
 } from './partition-key.ts';
-export { KEYLESS_BODY } from './partition-key-definition.ts';
+export { KEYLESS_BODY, parsePartitionKeyDefinition } from './partition-key-definition.ts';
 export {
   appendEdit,
   canSetAt,

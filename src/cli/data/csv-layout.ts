@@ -6,15 +6,21 @@ import type { TextFile } from './text-file.ts';
 
 export interface CsvLayout {
   readonly delimiter: string;
-  readonly header: Sampled;
-  /** Property names; empty for a column without a heading. */
+  /** The rows are the records below this line; 0 in a file without a header. */
+  readonly headerLine: number;
+  /** One for each column, all different. */
   readonly names: readonly string[];
-  readonly hasTitle: boolean;
+  /** The first record has only quoted cells, so the file may quote all of them. */
+  readonly startsQuoted: boolean;
 }
 
 export interface LayoutOptions {
   readonly delimiter?: string | undefined;
   readonly headerLine?: number | undefined;
+  /** Comma-separated names of the columns. The file then has no header, unless `headerLine` is given. */
+  readonly columns?: string | undefined;
+  /** Tells the user of a guess. */
+  readonly note: (message: string) => void;
 }
 
 interface Sampled {
@@ -22,25 +28,87 @@ interface Sampled {
   readonly cells: readonly Cell[];
 }
 
+/** The start of the file, read with one delimiter. */
+interface Reading {
+  readonly delimiter: string;
+  readonly records: readonly Sampled[];
+  /** How many records have more than one cell. */
+  readonly splitCount: number;
+  /** How many cells a typical record fills. */
+  readonly width: number;
+  readonly header: Sampled | undefined;
+  readonly rows: readonly Sampled[];
+}
+
 const SAMPLE_RECORDS = 50;
+/** A number, date, truth value or mail address. Years are left out: they often head columns. */
+const DATA_CELL = /^(?!(?:19|20)\d\d$)(?:-?\d[\d.,]*|\d+[-/]\d+[-/]\d.*|true|false|[^@\s]+@[^@\s]+\.\w+)$/i;
 
 /** @throws CommandError when there is no header, or it has a name twice. */
 export function findLayout(file: TextFile, options: LayoutOptions): CsvLayout {
-  const { headerLine } = options;
+  const { columns, note } = options;
   const given = options.delimiter?.replace(/^(tab|\\t)$/, '\t');
-  const candidates = (given === undefined ? [',', ';', '\t', '|'] : [given]).map((delimiter) => {
-    const records = sample(file, delimiter, headerLine ?? 1);
-    const split = records.filter(({ cells }) => cells.length > 1);
-    // A delimiter that occurs in few rows is text in a file of one column.
-    const splitCount = split.length * 3 < records.length ? 0 : split.length;
-    return { delimiter, records, splitCount, width: splitCount === 0 ? 1 : medianWidth(split) };
-  });
-  const { delimiter, records, width } = candidates.reduce((best, other) =>
+  const delimiters = given === undefined ? [',', ';', '\t', '|'] : [given];
+  const readings = delimiters.map((delimiter) => read(file, delimiter, options));
+  const { delimiter, records, header, rows } = chooseReading(readings, note);
+  if (header === undefined) throw new CommandError(`${file.path} has no header row`);
+  const { line, cells } = header;
+  const startsQuoted = cells.every(({ text, isQuoted }) => isQuoted || text === '');
+  if (columns !== undefined) {
+    const headings = columns.split(',').map((name) => name.trim());
+    const names = namesOf(headings, (name) => `--columns has '${name}' twice`);
+    return { delimiter, headerLine: options.headerLine === undefined ? 0 : line, names, startsQuoted };
+  }
+  if (header !== records[0])
+    note(`the header is line ${line}, and the lines above are skipped; see --header-line`);
+  if (options.headerLine === undefined && (hasData(header) || recursIn(header, rows)))
+    note(
+      `line ${line} is taken as the header, but looks like data; if it is, add a header or give --columns`,
+    );
+  const names = namesOf(
+    headingsOf(header, rows),
+    (name) =>
+      `the header in line ${line} has '${name}' twice; rename one, or see --header-line and --columns`,
+  );
+  return { delimiter, headerLine: line, names, startsQuoted };
+}
+
+function read(file: TextFile, delimiter: string, { headerLine, columns }: LayoutOptions): Reading {
+  const records = sample(file, delimiter, headerLine ?? 1);
+  const split = records.filter(({ cells }) => cells.length > 1);
+  // A delimiter that occurs in few rows is text in a file of one column.
+  const splitCount = split.length * 3 < records.length ? 0 : split.length;
+  const width = splitCount === 0 ? 1 : medianWidth(split);
+  const header = headerLine === undefined && columns === undefined ? findHeader(records, width) : records[0];
+  const rows = records.filter(({ line }) => line > (header?.line ?? 0));
+  return { delimiter, records, splitCount, width, header, rows };
+}
+
+function chooseReading(readings: readonly Reading[], note: LayoutOptions['note']): Reading {
+  const widest = readings.reduce((best, other) =>
     (other.splitCount - best.splitCount || other.width - best.width) > 0 ? other : best,
   );
-  const header = headerLine === undefined ? findHeader(records, width) : records[0];
-  if (header === undefined) throw new CommandError(`${file.path} has no header row`);
-  return { delimiter, header, names: namesOf(header), hasTitle: header !== records[0] };
+  const rival = readings.find((other) => other !== widest && fits(other));
+  if (rival === undefined) return widest;
+  // Text and numbers hold commas far more often than the other delimiters.
+  const isRivalLikelier = widest.delimiter === ',' && (rival.width >= widest.width || hasProseCommas(rival));
+  const [chosen, other] = isRivalLikelier ? [rival, widest] : [widest, rival];
+  const nameOf = ({ delimiter }: Reading) => (delimiter === '\t' ? 'tab' : `'${delimiter}'`);
+  if (fits(other))
+    note(`the delimiter is taken to be ${nameOf(chosen)}, but ${nameOf(other)} fits too; see --delimiter`);
+  return chosen;
+}
+
+/** Whether the delimiter splits the header, and nine rows of ten into as many cells. */
+function fits({ header, rows, splitCount }: Reading): boolean {
+  const count = header?.cells.length ?? 0;
+  const equalCount = rows.filter(({ cells }) => cells.length === count).length;
+  return splitCount > 0 && count > 1 && equalCount > 0 && equalCount >= rows.length * 0.9;
+}
+
+/** Whether each comma in the header is followed by a space. */
+function hasProseCommas({ header }: Reading): boolean {
+  return header?.cells.every(({ text }) => !/,\S/.test(text)) === true;
 }
 
 function sample(file: TextFile, delimiter: string, fromLine: number): Sampled[] {
@@ -61,21 +129,49 @@ function medianWidth(records: readonly Sampled[]): number {
   return records.map(filledCount).sort((a, b) => a - b)[(records.length - 1) >> 1] ?? 1;
 }
 
-/** A title fills fewer cells than a typical row. A header may leave one empty, above row numbers. */
-function findHeader(records: readonly Sampled[], width: number): Sampled | undefined {
-  return records.find((record) => {
-    const unnamed = record.cells[0]?.text === '' && filledCount(record) > 1 ? 1 : 0;
-    return filledCount(record) + unnamed >= width || record.cells.some(({ text }) => /^id$/i.test(text));
-  });
+function hasData({ cells }: Sampled): boolean {
+  return cells.some(({ text }) => DATA_CELL.test(text));
 }
 
-function namesOf({ line, cells }: Sampled): string[] {
-  const names = cells.map(({ text }) => unescapeFormula(text));
-  while (names.at(-1) === '') names.pop();
-  const twice = names.find((name, at) => name !== '' && names.indexOf(name) !== at);
-  if (twice !== undefined)
-    throw new CommandError(
-      `the header in line ${line} has '${twice}' twice; rename one, or see --header-line`,
-    );
-  return names;
+function hasIdHeading({ cells }: Sampled): boolean {
+  return cells.some(({ text }) => /^id$/i.test(text));
+}
+
+/** Whether a cell of the record occurs again in its column, as values do and headings do not. */
+function recursIn({ cells }: Sampled, rows: readonly Sampled[]): boolean {
+  return cells.some(({ text }, at) => text !== '' && rows.some((row) => row.cells[at]?.text === text));
+}
+
+/** A title fills fewer cells than a typical row. So does a header that leaves columns unnamed. */
+function findHeader(records: readonly Sampled[], width: number): Sampled | undefined {
+  const at = records.findIndex((record) => {
+    const unnamed = record.cells[0]?.text === '' && filledCount(record) > 1 ? 1 : 0;
+    return filledCount(record) + unnamed >= width || hasIdHeading(record);
+  });
+  const [above, full] = [records[at - 1], records[at]];
+  if (above === undefined || full === undefined || hasIdHeading(full)) return full;
+  if (above.cells.length < width || filledCount(above) < 2 || hasData(above)) return full;
+  const [below] = records.slice(at + 1);
+  // Where the rows are all text, only its shape tells a header from a title.
+  const isAllText = below === undefined || !hasData(below);
+  const spansColumns = above.cells[width - 1]?.text !== '' && filledCount(above) * 2 > width;
+  return hasData(full) || (isAllText && spansColumns) ? above : full;
+}
+
+/** Delimiters at the end of the header open no column, unless most rows fill it. */
+function headingsOf({ cells }: Sampled, rows: readonly Sampled[]): string[] {
+  const headings = cells.map(({ text }) => unescapeFormula(text));
+  const isFilled = (at: number) => rows.filter((row) => row.cells[at]?.text).length * 2 > rows.length;
+  while (headings.at(-1) === '' && !isFilled(headings.length - 1)) headings.pop();
+  return headings;
+}
+
+function namesOf(headings: readonly string[], describeRepeat: (name: string) => string): string[] {
+  const twice = headings.find((name, at) => name !== '' && headings.indexOf(name) !== at);
+  if (twice !== undefined) throw new CommandError(describeRepeat(twice));
+  return headings.map((heading, at) => {
+    let name = heading || `column${at + 1}`;
+    while (heading === '' && headings.includes(name)) name += '_';
+    return name;
+  });
 }

@@ -13,8 +13,8 @@ export interface CsvRecord {
   readonly cells: readonly Cell[] | undefined;
 }
 
-/** No item is larger, so a quote that is still open by then is a stray one. */
-const RECORD_CHARACTERS_MAX = 2 << 20;
+/** No item is larger, even with its quotes doubled: a quote that is still open by then is a stray one. */
+const RECORD_CHARACTERS_MAX = 4 << 20;
 
 /** The records that have content. After a malformed one, reading continues in the line below its first. */
 export function* csvRecords(lines: Generator<Located>, delimiter: string): Generator<CsvRecord> {
@@ -39,20 +39,31 @@ function parseMultiline(
 ): Cell[] | undefined {
   const taken: Located[] = [];
   let text = start;
-  for (let isOpen = hasOddQuotes(start); isOpen && text.length < RECORD_CHARACTERS_MAX; ) {
+  for (let isOpen = endsInQuotes(start, delimiter, false); isOpen && text.length < RECORD_CHARACTERS_MAX; ) {
     const line = next();
     if (line === undefined) break;
     taken.push(line);
     text += line.text;
-    isOpen = !hasOddQuotes(line.text);
+    isOpen = endsInQuotes(line.text, delimiter, true);
   }
   const cells = parseRecord(text, delimiter);
   if (cells === undefined) for (const line of taken.reverse()) unread.push(line);
   return cells;
 }
 
-function hasOddQuotes(text: string): boolean {
-  return text.split('"').length % 2 === 0;
+/** Whether a quoted cell is open at the end of the line. Only a quote that begins a cell opens one. */
+function endsInQuotes(line: string, delimiter: string, startsInQuotes: boolean): boolean {
+  let isOpen = startsInQuotes;
+  let from = 0;
+  for (let at = line.indexOf('"'); at >= 0; at = line.indexOf('"', from)) {
+    if (!isOpen) {
+      const before = line.slice(from, at).split(delimiter);
+      isOpen = (before.length > 1 || from === 0) && before.at(-1)?.trim() === '';
+    } else if (line[at + 1] === '"') at++;
+    else isOpen = false;
+    from = at + 1;
+  }
+  return isOpen;
 }
 
 function parseRecord(text: string, delimiter: string, isRelaxed = false): Cell[] | undefined {

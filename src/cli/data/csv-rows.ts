@@ -2,13 +2,13 @@
 
 import { type Json, stringifyJson } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
+import { BARE_EXPONENT, ColumnSurvey, SUM_LABEL } from './csv-columns.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
 import { type Cell, type CsvRecord, csvRecords } from './csv-records.ts';
 import {
   type DecimalMark,
-  decimalMarkIn,
+  FORMATTED_NUMBER,
   groupedNumberIn,
-  isCode,
   numberIn,
   textOrNested,
   typedValue,
@@ -22,30 +22,42 @@ export interface CsvOptions extends LayoutOptions {
   readonly decimal?: DecimalMark | undefined;
   /** Comma-separated names of the columns that stay text. */
   readonly text?: string | undefined;
-  /** Tells the user of a guess. */
-  readonly note: (message: string) => void;
+  /** The top-level properties that the container's partition key is made of. */
+  readonly keyNames?: readonly string[] | undefined;
+}
+
+export interface CsvTable {
+  /** The heading of the column that gives the ids: `id` in any letter case. */
+  readonly idHeading: string | undefined;
+  /** Each row as the JSON text of an object. An empty cell gives no property. */
+  readonly rows: Iterable<Located | BadRow>;
 }
 
 interface Column {
-  readonly name: string;
-  isText: boolean;
+  /** The properties that get its value. */
+  readonly names: readonly string[];
+  /** Of its unquoted cells. */
+  readonly plain: ColumnSurvey;
+  /** Of its quoted cells, for a file that quotes all. */
+  readonly quoted: ColumnSurvey;
+  /** Every cell is text, even `null`. */
+  isVerbatim: boolean;
+  isText?: boolean;
   mark?: DecimalMark | undefined;
-  hasNumbers?: boolean;
   hasNote?: boolean;
 }
 
-/** Digits with separators, a currency or a unit sign, but not a date or a phone number. */
-const FORMATTED_NUMBER = /^(?!\d+\.\d\d?\.\d)[-−(]?\p{Sc}?\s?-?\d[\d.,'’\s]*[%\p{Sc})-]?$/u;
-
-/** Each row as the JSON text of an object. An empty cell gives no property. */
-export function* csvRows(file: TextFile, options: CsvOptions): Generator<Located | BadRow> {
+/** @throws CommandError when the header is unusable. */
+export function openCsv(file: TextFile, options: CsvOptions): CsvTable {
   const layout = findLayout(file, options);
-  if (layout.hasTitle)
-    options.note(
-      `the header is line ${layout.header.line}, and the lines above are skipped; see --header-line`,
-    );
-  const table = new Table(layout, options);
-  for (const { cells = [] } of dataRecords(file, layout)) if (table.fits(cells)) table.survey(cells);
+  const idHeading = layout.names.includes('id') ? 'id' : layout.names.find((name) => /^id$/i.test(name));
+  return { idHeading, rows: csvRows(file, layout, new Table(layout, idHeading, options)) };
+}
+
+function* csvRows(file: TextFile, layout: CsvLayout, table: Table): Generator<Located | BadRow> {
+  for (const { line, cells = [] } of dataRecords(file, layout))
+    if (table.fits(cells)) table.survey(cells, line);
+  table.decide();
   for (const { line, cells } of dataRecords(file, layout)) {
     if (cells === undefined) yield { line, problem: 'its quotes do not match' };
     else if (table.fits(cells)) yield { line, text: table.jsonOf(cells, line) };
@@ -57,9 +69,9 @@ export function* csvRows(file: TextFile, options: CsvOptions): Generator<Located
   }
 }
 
-function* dataRecords(file: TextFile, { delimiter, header }: CsvLayout): Generator<CsvRecord> {
+function* dataRecords(file: TextFile, { delimiter, headerLine }: CsvLayout): Generator<CsvRecord> {
   for (const record of csvRecords(file.lines(), delimiter)) {
-    if (record.line > header.line) yield record;
+    if (record.line > headerLine) yield record;
   }
 }
 
@@ -71,21 +83,27 @@ class Table {
   #mark: DecimalMark | undefined;
   /** Where every cell is quoted, quotes do not mark text. */
   #isAllQuoted: boolean;
+  /** The first cell of the last row, with its line. */
+  #lastLabel: Located | undefined;
 
-  constructor({ names, header, delimiter }: CsvLayout, options: CsvOptions) {
+  constructor(
+    { names, startsQuoted, delimiter }: CsvLayout,
+    idHeading: string | undefined,
+    options: CsvOptions,
+  ) {
     const texts = options.text?.split(',').map((name) => name.trim()) ?? [];
     const unknown = texts.find((name) => !names.includes(name));
     if (unknown !== undefined)
       throw new CommandError(`--text names '${unknown}', but the columns are ${names.join(', ')}`);
-    const idName = names.includes('id') ? 'id' : names.find((name) => /^id$/i.test(name));
     this.#options = options;
-    this.#columns = names.map((name, at) => ({
-      name: name === idName ? 'id' : name || `column${at + 1}`,
-      isText: name === idName || texts.includes(name),
-      mark: options.decimal,
+    this.#columns = names.map((name) => ({
+      names: name !== idHeading ? [name] : options.keyNames?.includes(name) ? ['id', name] : ['id'],
+      plain: new ColumnSurvey(),
+      quoted: new ColumnSurvey(),
+      isVerbatim: name === idHeading || texts.includes(name),
     }));
     this.#mayHaveDecimalComma = delimiter !== ',';
-    this.#isAllQuoted = header.cells.every(({ text, isQuoted }) => isQuoted || text === '');
+    this.#isAllQuoted = startsQuoted;
   }
 
   fits(cells: readonly Cell[]): boolean {
@@ -93,17 +111,36 @@ class Table {
     return cells.length >= width && cells.slice(width).every(({ text }) => text === '');
   }
 
-  survey(cells: readonly Cell[]): void {
+  survey(cells: readonly Cell[], line: number): void {
+    this.#lastLabel = { line, text: cells.find(({ text }) => text !== '')?.text ?? '' };
     for (const [at, column] of this.#columns.entries()) {
       const { text, isQuoted } = cells[at] as Cell;
       if (!isQuoted && text !== '') this.#isAllQuoted = false;
-      if (column.isText || (isQuoted && !this.#isAllQuoted)) continue;
-      // One postal code with a leading zero makes text of all postal codes.
-      column.isText = isCode(text);
-      column.hasNumbers ||= numberIn(text, 'point') !== undefined;
-      if (this.#mayHaveDecimalComma) column.mark ??= decimalMarkIn(text);
-      this.#mark ??= column.mark;
+      if (column.isVerbatim || (isQuoted && !this.#isAllQuoted)) continue;
+      (isQuoted ? column.quoted : column.plain).add(text, line);
     }
+  }
+
+  /** Types the columns, after all rows are surveyed. */
+  decide(): void {
+    if (this.#lastLabel !== undefined && SUM_LABEL.test(this.#lastLabel.text))
+      this.#options.note(`line ${this.#lastLabel.line} looks like a row of totals, and becomes an item too`);
+    for (const column of this.#columns) {
+      const { hasCode, proofOfText, typedCount, mark } = this.#surveyOf(column);
+      column.isVerbatim ||= hasCode;
+      column.isText = column.isVerbatim || proofOfText !== undefined;
+      if (!column.isText)
+        column.mark = this.#options.decimal ?? (this.#mayHaveDecimalComma ? mark : undefined);
+      this.#mark ??= column.mark;
+      if (column.isVerbatim || proofOfText === undefined || typedCount === 0) continue;
+      this.#options.note(
+        `line ${proofOfText.line}: '${proofOfText.text}' makes text of all of column '${column.names[0]}'`,
+      );
+    }
+  }
+
+  #surveyOf({ quoted, plain }: Column): ColumnSurvey {
+    return this.#isAllQuoted ? quoted : plain;
   }
 
   jsonOf(cells: readonly Cell[], line: number): string {
@@ -114,16 +151,20 @@ class Table {
       if (text === '' && !isMarkedText) continue;
       const value = this.#valueOf(text, column, isMarkedText);
       if (!column.isText && !column.hasNote) this.#noteDoubt(column, { line, text }, value);
-      entries.push([column.name, value]);
+      for (const name of column.names) entries.push([name, value]);
     }
     return stringifyJson(Object.fromEntries(entries));
   }
 
   #valueOf(text: string, column: Column, isMarkedText: boolean): Json {
-    if (column.isText) return unescapeFormula(text);
+    if (column.isVerbatim) return unescapeFormula(text);
+    if (column.isText) return text === 'null' && !isMarkedText ? null : unescapeFormula(text);
     const mark = column.mark ?? this.#mark ?? 'point';
-    const grouped = this.#options.decimal && groupedNumberIn(text, mark);
+    const knownMark = isMarkedText ? this.#options.decimal : column.mark;
+    const grouped = knownMark && groupedNumberIn(text, knownMark);
     if (grouped !== undefined) return grouped;
+    const hasExponent = this.#surveyOf(column).hasFractions && BARE_EXPONENT.test(text);
+    if (!isMarkedText && hasExponent) return numberIn(text.replace(/e/i, 'e+'), 'point') ?? text;
     if (!isMarkedText) return typedValue(text, mark);
     // A decimal comma needs its quotes in a comma-separated file.
     return (text.includes(',') ? numberIn(text, mark) : undefined) ?? textOrNested(text);
@@ -135,13 +176,13 @@ class Table {
       this.#mayHaveDecimalComma &&
       column.mark === undefined &&
       /[.,]/.test(text);
-    column.hasNote =
-      isGuess ||
-      (typeof value === 'string' && (column.hasNumbers || FORMATTED_NUMBER.test(text)) && /\D/.test(text));
+    const mayBeNumber =
+      this.#surveyOf(column).hasNumbers || FORMATTED_NUMBER.test(text) || BARE_EXPONENT.test(text);
+    column.hasNote = isGuess || (typeof value === 'string' && mayBeNumber && /\D/.test(text));
     if (!column.hasNote) return;
     const outcome = isGuess ? `is read as ${value}` : 'stays text';
     this.#options.note(
-      `line ${line}: '${text}' in column '${column.name}' ${outcome}; see --decimal and --text`,
+      `line ${line}: '${text}' in column '${column.names[0]}' ${outcome}; see --decimal and --text`,
     );
   }
 }

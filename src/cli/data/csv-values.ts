@@ -5,12 +5,17 @@ export type DecimalMark = 'point' | 'comma';
 
 /** What a spreadsheet would evaluate. Apostrophes in front count too, which makes the escape reversible. */
 const FORMULA = /^'*(?:[\t\r\n]|\s*[=+\-@＝＋－＠])/;
+/** An exponent needs a sign or a fraction before it, because `12E3` may be a code. */
 const NUMBER = {
-  point: /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]\d+)?$/,
-  comma: /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:\.\d{3})+)(?:,\d+)?(?:[eE][+-]\d+)?$/,
+  point: /^-?(?:0|[1-9]\d*)(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
+  comma: /^-?(?:0|[1-9]\d*|[1-9]\d{0,2}(?:\.\d{3})+)(?:,\d+(?:[eE][+-]?\d+)?|[eE][+-]\d+)?$/,
 };
+/** Digits with separators, a currency or a unit sign, but not a date or a phone number. */
+export const FORMATTED_NUMBER = /^(?!\d+\.\d\d?\.\d)[-−(]?\p{Sc}?\s?-?\d[\d.,'’\s]*[%\p{Sc})-]?$/u;
 /** A double holds every decimal number with so many digits. */
 const EXACT_DIGITS = 15;
+/** The most digits that `toExponential` prints. */
+const PRINTED_DIGITS_MAX = 101;
 
 /** Puts an apostrophe before text that a spreadsheet would take for a formula. */
 export function escapeFormula(text: string): string {
@@ -28,7 +33,18 @@ export function numberIn(text: string, mark: DecimalMark): number | undefined {
   const plain = mark === 'point' ? text : text.replaceAll('.', '').replace(',', '.');
   const number = Number(plain);
   if (!Number.isFinite(number)) return undefined;
-  return plain.replace(/\D/g, '').length <= EXACT_DIGITS || String(number) === plain ? number : undefined;
+  return String(number) === plain || printsAs(number, plain) ? number : undefined;
+}
+
+/** Whether the double, printed with as many significant digits, gives those of the text. */
+function printsAs(number: number, text: string): boolean {
+  // A long integer is an identifier even if it happens to be a double.
+  if (/^-?\d+$/.test(text)) return text.replace('-', '').length <= EXACT_DIGITS;
+  const significantOf = (printed: string) => printed.replace(/e.*|\D/gi, '').replace(/^0+/, '');
+  const digits = significantOf(text);
+  const count = digits.search(/[1-9]0*$/) + 1;
+  if (count === 0 || count > PRINTED_DIGITS_MAX) return count === 0;
+  return significantOf(number.toExponential(count - 1)) === digits.slice(0, count);
 }
 
 /** A number with thousands separators, which only a known decimal mark makes unambiguous. */
@@ -58,7 +74,12 @@ export function decimalMarkIn(text: string): DecimalMark | undefined {
 /** The value of a cell that is not marked as text. */
 export function typedValue(text: string, mark: DecimalMark): Json {
   if (/^(true|false)$/i.test(text)) return text.toLowerCase() === 'true';
-  return text === 'null' ? null : (numberIn(text.replace('−', '-'), mark) ?? textOrNested(text));
+  return text === 'null' ? null : (numberIn(withAsciiDigits(text), mark) ?? textOrNested(text));
+}
+
+/** Japanese and Chinese keyboards type digits in full width. */
+function withAsciiDigits(text: string): string {
+  return text.replace('−', '-').replace(/[０-９．，－]+/g, (wide) => wide.normalize('NFKC'));
 }
 
 /** The array or object that a cell holds as JSON, or else its text. */

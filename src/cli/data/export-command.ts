@@ -5,7 +5,8 @@ import { containerCommand, type Invocation } from './container-command.ts';
 import { formatItems, withoutSystemProperties } from './export-formats.ts';
 import { formatOf } from './item-rows.ts';
 import { rowsOfPage } from './json-values.ts';
-import { counted, startProgress, writeOut } from './output.ts';
+import { counted, noteLine, startProgress, writeOut } from './output.ts';
+import { readPartitionKey } from './partition-keys.ts';
 import { queryPages } from './query-command.ts';
 import type { SqlClient } from './sql-client.ts';
 
@@ -25,6 +26,8 @@ async function run({
   terminal,
 }: Invocation<typeof EXPORT_OPTIONS>): Promise<number> {
   const { to, format = formatOf(to) ?? 'jsonl' } = values;
+  const { paths } = await readPartitionKey(client, link);
+  const partitionKey = paths.join(',');
   const progress = await startProgress(terminal, !json && to !== '-', () => countItems(client, link));
   let exported = 0;
   async function* pages(): AsyncGenerator<string[]> {
@@ -35,15 +38,22 @@ async function run({
       yield rows;
     }
   }
-  const pieces = formatItems(pages(), format, /\.tsv$/i.test(to) ? '\t' : ',');
+  const note = (message: string) => progress.say(noteLine(json, message));
+  // Items with equal ids would replace each other under the default key of import.
+  const noteKey = () => {
+    if (partitionKey !== '/id') note(`import these items with --partition-key ${partitionKey}`);
+  };
+  const pieces = formatItems(pages(), { format, delimiter: /\.tsv$/i.test(to) ? '\t' : ',', note });
   if (to === '-') {
     for await (const piece of pieces) await writeOut(piece);
+    noteKey();
     return 0;
   }
   await replaceFile(to, pieces).finally(progress.stop);
+  noteKey();
   terminal.out(
     json
-      ? JSON.stringify({ event: 'exported', exported, to })
+      ? JSON.stringify({ event: 'exported', exported, to, partitionKey })
       : `exported ${counted(exported, 'item')} to ${to}`,
   );
   return 0;

@@ -3,8 +3,8 @@ import { appendFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'csv-stringify/sync';
-import { type Json, parseExact, stringifyJson } from '../../base/index.ts';
-import { escapeFormula } from './csv-values.ts';
+import { doubleOf, type Json, parseExact, stringifyJson } from '../../base/index.ts';
+import { escapeFormula, isCode, numberIn, textOrNested } from './csv-values.ts';
 import type { Format } from './item-rows.ts';
 import { TextFile } from './text-file.ts';
 
@@ -18,9 +18,20 @@ export function withoutSystemProperties(json: string): string {
   return json.replace(SYSTEM_PROPERTIES, '}');
 }
 
-/** The file in pieces. `delimiter` is for CSV. */
-export async function* formatItems(pages: Pages, format: Format, delimiter = ','): AsyncGenerator<string> {
-  if (format === 'csv') return yield* csv(pages, delimiter);
+export interface FileOptions {
+  readonly format: Format;
+  /** For CSV. */
+  readonly delimiter?: string;
+  /** Tells the user what an import of the file would not restore. */
+  readonly note: (message: string) => void;
+}
+
+/** The file in pieces. */
+export async function* formatItems(
+  pages: Pages,
+  { format, delimiter = ',', note }: FileOptions,
+): AsyncGenerator<string> {
+  if (format === 'csv') return yield* csv(pages, delimiter, note);
   let isFirst = true;
   for await (const rows of pages) {
     if (rows.length === 0) continue;
@@ -31,7 +42,7 @@ export async function* formatItems(pages: Pages, format: Format, delimiter = ','
 }
 
 /** The header needs the properties of all items, so the pages wait in a temporary file, one in each line. */
-async function* csv(pages: Pages, delimiter: string): AsyncGenerator<string> {
+async function* csv(pages: Pages, delimiter: string, note: FileOptions['note']): AsyncGenerator<string> {
   const folder = await mkdtemp(join(tmpdir(), 'orrery-export-'));
   try {
     const spool = join(folder, 'pages');
@@ -40,12 +51,20 @@ async function* csv(pages: Pages, delimiter: string): AsyncGenerator<string> {
       for (const name of rows.flatMap((row) => Object.keys(JSON.parse(row)))) names.add(name);
       await appendFile(spool, `[${rows.join(',')}]\n`);
     }
+    const noted = new Set<string>();
+    const noteChange = (name: string, value: Json | undefined, id: unknown): void => {
+      const change = changeAtImport(name, value);
+      if (change === undefined || noted.has(`${change} ${name}`)) return;
+      noted.add(`${change} ${name}`);
+      note(`'${name}' ${change}, first in item '${id}'; export to JSON for an exact copy`);
+    };
     const options = { delimiter, record_delimiter: 'windows', quoted_match: /[\r\n;]|^\s|\s$/ };
     // Excel reads UTF-8 only after a byte order mark.
     yield `\ufeff${stringify([Array.from(names, escapeFormula)], options)}`;
     for (const { text } of new TextFile(spool, 'utf-8').lines()) {
       const records = (parseExact(text) as object[]).map((item) => {
         const values = new Map(Object.entries(item));
+        for (const [name, value] of values) noteChange(name, value, values.get('id'));
         return Array.from(names, (name) => ({ value: values.get(name) }));
       });
       yield stringify(records, {
@@ -61,5 +80,27 @@ async function* csv(pages: Pages, delimiter: string): AsyncGenerator<string> {
 /** Text is always quoted, which tells `"42"` from `42` at import. */
 function cellOf(value: Json | undefined): { value: string; quoted?: true; quoted_empty?: true } {
   if (typeof value === 'string') return { value: escapeFormula(value), quoted: true, quoted_empty: true };
-  return { value: value === undefined ? '' : stringifyJson(value) };
+  return { value: value === undefined ? '' : literalOf(value) };
+}
+
+/** Import takes an exponent without a sign for a part of a code. */
+function literalOf(value: Json): string {
+  return stringifyJson(value).replace(/^(-?\d+e)(?=\d)/i, '$1+');
+}
+
+/** How a value changes on its way through CSV and back; undefined if it does not. */
+function changeAtImport(name: string, value: Json | undefined): string | undefined {
+  if (value === undefined || name === 'id') return undefined;
+  if (name === '' || /\p{Cs}/u.test(name)) return 'is a name that CSV cannot hold, so import gives another';
+  if (typeof value === 'string') {
+    if (/\p{Cs}/u.test(value)) return 'has half a surrogate pair, which the file holds as U+FFFD';
+    const isNested = typeof textOrNested(value) !== 'string';
+    return isNested ? 'has text that import reads as an array or object' : undefined;
+  }
+  if (doubleOf(value) === undefined) return undefined;
+  const literal = literalOf(value);
+  if (isCode(literal)) return 'has an integer so long that import reads the whole column as text';
+  return numberIn(literal, 'point') === undefined
+    ? 'has a number so long that import reads it as text'
+    : undefined;
 }

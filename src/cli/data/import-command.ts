@@ -1,9 +1,10 @@
 import { IMPORT_OPTIONS } from '../../config/index.ts';
 import { CommandError, printable } from '../terminal.ts';
-import { BulkLoader, partitionKeyOf } from './bulk-loader.ts';
 import { containerCommand, type Invocation } from './container-command.ts';
 import { type BadRow, openItems } from './item-rows.ts';
-import { counted, type Progress, startProgress } from './output.ts';
+import { counted, noteLine, type Progress, startProgress } from './output.ts';
+import { keyNamesOf, partitionKeyOf } from './partition-keys.ts';
+import { RowLoader } from './row-loader.ts';
 
 /** `orrery import`: exits with 1 if any row failed. */
 export const importItems = containerCommand({
@@ -16,16 +17,21 @@ export const importItems = containerCommand({
 async function run(invocation: Invocation<typeof IMPORT_OPTIONS>): Promise<number> {
   const { client, link, argument: path, values, json, terminal } = invocation;
   let progress: Progress | undefined;
-  const say = (record: object, text: string) =>
-    (progress?.say ?? terminal.err)(json ? JSON.stringify(record) : printable(`orrery: ${text}`));
-  const note = (message: string) => say({ event: 'note', message }, message);
+  const say = (line: string) => (progress?.say ?? terminal.err)(line);
+  const note = (message: string) => say(noteLine(json, message));
   const onBadRow = (row: BadRow) =>
-    say({ event: 'bad-row', ...row }, `${path}, line ${row.line}: ${row.problem}`);
-  const { file, rows } = openItems(path, { ...values, note });
-  await ensureContainer(invocation, note);
+    say(
+      json
+        ? JSON.stringify({ event: 'bad-row', ...row })
+        : printable(`orrery: ${path}, line ${row.line}: ${row.problem}`),
+    );
+  const { status, text } = await client.demand({ method: 'GET', path: link }, 404);
+  const present: string[] | undefined = status === 404 ? undefined : JSON.parse(text).partitionKey.paths;
+  const { file, idHeading, rows } = openItems(path, { ...values, note, keyNames: keyNamesOf(present ?? []) });
+  await ensureContainer(invocation, { present, idHeading, note });
   progress = await startProgress(terminal, !json, async () => file.size);
   const onProgress = (): void => progress.update(file.position, loader.counts.imported);
-  const loader = new BulkLoader({
+  const loader = new RowLoader({
     client,
     link,
     keepExisting: values.keepExisting,
@@ -35,7 +41,7 @@ async function run(invocation: Invocation<typeof IMPORT_OPTIONS>): Promise<numbe
   });
   const { counts } = loader;
   try {
-    await loader.load(rows);
+    await loader.load(rows, (line) => `line ${line}`);
   } finally {
     progress.stop();
     terminal.out(json ? JSON.stringify({ event: 'imported', ...counts }) : summary(counts));
@@ -43,28 +49,38 @@ async function run(invocation: Invocation<typeof IMPORT_OPTIONS>): Promise<numbe
   return counts.failed === 0 ? 0 : 1;
 }
 
+interface Findings {
+  /** The paths of the container's partition key; undefined if there is no container. */
+  readonly present: readonly string[] | undefined;
+  readonly idHeading: string | undefined;
+  readonly note: (message: string) => void;
+}
+
 async function ensureContainer(
-  { client, database, container, link, values }: Invocation<typeof IMPORT_OPTIONS>,
-  note: (message: string) => void,
+  { client, database, container, values }: Invocation<typeof IMPORT_OPTIONS>,
+  { present, idHeading, note }: Findings,
 ): Promise<void> {
-  const partitionKey = partitionKeyOf(values.partitionKey ?? '/id');
-  const wanted = partitionKey.paths.join(',');
-  const { status, text } = await client.demand({ method: 'GET', path: link }, 404);
-  if (status === 404) {
+  const given = partitionKeyOf(values.partitionKey ?? '/id');
+  // The column `ID` becomes the property `id`, and the key follows it.
+  const paths = given.paths.map((path) =>
+    idHeading !== undefined && path === `/${idHeading}` ? '/id' : path,
+  );
+  const wanted = paths.join(',');
+  if (present === undefined) {
     await client.ensure('dbs', { id: database });
-    await client.ensure(`dbs/${database}/colls`, { id: container, partitionKey });
+    await client.ensure(`dbs/${database}/colls`, { id: container, partitionKey: { ...given, paths } });
     note(`created ${database}/${container} with the partition key ${wanted}`);
-    return;
-  }
-  const present = JSON.parse(text).partitionKey?.paths.join(',');
-  if (values.partitionKey !== undefined && present !== wanted) {
+  } else if (
+    values.partitionKey !== undefined &&
+    ![wanted, given.paths.join(',')].includes(present.join(','))
+  ) {
     throw new CommandError(
-      `${database}/${container} exists with the partition key ${present}, not ${wanted}`,
+      `${database}/${container} exists with the partition key ${present.join(',')}, not ${wanted}`,
     );
   }
 }
 
-function summary({ imported, replaced, kept, failed }: BulkLoader['counts']): string {
+function summary({ imported, replaced, kept, failed }: RowLoader['counts']): string {
   const parts = [`imported ${counted(imported, 'item')}`];
   if (replaced > 0) parts.push(`${replaced} of them replaced an item with the same id`);
   if (kept > 0) parts.push(`kept ${counted(kept, 'existing item')}`);

@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { formatItems } from './export-formats.ts';
 import { openItems } from './item-rows.ts';
-import { jsonValues } from './json-values.ts';
+import { jsonValues, rowsOfPage } from './json-values.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'orrery-rows-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -96,7 +96,7 @@ test.each(['json', 'jsonl', 'csv'])('an export as %s is imported as it was', asy
   const values = ['=1+1', "'=1", '@x', '007', '42', 42, -1.5, '', ' a\n"b" ', null, true, [1], { a: 'b' }];
   const items = [{ id: 'none' }, ...values.map((value, at) => ({ id: `${at}`, '=v': value }))];
   const pages = Readable.from(items.map((item) => [JSON.stringify(item)]));
-  const exported = await readText(formatItems(pages, format));
+  const exported = await readText(formatItems(pages, { format, note: expect.fail }));
   expect(read(format, exported)).toEqual(items);
   if (format === 'csv') expect(exported).not.toMatch(/(^|,)"?[=@]/m);
 });
@@ -116,5 +116,156 @@ test.each([
 
 test('CSV export keeps the digits of a long integer', async () => {
   const pages = Readable.from([[`{"id":"1","t":${LONG},"a":[${LONG}]}`]]);
-  expect(await readText(formatItems(pages, 'csv'))).toContain(`"1",${LONG},[${LONG}]`);
+  expect(await readText(formatItems(pages, { format: 'csv', note: () => undefined }))).toContain(
+    `"1",${LONG},[${LONG}]`,
+  );
+});
+
+/** The items without their generated ids, and the notes. */
+function readNoted(extension, content, options = {}) {
+  const notes = [];
+  const items = read(extension, content, { note: (note) => notes.push(note), ...options });
+  const withoutId = ({ id, ...rest }) => (id.length === 32 ? rest : { id, ...rest });
+  return { items: items.map(withoutId), notes: notes.filter((note) => !/generated/.test(note)).join('\n') };
+}
+
+const column = (...cells) => `id,v\n${cells.map((cell, at) => `${at},${cell}\n`).join('')}`;
+
+test('the rows of a page have one line each, and keep their text and digits', () => {
+  const page = `{"_rid":"","Documents":[{\r\n "id": "a  \\" b",\n\t"t": [ ${LONG},\n1.50 ]\n}],"_count":1}`;
+  expect(rowsOfPage(page)).toEqual([`{"id":"a  \\" b","t":[${LONG},1.50]}`]);
+});
+
+test('JSON Lines whose items span lines are read whole', () => {
+  expect(read('jsonl', '{"id":"0"}\n{"id":"1",\n"n":1\n}\n')).toEqual([{ id: '0' }, { id: '1', n: 1 }]);
+});
+
+test.each([
+  ['item;price, net\nbolt;1,5\nnut;2,5\n', "';'", { item: 'bolt', 'price, net': 1.5 }],
+  ['last, first, title\tn\nLee, Al, Dr\t1\n', 'tab', { 'last, first, title': 'Lee, Al, Dr', n: 1 }],
+  ['a,b,c|d\nx,y,z|w\n', "','", { a: 'x', b: 'y', 'c|d': 'z|w' }],
+])('of two delimiters that fit, the likelier is taken and named: %j', (csv, name, first) => {
+  const { items, notes } = readNoted('csv', csv);
+  expect(items[0]).toEqual(first);
+  expect(notes).toContain(`the delimiter is taken to be ${name}`);
+});
+
+test('only a saved response is unwrapped', () => {
+  const people = [
+    { name: 'Ann', Documents: [{ kind: 'passport' }] },
+    { name: 'Bo', Documents: [] },
+  ];
+  expect(readNoted('jsonl', people.map((one) => JSON.stringify(one)).join('\n')).items).toEqual(people);
+  expect(read('json', '{"_rid":"r","Documents":[{"id":"1"}],"_count":1}')).toEqual([{ id: '1' }]);
+});
+
+test('the items in a wrapping object are found or named', () => {
+  const items = [{ id: '1' }, { id: '2' }];
+  expect(readNoted('json', JSON.stringify({ items }))).toEqual({
+    items,
+    notes: expect.stringContaining("'items'"),
+  });
+  const counted = JSON.stringify({ total: 2, data: items });
+  expect(readNoted('json', counted)).toEqual({
+    items: [{ total: 2, data: items }],
+    notes: expect.stringContaining('--items data'),
+  });
+  expect(read('json', counted, { items: 'data' })).toEqual(items);
+  expect(read('json', counted, { items: 'rows' })).toEqual([1]);
+});
+
+test.each([
+  ['sku,,price\nA,bolt,1\nB,nut,2\n', { sku: 'A', column2: 'bolt', price: 1 }],
+  ['sku,,name\nA,bolt,x\nB,nut,y\n', { sku: 'A', column2: 'bolt', name: 'x' }],
+  ['sku,name,\nA,bolt,1\nB,nut,2\n', { sku: 'A', name: 'bolt', column3: 1 }],
+  ['Stock\nsku,,,price\nA,b,c,1\nB,d,e,2\n', { sku: 'A', column2: 'b', column3: 'c', price: 1 }],
+  ['column2,,n\nA,b,1\nB,c,2\n', { column2: 'A', column2_: 'b', n: 1 }],
+  ['Sales,EUR,\nregion,2023,2024\nN,1,2\nS,3,4\n', { region: 'N', 2023: 1, 2024: 2 }],
+])('a header may leave columns unnamed: %j', (csv, first) => {
+  expect(readNoted('csv', csv).items).toEqual([first, expect.anything()]);
+});
+
+test('a header that looks like data is reported, and --columns names the columns', () => {
+  const csv = '1,Ada,36\n2,Bo,41\n';
+  expect(readNoted('csv', csv).notes).toMatch(/line 1 .*looks like data.*--columns/);
+  expect(readNoted('csv', 'Ada,red\nBo,red\n').notes).toContain('--columns');
+  expect(readNoted('csv', 'region,2023,2024\nNorth,1,2\n').notes).toBe('');
+  const items = [
+    { id: '1', name: 'Ada', age: 36 },
+    { id: '2', name: 'Bo', age: 41 },
+  ];
+  expect(readNoted('csv', csv, { columns: 'id,name,age' })).toEqual({ items, notes: '' });
+  expect(read('csv', `a,b,c\n${csv}`, { columns: 'id,name,age', headerLine: 1 })).toEqual(items);
+});
+
+test.each([
+  [
+    ['1.5E10', '2.0E7', '1.0E-3', '1e5'],
+    [1.5e10, 2e7, 0.001, 1e5],
+  ],
+  [
+    ['47.606209499999999', '12.500000000000000', '0.00000000000000012'],
+    [47.6062095, 12.5, 1.2e-16],
+  ],
+  [
+    ['Lee', 'True'],
+    ['Lee', 'True'],
+  ],
+  [
+    ['1.10', '1.1', '1.2.3'],
+    ['1.10', '1.1', '1.2.3'],
+  ],
+  [
+    ['12E3', '7E2'],
+    ['12E3', '7E2'],
+  ],
+  [
+    ['12', '12b', '[1]'],
+    ['12', '12b', '[1]'],
+  ],
+  [
+    ['$', '１２．５'],
+    ['$', 12.5],
+  ],
+  [
+    ['1', 'n/a', '$5', 'Total'],
+    [1, 'n/a', '$5', 'Total'],
+  ],
+  [
+    ['1', '0.12345678901234567890123', '1e-400'],
+    [1, '0.12345678901234567890123', '1e-400'],
+  ],
+])('the CSV column %j is read as %j', (cells, values) => {
+  expect(read('csv', column(...cells)).map(({ v }) => v)).toEqual(values);
+});
+
+test('a typo leaves a long column of numbers as it is, and either outcome is reported', () => {
+  const long = readNoted('csv', column(...Array(20).fill(1), 'l2'));
+  expect(long.items[0].v).toBe(1);
+  expect(long.notes).toContain("'l2' in column 'v' stays text");
+  expect(readNoted('csv', column(1, 'l2')).notes).toContain("line 3: 'l2' makes text of all of column 'v'");
+});
+
+test('a proven decimal comma settles grouped digits, and a row of totals is reported', () => {
+  const { items, notes } = readNoted('csv', 'id;v\na;0,5\nb;1\u00a0234,5\nTotal;1235\n');
+  expect(items.map(({ v }) => v)).toEqual([0.5, 1234.5, 1235]);
+  expect(notes).toContain('line 4 looks like a row of totals');
+});
+
+test('a column that becomes the id keeps its name too where the partition key needs it', () => {
+  expect(read('csv', 'ID,name\n1,a\n', { keyNames: ['ID'] })).toEqual([{ id: '1', ID: '1', name: 'a' }]);
+});
+
+test('a quote inside a cell and a cell of two lines may share a row', () => {
+  expect(read('csv', 'id,a,b\n1,5" disk,"x\ny"\n2,"x\n""y""",3" nail\n')).toEqual([
+    { id: '1', a: '5" disk', b: 'x\ny' },
+    { id: '2', a: 'x\n"y"', b: '3" nail' },
+  ]);
+});
+
+test.each([
+  ['csv', { items: 'rows' }, '--items applies only to JSON'],
+  ['json', { columns: 'a' }, '--columns applies only to CSV'],
+])('a flag of another format is refused: %s %j', (extension, options, message) => {
+  expect(() => read(extension, '[]', options)).toThrow(message);
 });

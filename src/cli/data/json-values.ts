@@ -12,10 +12,16 @@ export function* jsonValues(chunks: Iterable<string>): Generator<Located> {
   yield* splitter.end();
 }
 
-/** The JSON texts of the rows in a page of a feed. */
+/** Valid JSON on one line. Strings and numbers stay as they are written. */
+export function oneLine(json: string): string {
+  if (!json.includes('\n') && !json.includes('\r')) return json;
+  return json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|[ \t\r\n]+/g, '$1');
+}
+
+/** The JSON texts of the rows in a page of a feed, each on one line. */
 export function rowsOfPage(page: string): string[] {
   const array = page.slice(page.indexOf('[', page.indexOf('"Documents"')), page.lastIndexOf(']') + 1);
-  return Array.from(jsonValues([array]), ({ text }) => text);
+  return Array.from(jsonValues([array]), ({ text }) => oneLine(text));
 }
 
 class Splitter {

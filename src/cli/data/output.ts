@@ -1,5 +1,5 @@
 /** Terminal output of the data commands. */
-import type { Terminal } from '../terminal.ts';
+import { printable, type Terminal } from '../terminal.ts';
 
 export interface Progress {
   update(done: number, items: number): void;
@@ -28,6 +28,11 @@ export async function startProgress(
     },
     stop: () => bar.stop(),
   };
+}
+
+/** A guess or a warning, for standard error. */
+export function noteLine(asJson: boolean, message: string): string {
+  return asJson ? JSON.stringify({ event: 'note', message }) : printable(`orrery: ${message}`);
 }
 
 /** Writes to standard output with backpressure. */

@@ -1,7 +1,7 @@
 /** Reads what a seed file or folder declares; docs/data.md describes both. */
 import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse, resolve } from 'node:path';
-import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, parseExact } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 import { formatOf } from './item-rows.ts';
 import { TextFile } from './text-file.ts';
@@ -29,7 +29,7 @@ const CONTAINER_PROPERTY =
 const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
 
 /** A container may be listed more than once; its first entry defines it. */
-export function readSeed(path: string): SeedDatabase[] {
+export function readSeed(path: string, note: (message: string) => void): SeedDatabase[] {
   if (!isFolder(path)) return readManifest(path);
   const entries = entriesOf(path);
   const files = entries.filter((entry) => formatOf(entry) !== undefined && !isFolder(entry));
@@ -41,7 +41,13 @@ export function readSeed(path: string): SeedDatabase[] {
     throw new CommandError(
       `${stray} belongs to no database; move it to ${join(path, 'DATABASE', basename(stray))}`,
     );
-  return [...declared, ...entries.filter(isFolder).map(readDatabaseFolder)];
+  const folders = entries.filter(isFolder);
+  const databases = [...declared, ...folders.map(readDatabaseFolder)];
+  for (const file of [...entries, ...folders.flatMap(entriesOf)]) {
+    if (formatOf(file) === undefined && !isFolder(file) && !used.includes(resolve(file)))
+      note(`the seed skips ${file}; a file of items must end in .json, .jsonl, .ndjson, .csv or .tsv`);
+  }
+  return databases;
 }
 
 function isFolder(path: string): boolean {
@@ -102,7 +108,7 @@ function namedObjects(list: Json | undefined, path: string): Named[] {
 function readObject(path: string): JsonObject {
   const text = [...new TextFile(path).chunks()].join('');
   try {
-    return Object(JSON.parse(text));
+    return Object(parseExact(text));
   } catch (error) {
     const offset = /position (\d+)/.exec(messageOf(error))?.[1];
     const place = offset === undefined ? '' : ` in line ${text.slice(0, Number(offset)).split('\n').length}`;

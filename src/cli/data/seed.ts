@@ -1,7 +1,9 @@
 /** `--seed`: creates the databases, containers and items that are missing, and changes nothing else. */
+import { stringifyJson } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { BulkLoader, partitionKeyOf } from './bulk-loader.ts';
 import { type BadRow, itemRows, openItems } from './item-rows.ts';
+import { keyNamesOf, partitionKeyOf, readPartitionKey } from './partition-keys.ts';
+import { RowLoader, SeenItems } from './row-loader.ts';
 import { readSeed, type SeedContainer } from './seed-files.ts';
 import { SqlClient } from './sql-client.ts';
 
@@ -17,9 +19,7 @@ export interface SeedTarget {
 /** Deletes all databases and applies the seed. */
 export async function resetToSeed(target: SeedTarget): Promise<void> {
   const client = new SqlClient(target.endpoint, target.key);
-  const databases: { id: string }[] = [];
-  for await (const page of client.pages({ method: 'GET', path: 'dbs' }))
-    databases.push(...JSON.parse(page).Databases);
+  const databases = await client.list<{ id: string }>('dbs', 'Databases');
   for (const { id } of databases) await client.demand({ method: 'DELETE', path: `dbs/${id}` }, 404);
   // The server logged the notes when it started.
   await applySeed(target, () => undefined);
@@ -32,12 +32,17 @@ export async function applySeed(
 ): Promise<void> {
   if (path === undefined) return;
   const client = new SqlClient(endpoint, key);
-  for (const { id, throughput, containers } of readSeed(path)) {
+  // Several files may fill one container.
+  const seen = new SeenItems();
+  for (const { id, throughput, containers } of readSeed(path, note)) {
     await client.ensure('dbs', { id }, throughput);
     for (const container of containers) {
       const prefix = `seed of ${id}/${container.id}`;
       try {
-        await seedContainer(client, `dbs/${id}/colls`, container, (message) => note(`${prefix}: ${message}`));
+        await seedContainer(client, `dbs/${id}/colls`, container, {
+          seen,
+          note: (message) => note(`${prefix}: ${message}`),
+        });
       } catch (error) {
         throw new CommandError(`${prefix}: ${messageOf(error)}`);
       }
@@ -49,29 +54,24 @@ async function seedContainer(
   client: SqlClient,
   parent: string,
   container: SeedContainer,
-  note: (message: string) => void,
+  { seen, note }: { readonly seen: SeenItems; readonly note: (message: string) => void },
 ): Promise<void> {
   const { items = [], throughput, partitionKey: key = '/id', ...definition } = container;
   const partitionKey = typeof key === 'string' || Array.isArray(key) ? partitionKeyOf(String(key)) : key;
   await client.ensure(parent, { ...definition, partitionKey }, throughput);
+  const link = `${parent}/${container.id}`;
   const isFile = typeof items === 'string';
   const rows = isFile
-    ? openItems(items, { note }).rows
+    ? openItems(items, { note, keyNames: keyNamesOf((await readPartitionKey(client, link)).paths) }).rows
     : itemRows(
-        items.map((item, at) => ({ line: at + 1, text: JSON.stringify(item) })),
-        note,
+        items.map((item, at) => ({ line: at + 1, text: stringifyJson(item) })),
+        { note },
       );
+  const placeOf = (line: number) => `${isFile ? `${items}, line` : 'item'} ${line}`;
   const problems: string[] = [];
   const onBadRow = ({ line, problem }: BadRow) => {
-    if (problems.length < PROBLEMS_SHOWN)
-      problems.push(`${isFile ? `${items}, line` : 'item'} ${line}: ${problem}`);
+    if (problems.length < PROBLEMS_SHOWN) problems.push(`${placeOf(line)}: ${problem}`);
   };
-  await new BulkLoader({
-    client,
-    link: `${parent}/${container.id}`,
-    keepExisting: true,
-    onBadRow,
-    note,
-  }).load(rows);
+  await new RowLoader({ client, link, keepExisting: true, seen, onBadRow, note }).load(rows, placeOf);
   if (problems.length > 0) throw new CommandError(problems.join('\n'));
 }

@@ -2,23 +2,44 @@
 import { createHmac } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
-import { text as readText } from 'node:stream/consumers';
+import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandError, messageOf } from '../terminal.ts';
 
 export interface SqlRequest {
-  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** Unescaped, without a leading slash: `dbs/shop/colls/orders/docs`. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly body?: string | Buffer;
 }
 
 export interface SqlResponse {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
+  readonly bytes: Buffer;
   readonly text: string;
 }
+
+/** How a client outlasts an outage. Without it, a client gives up after a few attempts. */
+export interface Patience {
+  /** How long a server that has answered before may fail one request. */
+  readonly outageMs: number;
+  /** Called once for each outage. */
+  readonly onOutage: (reason: string) => void;
+}
+
+/** The server answered with an error. */
+export class Refusal extends CommandError {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export const RANGE_HEADER = 'x-ms-documentdb-partitionkeyrangeid';
 
 export const QUERY_HEADERS = {
   'content-type': 'application/query+json',
@@ -27,15 +48,24 @@ export const QUERY_HEADERS = {
 };
 
 const ATTEMPTS_MAX = 6;
+/** The service ends a request after a minute. */
+const SILENCE_MAX_MS = 90_000;
+const TRANSIENT = [408, 410, 449, 500, 502, 503, 504];
+/** Substatuses of 403: the region takes no writes, or has left the account. */
+const WRONG_REGION = ['3', '1008'];
 
-/** Whether an idempotent request is worth repeating. Rate limiting is waited out without a limit. */
-export function isRetryable(status: number, attempt: number): boolean {
-  return status === 429 || ([408, 410, 449, 503].includes(status) && attempt < ATTEMPTS_MAX);
+/** Whether the response tells of a region that no longer takes writes. */
+export function isWrongRegion(status: number, substatus: unknown): boolean {
+  return status === 403 && WRONG_REGION.includes(String(substatus));
+}
+
+export function isTransient(status: number): boolean {
+  return TRANSIENT.includes(status);
 }
 
 /** Waits as long as the server asked, or else with exponential backoff. */
 export function backOff(attempt: number, retryAfterMs: number): Promise<void> {
-  return sleep(retryAfterMs || 50 * 2 ** Math.min(attempt, ATTEMPTS_MAX));
+  return sleep(retryAfterMs || 50 * 2 ** Math.min(attempt, ATTEMPTS_MAX - 1));
 }
 
 /** The status and the message of an error response. */
@@ -49,31 +79,103 @@ function innermostMessage(text: string): string {
   return quoted === undefined ? text : innermostMessage(JSON.parse(quoted));
 }
 
-export class SqlClient {
-  readonly #endpoint: string;
-  readonly #key: Buffer;
-  /** Requests are dated by the server's clock: this process's may be wrong, or faked by a test. */
-  #serverDate = new Date().toUTCString();
+class Response implements SqlResponse {
+  readonly status: number;
+  readonly headers: http.IncomingHttpHeaders;
+  readonly bytes: Buffer;
 
-  constructor(endpoint: string, key: string) {
-    this.#endpoint = endpoint.replace(/\/+$/, '');
-    this.#key = Buffer.from(key, 'base64');
+  constructor({ statusCode = 0, headers }: http.IncomingMessage, bytes: Buffer) {
+    this.status = statusCode;
+    this.headers = headers;
+    this.bytes = bytes;
   }
 
-  /** Sends an idempotent request, with retries. @throws CommandError when no server answers. */
+  get text(): string {
+    return this.bytes.toString();
+  }
+}
+
+export class SqlClient {
+  /** As the user gave it. */
+  readonly endpoint: string;
+  readonly #key: Buffer;
+  readonly #patience: Patience | undefined;
+  /** The given endpoint, or the write region's after the former refused a write. */
+  #current: string;
+  /** Requests are dated by the server's clock: this process's may be wrong, or faked by a test. */
+  #serverDate = new Date().toUTCString();
+  #hasAnswered = false;
+  #isInOutage = false;
+
+  constructor(endpoint: string, key: string, patience?: Patience) {
+    this.endpoint = endpoint.replace(/\/+$/, '');
+    this.#current = this.endpoint;
+    this.#key = Buffer.from(key, 'base64');
+    this.#patience = patience;
+  }
+
+  /**
+   * Sends an idempotent request, with retries. It waits out rate limiting without a limit.
+   * @throws CommandError when no server answers.
+   */
   async send(request: SqlRequest): Promise<SqlResponse> {
-    for (let attempt = 1; ; attempt++) {
+    let failures = 0;
+    let sinceMs = 0;
+    let isRedated = false;
+    for (;;) {
       const response = await this.#sendOnce(request);
-      const { status, headers } = response;
-      this.#serverDate = headers.date ?? this.#serverDate;
-      const mayBeMisdated = attempt === 1 && (status === 401 || status === 403);
-      if (mayBeMisdated) continue;
-      if (!isRetryable(status, attempt)) return response;
-      await backOff(attempt, Number(headers['x-ms-retry-after-ms']));
+      if (response instanceof CommandError) {
+        if (this.#patience === undefined || !this.#hasAnswered) throw response;
+        this.#current = this.endpoint;
+      } else if (response.status === 429) {
+        failures = 0;
+        await backOff(1, Number(response.headers['x-ms-retry-after-ms']));
+        continue;
+      } else if (isWrongRegion(response.status, response.headers['x-ms-substatus'])) {
+        await this.findWriteRegion();
+      } else if ((response.status === 401 || response.status === 403) && !isRedated) {
+        isRedated = true;
+        continue;
+      } else if (
+        !isTransient(response.status) ||
+        (response.status === 410 && request.headers?.[RANGE_HEADER])
+      ) {
+        // Only the caller can replace a range that is gone.
+        this.#isInOutage = false;
+        return response;
+      }
+      if (failures++ === 0) sinceMs = performance.now();
+      if (!this.mayRetry(failures, sinceMs)) {
+        if (response instanceof CommandError) throw response;
+        return response;
+      }
+      if (failures === 3) this.#reportOutage(response);
+      await backOff(failures, 0);
     }
   }
 
-  /** @throws CommandError also for every error status but `tolerated`. */
+  /** Whether a request is worth repeating that has failed so often since that time of `performance.now`. */
+  mayRetry(failures: number, sinceMs: number): boolean {
+    return failures < ATTEMPTS_MAX || performance.now() - sinceMs < (this.#patience?.outageMs ?? 0);
+  }
+
+  /** Sends later requests to the account's write region. If the account cannot be read, nothing changes. */
+  async findWriteRegion(): Promise<void> {
+    const account = await this.#sendOnce({ method: 'GET', path: '' }, this.endpoint);
+    if (account instanceof CommandError || account.status !== 200) return;
+    const found: string | undefined = JSON.parse(account.text).writableLocations?.[0]
+      ?.databaseAccountEndpoint;
+    // Signed requests that began in TLS stay in it.
+    if (found?.startsWith(new URL(this.endpoint).protocol)) this.#current = found.replace(/\/+$/, '');
+  }
+
+  #reportOutage(response: SqlResponse | CommandError): void {
+    if (this.#isInOutage) return;
+    this.#isInOutage = true;
+    this.#patience?.onOutage(response instanceof CommandError ? response.message : describeRefusal(response));
+  }
+
+  /** @throws Refusal for every error status but `tolerated`. */
   async demand(request: SqlRequest, tolerated?: number): Promise<SqlResponse> {
     const response = await this.send(request);
     if (response.status < 400 || response.status === tolerated) return response;
@@ -82,11 +184,19 @@ export class SqlClient {
       .filter((_, at) => at % 2 === 1)
       .join('/');
     const isMissing = response.status === 404 && name !== '';
-    throw new CommandError(
+    throw new Refusal(
+      response.status,
       isMissing
         ? `${name} does not exist (404); orrery status lists the containers`
         : describeRefusal(response),
     );
+  }
+
+  /** All resources of a feed whose pages hold them under `name`. */
+  async list<T>(path: string, name: string): Promise<T[]> {
+    const resources: T[] = [];
+    for await (const page of this.pages({ method: 'GET', path })) resources.push(...JSON.parse(page)[name]);
+    return resources;
   }
 
   /** The bodies of all pages of a feed or query. */
@@ -101,25 +211,37 @@ export class SqlClient {
 
   /** Creates a database or container unless it exists. */
   async ensure(path: string, definition: object, throughput?: number): Promise<void> {
-    const headers = throughput === undefined ? {} : { 'x-ms-offer-throughput': String(throughput) };
+    const headers = throughput === undefined ? {} : { 'x-ms-offer-throughput': JSON.stringify(throughput) };
     await this.demand({ method: 'POST', path, headers, body: JSON.stringify(definition) }, 409);
   }
 
-  async #sendOnce({ method, path, headers, body }: SqlRequest): Promise<SqlResponse> {
+  /** Resolves to an error when no server answers. */
+  async #sendOnce(
+    { method, path, headers, body }: SqlRequest,
+    endpoint = this.#current,
+  ): Promise<SqlResponse | CommandError> {
     const segments = path.split('/');
-    const url = `${this.#endpoint}/${segments.map(encodeURIComponent).join('/')}`;
-    const options = { method, headers: { ...headers, ...this.#sign(method, segments) } };
+    const url = `${endpoint}/${segments.map(encodeURIComponent).join('/')}`;
+    const signed = { 'x-ms-version': '2020-07-15', ...headers, ...this.#sign(method, segments) };
     try {
       const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-        (url.startsWith('https:') ? https : http)
-          .request(url, options, resolve)
-          .on('error', reject)
-          .end(body);
+        const sent = (url.startsWith('https:') ? https : http).request(
+          url,
+          { method, headers: signed },
+          resolve,
+        );
+        if (this.#patience) sent.setTimeout(SILENCE_MAX_MS, () => sent.destroy(new CommandError('timeout')));
+        sent.on('error', reject).end(body);
       });
-      return { status: response.statusCode ?? 0, headers: response.headers, text: await readText(response) };
+      const chunks: Buffer[] = [];
+      await finished(response.on('data', (chunk: Buffer) => chunks.push(chunk)));
+      this.#hasAnswered = true;
+      this.#serverDate = response.headers.date ?? this.#serverDate;
+      return new Response(response, Buffer.concat(chunks));
     } catch (error) {
       const reason = Object(error).code ?? messageOf(error);
-      throw new CommandError(`no server answers at ${this.#endpoint} (${reason}); is it running there?`);
+      const advice = /CERT|SIGNATURE/.test(reason) ? 'see NODE_EXTRA_CA_CERTS' : 'is it running there?';
+      return new CommandError(`no server answers at ${endpoint} (${reason}); ${advice}`);
     }
   }
 
@@ -132,7 +254,6 @@ export class SqlClient {
     return {
       authorization: encodeURIComponent(`type=master&ver=1.0&sig=${signature}`),
       'x-ms-date': this.#serverDate,
-      'x-ms-version': '2020-07-15',
     };
   }
 }

@@ -1,0 +1,238 @@
+/** Writes items to one container as the official clients do: in bulk requests, each to one range. */
+import { assert } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import {
+  effectivePartitionKey,
+  type PartitionKey,
+  type PartitionKeyDefinition,
+} from '../../resource/index.ts';
+import { printable } from '../terminal.ts';
+import { Limiter } from './limiter.ts';
+import { type KeyRange, keyText, readRanges } from './partition-keys.ts';
+import {
+  backOff,
+  describeRefusal,
+  isTransient,
+  isWrongRegion,
+  RANGE_HEADER,
+  Refusal,
+  type SqlClient,
+  type SqlResponse,
+} from './sql-client.ts';
+
+export interface Write {
+  readonly key: PartitionKey;
+  /** The item's id and partition key; see `identityOf`. */
+  readonly identity: string;
+  /** The item's JSON. */
+  readonly body: Buffer;
+}
+
+export interface WriteResult {
+  readonly statusCode: number;
+  readonly subStatusCode?: number;
+  readonly message?: string;
+  readonly retryAfterMilliseconds?: number;
+}
+
+export interface WriterOptions<T extends Write> {
+  readonly client: SqlClient;
+  /** `dbs/d/colls/c`. */
+  readonly link: string;
+  readonly definition: PartitionKeyDefinition;
+  readonly operationType: 'Create' | 'Upsert';
+  /** Called once for each write, with the result of its last attempt. */
+  readonly onResult: (write: T, result: WriteResult) => void;
+}
+
+const BATCH_OPERATIONS = 100;
+/** A larger item goes in a request of its own: in a bulk request, one of 2 MB would not fit. */
+const BATCH_BYTES = 1 << 19;
+const BATCHES_IN_FLIGHT = 8;
+/** After a 429, so many operations are sent again, or twice as many as were accepted. */
+const THROTTLED_OPERATIONS_MIN = 10;
+const WRITE_HEADERS = { 'content-type': 'application/json', prefer: 'return=minimal' };
+const BULK_HEADERS = {
+  ...WRITE_HEADERS,
+  'x-ms-cosmos-is-batch-request': 'True',
+  'x-ms-cosmos-batch-atomic': 'False',
+  'x-ms-cosmos-batch-continue-on-error': 'True',
+};
+
+/** The members of a bulk operation that name its item. They are equal exactly for writes of one item. */
+export function identityOf(definition: PartitionKeyDefinition, key: PartitionKey, id: unknown): string {
+  return `"partitionKey":${JSON.stringify(keyText(definition, key))},"id":${JSON.stringify(id ?? null)}`;
+}
+
+export class BulkWriter<T extends Write> {
+  readonly #options: WriterOptions<T>;
+  readonly #limiter = new Limiter(BATCHES_IN_FLIGHT);
+  readonly #inFlight = new Set<{ readonly identities: ReadonlySet<string>; readonly done: Promise<void> }>();
+  #ranges: Promise<KeyRange[]> | undefined;
+
+  constructor(options: WriterOptions<T>) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves when each write has its result. Calls may overlap: writes of one item keep their order.
+   * @throws CommandError when the server refuses more than single items, or stays unavailable.
+   */
+  async write(writes: readonly T[]): Promise<void> {
+    const identities = new Set(writes.map(({ identity }) => identity));
+    const earlier = [...this.#inFlight].filter((other) =>
+      writes.some(({ identity }) => other.identities.has(identity)),
+    );
+    const run = async () => {
+      await Promise.all(earlier.map(({ done }) => done));
+      const batches = this.#cut(writes, await this.#currentRanges());
+      const send = (batch: readonly T[]) => this.#limiter.run(() => this.#writeBatch(batch));
+      if (identities.size === writes.length) await Promise.all(batches.map(send));
+      else for (const batch of batches) await send(batch);
+    };
+    const group = { identities, done: run() };
+    this.#inFlight.add(group);
+    await group.done.finally(() => this.#inFlight.delete(group));
+  }
+
+  #currentRanges(): Promise<KeyRange[]> {
+    this.#ranges ??= readRanges(this.#options.client, this.#options.link);
+    return this.#ranges;
+  }
+
+  #rangeOf({ key }: T, ranges: readonly KeyRange[]): KeyRange {
+    const position = ranges.length === 1 ? '' : positionOf(this.#options.definition, key);
+    const range = ranges.findLast(({ minInclusive }) => minInclusive <= position);
+    assert(range !== undefined, 'the ranges of a container cover all keys');
+    return range;
+  }
+
+  /** The writes of each range, in their order, in as few batches as fit. */
+  #cut(writes: readonly T[], ranges: readonly KeyRange[]): T[][] {
+    const batches: T[][] = [];
+    const open = new Map<KeyRange, { readonly writes: T[]; bytes: number }>();
+    for (const write of writes) {
+      const range = this.#rangeOf(write, ranges);
+      const bytes = write.body.length + write.identity.length;
+      let batch = open.get(range);
+      if (
+        batch === undefined ||
+        batch.writes.length === BATCH_OPERATIONS ||
+        batch.bytes + bytes > BATCH_BYTES
+      ) {
+        batch = { writes: [], bytes: 0 };
+        open.set(range, batch);
+        batches.push(batch.writes);
+      }
+      batch.writes.push(write);
+      batch.bytes += bytes;
+    }
+    return batches;
+  }
+
+  /** Repeats the writes that may yet succeed. `batch` fits one request, unless its range has split. */
+  async #writeBatch(batch: readonly T[]): Promise<void> {
+    const { client, onResult } = this.#options;
+    let countMax = BATCH_OPERATIONS;
+    let failures = 0;
+    let sinceMs = 0;
+    for (let left = batch; left.length > 0; ) {
+      const known = this.#currentRanges();
+      const ranges = await known;
+      const range = this.#rangeOf(left[0] as T, ranges);
+      const sent = left.filter((write) => this.#rangeOf(write, ranges) === range).slice(0, countMax);
+      const results = await this.#send(sent, range);
+      assert(results.length === sent.length, 'a bulk response has a result for each operation');
+      const repeated = new Set<string>();
+      const settled = new Set<T>();
+      for (const [at, write] of sent.entries()) {
+        const result = results[at] as WriteResult;
+        if (result.statusCode === 429 || isOutage(result)) repeated.add(write.identity);
+        if (repeated.has(write.identity)) continue;
+        settled.add(write);
+        onResult(write, result);
+      }
+      left = left.filter((write) => !settled.has(write));
+      countMax = Math.max(THROTTLED_OPERATIONS_MIN, 2 * (repeated.size === 0 ? countMax : settled.size));
+      const outage = results.find(isOutage);
+      if (outage === undefined || settled.size > 0) failures = 0;
+      if (outage !== undefined) {
+        if (failures++ === 0) sinceMs = performance.now();
+        if (!client.mayRetry(failures, sinceMs)) throw new Refusal(outage.statusCode, problemOf(outage));
+        if (outage.statusCode === 403) await client.findWriteRegion();
+        if (results.some(({ statusCode }) => statusCode === 410) && this.#ranges === known)
+          this.#ranges = undefined;
+      }
+      if (repeated.size > 0)
+        await backOff(failures, Math.max(...results.map((one) => one.retryAfterMilliseconds ?? 0)));
+    }
+  }
+
+  async #send(batch: readonly T[], range: KeyRange): Promise<WriteResult[]> {
+    const { client, link, operationType } = this.#options;
+    if (batch.every(({ body }) => body.length <= BATCH_BYTES)) {
+      const headers = { ...BULK_HEADERS, [RANGE_HEADER]: range.id };
+      const body = bulkBody(batch, operationType);
+      const response = await client.send({ method: 'POST', path: `${link}/docs`, headers, body });
+      if (response.status < 300) return JSON.parse(response.text);
+      if (response.status === 410) return batch.map(() => resultOf(response));
+      if (response.status !== 400 && response.status !== 413)
+        throw new Refusal(response.status, describeRefusal(response));
+    }
+    // One item may make the server refuse the whole request.
+    const results: WriteResult[] = [];
+    for (const write of batch) results.push(await this.#sendAlone(write));
+    return results;
+  }
+
+  async #sendAlone({ key, body }: T): Promise<WriteResult> {
+    const { client, link, definition, operationType } = this.#options;
+    const keyHeader = printable(keyText(definition, key), /[^ -~]/g);
+    // The server closes the connection on a request of these sizes.
+    if (body.length > 4 << 20) return { statusCode: 413, message: 'it is larger than 2 MB' };
+    if (keyHeader.length > 1 << 16) return { statusCode: 400, message: 'its partition key is too long' };
+    const headers = {
+      ...WRITE_HEADERS,
+      'x-ms-documentdb-partitionkey': keyHeader,
+      ...(operationType === 'Upsert' && { 'x-ms-documentdb-is-upsert': 'True' }),
+    };
+    const response = await client.send({ method: 'POST', path: `${link}/docs`, headers, body });
+    if (response.status >= 400 && ![400, 409, 413].includes(response.status))
+      throw new Refusal(response.status, describeRefusal(response));
+    return resultOf(response);
+  }
+}
+
+/** Why a write failed. */
+export function problemOf({ statusCode, message }: WriteResult): string {
+  return message ?? `the server answered ${statusCode}`;
+}
+
+function isOutage({ statusCode, subStatusCode }: WriteResult): boolean {
+  return isTransient(statusCode) || isWrongRegion(statusCode, subStatusCode);
+}
+
+function resultOf(response: SqlResponse): WriteResult {
+  return {
+    statusCode: response.status,
+    ...(response.status >= 400 && { message: describeRefusal(response) }),
+  };
+}
+
+function positionOf(definition: PartitionKeyDefinition, key: PartitionKey): string {
+  try {
+    return effectivePartitionKey(definition, key);
+  } catch (error) {
+    // Any range refuses a key that cannot be hashed, and says why.
+    if (error instanceof DatabaseError) return '';
+    throw error;
+  }
+}
+
+function bulkBody(batch: readonly Write[], operationType: string): Buffer {
+  const parts = batch.flatMap(({ identity, body }, at) => [
+    Buffer.from(`${at === 0 ? '[' : '},'}{"operationType":"${operationType}",${identity},"resourceBody":`),
+    body,
+  ]);
+  return Buffer.concat([...parts, Buffer.from('}]')]);
+}

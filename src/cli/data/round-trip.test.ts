@@ -1,0 +1,122 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
+import { parse as parseCsv } from 'csv-parse/sync';
+import Decimal from 'decimal.js';
+import fc from 'fast-check';
+import { parse } from 'lossless-json';
+import { afterAll, expect, test } from 'vitest';
+import { formatItems, withoutSystemProperties } from './export-formats.ts';
+import { openItems } from './item-rows.ts';
+import { rowsOfPage } from './json-values.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'orrery-round-trip-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const SYSTEM = ',"_rid":"r","_self":"s/","_etag":"\\"e\\"","_attachments":"attachments/","_ts":1}';
+const TRICKY = [
+  '=1',
+  "'=1",
+  '@a',
+  '-',
+  '007',
+  '1,5',
+  '1.2.3',
+  'true',
+  'null',
+  '[1]',
+  '{}',
+  'ID',
+  'sep=;',
+  '\ud800',
+];
+const NUMBERS = [
+  '9007199254740993',
+  '-9007199254740993',
+  '1.50',
+  '1e5',
+  '2.0E7',
+  '-0',
+  '0.1234567890123456789012',
+];
+
+const text = fc.oneof(
+  fc.constantFrom(...TRICKY),
+  fc.string({ unit: fc.constantFrom(...'a1 ,;|\t\r\n"\'=[]\\é\0\ufeff\u2028😀'), maxLength: 5 }),
+);
+/** JSON texts, so that numbers have digits that no double has. */
+const literal = fc.oneof(
+  text.map((one) => JSON.stringify(one)),
+  fc.constantFrom(...NUMBERS, `[\n${NUMBERS[0]}]`),
+  fc.jsonValue({ maxDepth: 2 }).map((value) => JSON.stringify(value, null, 1)),
+);
+const jsonFile = fc
+  .uniqueArray(
+    text.filter((name) => name !== 'id'),
+    { maxLength: 4 },
+  )
+  .chain((names) => {
+    const members = names.map((name) =>
+      fc.option(literal.map((one) => `\r\n ${JSON.stringify(name)}: ${one}`)),
+    );
+    return fc.array(fc.tuple(...members), { minLength: 1, maxLength: 5 });
+  })
+  .map((items) => ['json', `[${items.map((members) => `{${members.filter(Boolean)}\n}`)}]`]);
+const cell = fc.oneof(
+  fc.constantFrom(...NUMBERS, ...TRICKY.filter((one) => !one.includes(',')), '', '5" disk'),
+  text.map((one) => `"${one.replaceAll('"', '""')}"`),
+);
+const csvFile = fc
+  .array(fc.tuple(cell, cell), { minLength: 1, maxLength: 5 })
+  .map((rows) => ['csv', `id,a,b\n${rows.map((cells, at) => `${at},${cells}\n`).join('')}`]);
+
+function imported(extension, content) {
+  const path = join(folder, `items.${extension}`);
+  writeFileSync(path, content);
+  return Array.from(
+    openItems(path, { note: () => undefined }).rows,
+    (row) => row.text ?? expect.fail(row.problem),
+  );
+}
+
+/** Numbers compare by their exact value. `__proto__` would not survive this parser as a name. */
+function exactValue(json) {
+  const safe = json.replaceAll('__proto__', 'proto');
+  return parse(safe, undefined, (digits) => ({ number: new Decimal(digits).toString() }));
+}
+
+test.each(['json', 'jsonl', 'csv', 'tsv'])(
+  'what imports comes back equal from an export as %s, or the export names what changes',
+  async (extension) => {
+    const [format, delimiter] = extension === 'tsv' ? ['csv', '\t'] : [extension, ','];
+    const property = fc.asyncProperty(fc.oneof(jsonFile, csvFile), async ([kind, content]) => {
+      const stored = imported(kind, content);
+      // Another client may have stored the item with line breaks.
+      const page = `{"Documents":[${stored.map((item) => `{\n${item.slice(1, -1)}${SYSTEM}`)}],"_count":1}`;
+      const notes = [];
+      const pages = Readable.from([rowsOfPage(page).map(withoutSystemProperties)]);
+      const pieces = [];
+      for await (const piece of formatItems(pages, { format, delimiter, note: (note) => notes.push(note) }))
+        pieces.push(piece);
+      const file = pieces.join('');
+      // Two names that CSV cannot hold may come back as one.
+      if (notes.some((note) => note.includes('is a name'))) return;
+      const back = imported(extension, file).map(exactValue);
+      expect(back).toHaveLength(stored.length);
+      for (const [at, item] of stored.map(exactValue).entries()) {
+        for (const name of Object.keys({ ...item, ...back[at] })) {
+          const isNamed = notes.some((note) => note.startsWith(`'${name}' `));
+          expect(isNamed || isDeepStrictEqual(back[at][name], item[name]), `${name} in ${file}`).toBe(true);
+        }
+      }
+      if (format !== 'csv') return void expect(notes).toEqual([]);
+      const cells = parseCsv(file, { bom: true, delimiter }).flat();
+      expect(
+        cells.filter((one) => /^\s*[=+\-@]|^[\t\r]/.test(one) && Number.isNaN(Number(one || 0))),
+      ).toEqual([]);
+    });
+    await fc.assert(property);
+  },
+);

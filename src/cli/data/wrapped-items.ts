@@ -1,0 +1,31 @@
+/** Finds the items in a JSON object that only wraps them. */
+import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+
+export interface WrapOptions {
+  /** The property of each object that holds the items. */
+  readonly items?: string | undefined;
+  readonly note: (message: string) => void;
+}
+
+const RESPONSE_PROPERTIES = ['_rid', 'Documents', '_count'];
+
+/** The name of the property that holds the items; undefined if the object is an item itself. */
+export function wrappingName(value: JsonObject, isAlone: boolean, options: WrapOptions): string | undefined {
+  if (options.items !== undefined) return options.items;
+  if (value.id !== undefined) return undefined;
+  const names = Object.keys(value);
+  if (Array.isArray(value.Documents) && names.every((name) => RESPONSE_PROPERTIES.includes(name)))
+    return 'Documents';
+  const list = isAlone ? names.find((name) => isObjectList(value[name])) : undefined;
+  if (list === undefined) return undefined;
+  if (names.length === 1) {
+    options.note(`the items are the elements of '${list}'`);
+    return list;
+  }
+  options.note(`the file is read as one item; if '${list}' holds the items, import it with --items ${list}`);
+  return undefined;
+}
+
+function isObjectList(value: Json | undefined): boolean {
+  return Array.isArray(value) && value.length > 0 && value.every(isJsonObject);
+}
