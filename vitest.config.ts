@@ -55,6 +55,8 @@ const SLOW: Record<string, string[]> = {
     'test/e2e/log-keep.test.ts',
     'test/e2e/backup.test.ts',
     'test/e2e/cluster-nodes.test.ts',
+    'test/e2e/copy.test.ts',
+    'test/e2e/copy-follow.test.ts',
     'test/e2e/log-crash.test.ts',
     'test/e2e/processes.test.ts',
     'test/e2e/promises.test.ts',

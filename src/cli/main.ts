@@ -24,6 +24,7 @@ const LOADERS = new Map<string, () => Promise<Run>>([
   ['explain', async () => (await import('./explain-command.ts')).explain],
   ['import', async () => (await import('./data/import-command.ts')).importItems],
   ['export', async () => (await import('./data/export-command.ts')).exportItems],
+  ['copy', async () => (await import('./copy/copy-command.ts')).copy],
   ['split', async () => (await import('./range-commands.ts')).split],
   ['merge', async () => (await import('./range-commands.ts')).merge],
   ['move', async () => (await import('./range-commands.ts')).move],

@@ -2,7 +2,7 @@
 import { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
 import { CREDENTIALS_OPTIONS, INIT_OPTIONS, NODE_OPTIONS, UP_OPTIONS } from './cluster-options.ts';
 import { FAULT_OPTIONS, MOVE_OPTIONS, RANGE_OPTIONS, REGION_OPTIONS } from './control-options.ts';
-import { DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
+import { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
 import type { OptionTable } from './option.ts';
 import { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS } from './options.ts';
 
@@ -99,6 +99,13 @@ export const COMMANDS: readonly Command[] = [
     usage: [['orrery export DATABASE/CONTAINER [--to FILE] [flags]']],
     example: 'orrery export shop/orders --to orders.jsonl',
     options: { ...EXPORT_OPTIONS, ...DATA_OPTIONS },
+  },
+  {
+    name: 'copy',
+    summary: 'Copy a NoSQL account, database or container between Orrery and Azure.',
+    usage: [['orrery copy [DATABASE[/CONTAINER]] --from CONNECTION --to CONNECTION [--follow] [flags]']],
+    example: 'orrery copy shop --from "$AZURE" --to "$LOCAL" --follow',
+    options: COPY_OPTIONS,
   },
   {
     name: 'split',

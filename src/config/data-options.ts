@@ -1,4 +1,4 @@
-/** The flags of `orrery query`, `import` and `export`. */
+/** The flags of `orrery query`, `import`, `export` and `copy`. */
 import type { OptionTable } from './option.ts';
 import { CLIENT_OPTIONS, EXPLAIN_OPTIONS } from './options.ts';
 
@@ -39,6 +39,11 @@ export const IMPORT_OPTIONS = {
     max: 1_000_000,
     help: 'CSV: the line of the header; detected unless given.',
   },
+  columns: {
+    ...OPTIONAL,
+    placeholder: 'NAME,…',
+    help: 'CSV: the names of the columns of a file without a header.',
+  },
   decimal: {
     ...OPTIONAL,
     type: 'choice',
@@ -46,9 +51,37 @@ export const IMPORT_OPTIONS = {
     help: 'CSV: the decimal mark; detected unless given.',
   },
   text: { ...OPTIONAL, placeholder: 'COLUMN,…', help: 'CSV: columns that stay text.' },
+  items: { ...OPTIONAL, placeholder: 'PROPERTY', help: 'JSON: the array that holds the items.' },
 } as const satisfies OptionTable;
 
 export const EXPORT_OPTIONS = {
   to: { ...OPTIONAL, placeholder: 'FILE', default: '-', help: 'The file, or - for standard output.' },
   format: FORMAT,
+} as const satisfies OptionTable;
+
+export const COPY_OPTIONS = {
+  from: {
+    type: 'text',
+    default: undefined,
+    placeholder: 'CONNECTION',
+    help: 'The connection string of the source.',
+  },
+  to: {
+    type: 'text',
+    default: undefined,
+    placeholder: 'CONNECTION',
+    help: 'The connection string of the target.',
+  },
+  follow: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Keep copying new and changed items until stopped.',
+  },
+  state: {
+    ...OPTIONAL,
+    placeholder: 'FILE',
+    help: 'Where the copy keeps its position, also after it is complete.',
+  },
+  json: CLIENT_OPTIONS.json,
 } as const satisfies OptionTable;

@@ -1,0 +1,196 @@
+/** Copies the items of one container by reading its change feed from the beginning. */
+import type { PartitionKeyDefinition } from '../../resource/index.ts';
+import { BulkWriter, problemOf, type WriteResult } from '../data/bulk-writer.ts';
+import type { Limiter } from '../data/limiter.ts';
+import { type KeyRange, keyText, readRanges } from '../data/partition-keys.ts';
+import { backOff, RANGE_HEADER, type SqlClient, type SqlResponse } from '../data/sql-client.ts';
+import { CommandError, printable } from '../terminal.ts';
+import { type ItemWrite, PageReader } from './feed-page.ts';
+import type { CopyReport } from './report.ts';
+import type { ContainerState, Position, RefusedItem, StateFile } from './state-file.ts';
+
+/** What the containers of one copy share. */
+export interface CopyContext {
+  readonly source: SqlClient;
+  readonly target: SqlClient;
+  readonly stateFile: StateFile;
+  readonly report: CopyReport;
+  /** Bounds the ranges that are read at a time, and with them the memory. */
+  readonly readers: Limiter;
+}
+
+export interface ContainerPlan {
+  /** `DATABASE/CONTAINER`. */
+  readonly name: string;
+  /** `dbs/d/colls/c`. */
+  readonly link: string;
+  /** The target's, whose hash may be of another version than the source's. */
+  readonly definition: PartitionKeyDefinition;
+  readonly state: ContainerState;
+}
+
+/** How a turn of reading a range ended. */
+type Outcome = 'caught-up' | 'behind' | 'gone';
+
+const PAGE_ITEMS = 1000;
+/** After so many pages a range makes way for others. */
+const TURN_PAGES = 50;
+const REFUSED_MAX = 1000;
+
+export class ContainerCopy {
+  readonly #context: CopyContext;
+  readonly #plan: ContainerPlan;
+  readonly #reader: PageReader;
+  readonly #writer: BulkWriter<ItemWrite>;
+  /** Why the target last refused each of `state.refused`. */
+  readonly #problems = new WeakMap<RefusedItem, string>();
+  readonly #reported = new WeakSet<RefusedItem>();
+  #ranges: KeyRange[] | undefined;
+  #goneCount = 0;
+  #goneSinceMs = 0;
+  /** Whether items were written since the refused ones were last tried. */
+  #hasWritten = true;
+
+  constructor(context: CopyContext, plan: ContainerPlan) {
+    const { link, definition } = plan;
+    this.#context = context;
+    this.#plan = plan;
+    this.#reader = new PageReader(definition);
+    this.#writer = new BulkWriter<ItemWrite>({
+      client: context.target,
+      link,
+      definition,
+      operationType: 'Upsert',
+      onResult: (write, result) => this.#count(write, result),
+    });
+  }
+
+  get refusedCount(): number {
+    return this.#plan.state.refused.length;
+  }
+
+  /** Gives each range a turn. Resolves to whether all have reached the end of their feeds. */
+  async advance(): Promise<boolean> {
+    const { source, readers } = this.#context;
+    const { name, link, state } = this.#plan;
+    this.#ranges ??= await readRanges(source, link);
+    const pieces = cutAtRanges(state.positions, this.#ranges);
+    state.positions = pieces.map(({ position }) => position);
+    const turns = pieces.map(({ position, range }) => readers.run(() => this.#readRange(position, range)));
+    const outcomes = await Promise.all(turns);
+    if (outcomes.includes('gone')) {
+      this.#ranges = undefined;
+      if (this.#goneCount++ === 0) this.#goneSinceMs = performance.now();
+      if (!source.mayRetry(this.#goneCount, this.#goneSinceMs))
+        throw new CommandError(`the source keeps answering 410 for the ranges that it lists for ${name}`);
+      await backOff(this.#goneCount, 0);
+    } else this.#goneCount = 0;
+    if (outcomes.some((outcome) => outcome !== 'caught-up')) return false;
+    await this.#retryRefused();
+    return true;
+  }
+
+  /** Reads a page while the one before is written. The position moves only behind what is written. */
+  async #readRange(position: Position, range: KeyRange): Promise<Outcome> {
+    let { etag } = position;
+    let written = Promise.resolve();
+    try {
+      for (let count = 0; count < TURN_PAGES; count++) {
+        const page = await this.#readPage(position, range, etag);
+        if (page.status === 410) return 'gone';
+        const next = page.headers.etag ?? etag;
+        const items = page.status === 304 ? [] : this.#reader.itemsOf(page.bytes);
+        const earlier = written;
+        written = Promise.all([earlier, this.#writer.write(items)]).then(() => {
+          if (position.etag === next) return;
+          position.etag = next;
+          this.#context.stateFile.saveSoon();
+        });
+        // The failure surfaces when the page is awaited.
+        written.catch(() => undefined);
+        await earlier;
+        etag = next;
+        // Under steady writes no 304 may ever come.
+        const isAtEnd = items.length < PAGE_ITEMS && items.at(-1)?.lsn === Number(page.headers.lsn);
+        if (page.status === 304 || isAtEnd) return 'caught-up';
+      }
+      return 'behind';
+    } finally {
+      await written;
+    }
+  }
+
+  #readPage({ min, max }: Position, range: KeyRange, etag: string | undefined): Promise<SqlResponse> {
+    const isPart = min !== range.minInclusive || max !== range.maxExclusive;
+    const headers = {
+      'a-im': 'Incremental Feed',
+      'x-ms-max-item-count': String(PAGE_ITEMS),
+      [RANGE_HEADER]: range.id,
+      ...(etag !== undefined && { 'if-none-match': etag }),
+      ...(isPart && {
+        'x-ms-read-key-type': 'EffectivePartitionKeyRange',
+        'x-ms-start-epk': min,
+        'x-ms-end-epk': max,
+      }),
+    };
+    return this.#context.source.demand({ method: 'GET', path: `${this.#plan.link}/docs`, headers }, 410);
+  }
+
+  #count({ id, key }: ItemWrite, result: WriteResult): void {
+    const { name, definition, state } = this.#plan;
+    const isWritten = result.statusCode < 300;
+    if (isWritten) {
+      this.#context.report.copied++;
+      this.#hasWritten = true;
+      if (state.refused.length === 0) return;
+    }
+    const text = keyText(definition, key);
+    const known = state.refused.find((item) => item.id === id && item.key === text);
+    if (isWritten) {
+      state.refused = state.refused.filter((item) => item !== known);
+      return;
+    }
+    if (known === undefined && state.refused.length >= REFUSED_MAX)
+      throw new CommandError(
+        `the target refuses over ${REFUSED_MAX} items of ${name}; for '${id}': ${problemOf(result)}`,
+      );
+    const item = known ?? { id, key: text };
+    if (known === undefined) state.refused.push(item);
+    this.#problems.set(item, problemOf(result));
+  }
+
+  /** An item may be refused for a unique key that another gives up later in the feed. */
+  async #retryRefused(): Promise<void> {
+    const { source, report } = this.#context;
+    const { name, link, state } = this.#plan;
+    while (this.#hasWritten) {
+      this.#hasWritten = false;
+      for (const item of [...state.refused]) {
+        const headers = { 'x-ms-documentdb-partitionkey': printable(item.key, /[^ -~]/g) };
+        const current = await source.demand({ method: 'GET', path: `${link}/docs/${item.id}`, headers }, 404);
+        if (current.status === 404) state.refused = state.refused.filter((other) => other !== item);
+        else await this.#writer.write([this.#reader.itemOf(current.bytes)]);
+      }
+    }
+    for (const item of state.refused) {
+      if (!this.#reported.has(item)) report.refusedItem(name, item, this.#problems.get(item) ?? '');
+      this.#reported.add(item);
+    }
+  }
+}
+
+/** The children of a split go on from their parent's position; a merged range is read in its former parts. */
+function cutAtRanges(
+  positions: readonly Position[],
+  ranges: readonly KeyRange[],
+): { readonly position: Position; readonly range: KeyRange }[] {
+  return positions.flatMap(({ min, max, etag }) =>
+    ranges
+      .filter(({ minInclusive, maxExclusive }) => minInclusive < max && maxExclusive > min)
+      .map((range) => {
+        const from = range.minInclusive > min ? range.minInclusive : min;
+        const to = range.maxExclusive < max ? range.maxExclusive : max;
+        return { position: { min: from, max: to, etag }, range };
+      }),
+  );
+}

@@ -1,0 +1,92 @@
+/** `orrery copy`: between any two NoSQL accounts, by the public REST API alone. */
+import { createHash } from 'node:crypto';
+import { COPY_OPTIONS, environment, readFlags, type Values } from '../../config/index.ts';
+import { Limiter } from '../data/limiter.ts';
+import { SqlClient } from '../data/sql-client.ts';
+import { CommandError, messageOf, printable, refuse, type Terminal } from '../terminal.ts';
+import { AccountCopy, type Scope } from './account-copy.ts';
+import { type Connection, parseConnection } from './connection.ts';
+import { CopyReport } from './report.ts';
+import { StateFile } from './state-file.ts';
+
+interface Job {
+  readonly from: Connection;
+  readonly to: Connection;
+  readonly scope: Scope;
+  readonly values: Values<typeof COPY_OPTIONS>;
+}
+
+const USAGE = 'usage: orrery copy [DATABASE[/CONTAINER]] --from CONNECTION --to CONNECTION [flags]';
+/** Each holds up to two pages of 4 MB. */
+const RANGES_AT_A_TIME = 4;
+const PROGRESS_MS = 2000;
+/** How long a copy without `--follow` waits for a server that has stopped answering. */
+const OUTAGE_MS = 120_000;
+
+/** Resolves to 0 if the target has everything, or if a signal ends `--follow`, and no item was refused. */
+export async function copy(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const { values, positionals, problems } = readFlags(COPY_OPTIONS, argv, environment());
+  if (problems.length > 0) {
+    refuse(terminal, values.json, problems);
+    return 2;
+  }
+  let job: Job | undefined;
+  try {
+    const scope = scopeOf(positionals);
+    job = {
+      scope,
+      from: parseConnection(values.from, '--from'),
+      to: parseConnection(values.to, '--to'),
+      values,
+    };
+    return await run(job, new CopyReport(terminal, values.json));
+  } catch (error) {
+    refuse(terminal, values.json, [printable(messageOf(error))]);
+    return job === undefined ? 2 : 1;
+  }
+}
+
+function scopeOf(positionals: readonly string[]): Scope {
+  const [place] = positionals;
+  if (place === undefined) return { database: undefined, container: undefined };
+  const [, database, container] = /^([^/]+)(?:\/([^/]+))?$/.exec(place) ?? [];
+  // A misplaced connection string or key must not come back in a message as the name of a database.
+  if (positionals.length > 1 || database === undefined || /AccountKey|=$/i.test(place))
+    throw new CommandError(USAGE);
+  return { database, container };
+}
+
+async function run({ from, to, scope, values }: Job, report: CopyReport): Promise<number> {
+  const clientOf = ({ endpoint, key }: Connection, side: string) =>
+    new SqlClient(endpoint, key, {
+      outageMs: values.follow ? Number.POSITIVE_INFINITY : OUTAGE_MS,
+      onOutage: (reason) => report.note(`waiting for the ${side}: ${reason}`),
+    });
+  const digest = createHash('sha256')
+    .update(JSON.stringify([from.endpoint, to.endpoint, scope]))
+    .digest('hex');
+  const stateFile = new StateFile(values.state ?? `orrery-copy-${digest.slice(0, 12)}.json`);
+  const sides = { source: clientOf(from, 'source'), target: clientOf(to, 'target') };
+  const account = new AccountCopy(
+    { ...sides, stateFile, report, readers: new Limiter(RANGES_AT_A_TIME) },
+    scope,
+  );
+  const signalled = new Promise<'stopped'>((resolve) => {
+    for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => resolve('stopped'));
+  });
+  const timer = setInterval(() => report.progress(), PROGRESS_MS);
+  let isStopped: boolean;
+  try {
+    isStopped =
+      (await Promise.race([values.follow ? account.follow() : account.copy(), signalled])) === 'stopped';
+  } finally {
+    clearInterval(timer);
+    if (stateFile.containers.size > 0) stateFile.save();
+    else stateFile.remove();
+  }
+  const { counts } = account;
+  if (isStopped) report.note(`stopped; the same command resumes from ${stateFile.path}`);
+  else if (counts.failed === 0 && values.state === undefined) stateFile.remove();
+  report.finish(counts);
+  return counts.failed === 0 && (values.follow || !isStopped) ? 0 : 1;
+}

@@ -1,0 +1,148 @@
+/** Copies what a database or container is besides its items: policies, throughput, keys and scripts. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Json, JsonObject } from '../../base/index.ts';
+import { parsePartitionKeyDefinition, splitPath } from '../../resource/index.ts';
+import { describeRefusal, Refusal, type SqlClient } from '../data/sql-client.ts';
+import { CommandError } from '../terminal.ts';
+
+/** A database, container or script as the REST API shows it. */
+export type Resource = JsonObject & { readonly id: string; readonly _rid: string };
+
+export interface Sides {
+  readonly source: SqlClient;
+  readonly target: SqlClient;
+  readonly note: (message: string) => void;
+}
+
+interface Offer {
+  readonly offerResourceId: string;
+  readonly content?: {
+    readonly offerThroughput?: number;
+    readonly offerAutopilotSettings?: { readonly maxThroughput: number };
+  };
+}
+
+const SCRIPT_FEEDS = { sprocs: 'StoredProcedures', triggers: 'Triggers', udfs: 'UserDefinedFunctions' };
+/** The last version of the protocol in which a container may lack a partition key. */
+const KEYLESS_VERSION = '2018-09-17';
+
+/** The resource as a request to create it would have it. */
+function definitionOf(resource: Resource): JsonObject {
+  return Object.fromEntries(Object.entries(resource).filter(([name]) => !name.startsWith('_')));
+}
+
+/** @throws CommandError when the target would put the source's items under other keys. */
+export function checkPartitionKey(name: string, source: Resource, target: Resource): void {
+  const [wanted, present] = [pathsOf(source), pathsOf(target)];
+  if (!isDeepStrictEqual(wanted.map(splitPath), present.map(splitPath)))
+    throw new CommandError(
+      `${name} has the partition key ${present} in the target and ${wanted} in the source; ` +
+        'delete it in the target, or copy the other containers one by one',
+    );
+}
+
+function pathsOf(container: Resource): readonly string[] {
+  return parsePartitionKeyDefinition(Object(container.partitionKey)).paths;
+}
+
+/** The names of the policies in which two containers differ. */
+export function differences(source: Resource, target: Resource): string[] {
+  const names = Object.keys({ ...definitionOf(source), ...definitionOf(target) });
+  return names.filter((name) => name !== 'partitionKey' && !isDeepStrictEqual(source[name], target[name]));
+}
+
+/** Creates a database or container like the source's, with its throughput. `feed` is the path of its kind. */
+export async function createLike(
+  sides: Sides,
+  feed: string,
+  resource: Resource,
+  name: string,
+): Promise<Resource> {
+  const { target, note } = sides;
+  const { partitionKey, ...rest } = definitionOf(resource);
+  const isKeyless = Object(partitionKey).systemKey === true;
+  const body = JSON.stringify(isKeyless ? rest : { ...rest, partitionKey });
+  const version = isKeyless ? { 'x-ms-version': KEYLESS_VERSION } : {};
+  const create = (headers: Record<string, string>) =>
+    target.send({
+      method: 'POST',
+      path: feed,
+      headers: { 'content-type': 'application/json', ...version, ...headers },
+      body,
+    });
+  let response = await create(await throughputHeaders(sides, resource, name));
+  if (response.status === 400 && /serverless/i.test(response.text)) {
+    note(`the target is serverless, so ${name} gets no provisioned throughput`);
+    response = await create({});
+  }
+  // A create whose response was lost meets its own result.
+  if (response.status === 409)
+    response = await target.demand({ method: 'GET', path: `${feed}/${resource.id}` });
+  if (response.status >= 400)
+    throw new CommandError(`the target cannot create ${name}: ${describeRefusal(response)}`);
+  return JSON.parse(response.text);
+}
+
+async function throughputHeaders(
+  { source, note }: Sides,
+  resource: Resource,
+  name: string,
+): Promise<Record<string, string>> {
+  const offers = await source.list<Offer>('offers', 'Offers').catch((error) => {
+    if (!(error instanceof Refusal) || ![400, 401, 403].includes(error.status)) throw error;
+    note(
+      `the source does not tell the throughput of ${name} (${error.message}), so the target sets its default`,
+    );
+    return [];
+  });
+  const { offerThroughput, offerAutopilotSettings } =
+    offers.find(({ offerResourceId }) => offerResourceId === resource._rid)?.content ?? {};
+  if (offerAutopilotSettings !== undefined) {
+    const { maxThroughput } = offerAutopilotSettings;
+    return { 'x-ms-cosmos-offer-autopilot-settings': JSON.stringify({ maxThroughput }) };
+  }
+  return offerThroughput === undefined ? {} : { 'x-ms-offer-throughput': String(offerThroughput) };
+}
+
+/** Creates the wrapped keys that an encryption policy names, and that the target lacks. */
+export async function copyEncryptionKeys(
+  { source, target }: Sides,
+  database: string,
+  container: Resource,
+): Promise<void> {
+  const feed = `dbs/${database}/clientencryptionkeys`;
+  const paths: Json[] = Object(container.clientEncryptionPolicy).includedPaths ?? [];
+  for (const id of new Set(paths.map((path) => String(Object(path).clientEncryptionKeyId)))) {
+    const read = { method: 'GET', path: `${feed}/${id}` } as const;
+    const key: Resource = JSON.parse((await source.demand(read)).text);
+    await target.ensure(feed, definitionOf(key));
+    if (
+      JSON.parse((await target.demand(read)).text).wrappedDataEncryptionKey !== key.wrappedDataEncryptionKey
+    )
+      throw new CommandError(`the target has another encryption key named '${id}' in ${database}`);
+  }
+}
+
+/** Creates or replaces the scripts that the target lacks or has otherwise. Resolves to how many. */
+export async function copyScripts({ source, target }: Sides, link: string): Promise<number> {
+  let count = 0;
+  for (const [kind, feedName] of Object.entries(SCRIPT_FEEDS)) {
+    const feed = `${link}/${kind}`;
+    const wanted = await source.list<Resource>(feed, feedName);
+    const present = wanted.length === 0 ? [] : await target.list<Resource>(feed, feedName);
+    for (const script of wanted) {
+      const definition = definitionOf(script);
+      const old = present.find(({ id }) => id === script.id);
+      if (old !== undefined && isDeepStrictEqual(definitionOf(old), definition)) continue;
+      if (old === undefined) await target.ensure(feed, definition);
+      else
+        await target.demand({
+          method: 'PUT',
+          path: `${feed}/${script.id}`,
+          body: JSON.stringify(definition),
+        });
+      count++;
+    }
+  }
+  return count;
+}

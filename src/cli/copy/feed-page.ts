@@ -1,0 +1,119 @@
+/** Turns a page of the change feed into writes. It works on the bytes, so that numbers keep their digits. */
+import { behindSpace, endOfString, endOfValue, type JsonObject, valueIn } from '../../base/index.ts';
+import { type PartitionKeyDefinition, SYSTEM_PROPERTIES } from '../../resource/index.ts';
+import { identityOf, type Write } from '../data/bulk-writer.ts';
+import { keyNamesOf, keyReader } from '../data/partition-keys.ts';
+
+export interface ItemWrite extends Write {
+  readonly id: string;
+  /** The `_lsn` that the change feed gave the item. */
+  readonly lsn: number | undefined;
+}
+
+interface Member {
+  readonly name: string;
+  readonly from: number;
+  readonly valueFrom: number;
+  readonly to: number;
+}
+
+const COMMA = 0x2c;
+const QUOTE = 0x22;
+const OPENING_BRACE = 0x7b;
+const CLOSING_BRACE = 0x7d;
+const SYSTEM_NAMES: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
+/** The feed adds these behind `_rid`. Before it, they are the user's. */
+const FEED_NAMES: ReadonlySet<string> = new Set(['_lsn', '_metadata']);
+
+export class PageReader {
+  readonly #definition: PartitionKeyDefinition;
+  readonly #keyOf: ReturnType<typeof keyReader>;
+  readonly #parsedNames: ReadonlySet<string>;
+
+  constructor(definition: PartitionKeyDefinition) {
+    this.#definition = definition;
+    this.#keyOf = keyReader(definition);
+    this.#parsedNames = new Set(['id', ...keyNamesOf(definition.paths)]);
+  }
+
+  /** The items of a page. Their bodies are views of `page`, which this overwrites. */
+  itemsOf(page: Buffer): ItemWrite[] {
+    const items: ItemWrite[] = [];
+    let at = behindSpace(page, startOfDocuments(page) + 1);
+    while (page[at] === OPENING_BRACE) {
+      const members = membersAt(page, at);
+      const end = behindSpace(page, members.at(-1)?.to ?? at + 1) + 1;
+      items.push(this.#writeOf(page, at, members));
+      at = nextElement(page, end);
+    }
+    return items;
+  }
+
+  /** The item in the response to a point read, which this overwrites. */
+  itemOf(bytes: Buffer): ItemWrite {
+    const at = behindSpace(bytes, 0);
+    return this.#writeOf(bytes, at, membersAt(bytes, at));
+  }
+
+  /** Moves the user's members together, over those of the server. */
+  #writeOf(bytes: Buffer, start: number, members: readonly Member[]): ItemWrite {
+    const parsed: JsonObject = Object.create(null);
+    let lsn: number | undefined;
+    let isBehindRid = false;
+    let end = start + 1;
+    for (const { name, from, valueFrom, to } of members) {
+      isBehindRid ||= name === '_rid';
+      if (isBehindRid && name === '_lsn') lsn = Number(valueIn(bytes, valueFrom, to));
+      if (SYSTEM_NAMES.has(name) || (isBehindRid && FEED_NAMES.has(name))) continue;
+      if (this.#parsedNames.has(name)) parsed[name] = valueIn(bytes, valueFrom, to);
+      if (end > start + 1) bytes[end++] = COMMA;
+      if (end !== from) bytes.copyWithin(end, from, to);
+      end += to - from;
+    }
+    bytes[end++] = CLOSING_BRACE;
+    const key = this.#keyOf(parsed);
+    const id = String(parsed.id);
+    return {
+      id,
+      key,
+      lsn,
+      identity: identityOf(this.#definition, key, id),
+      body: bytes.subarray(start, end),
+    };
+  }
+}
+
+/** Where the array of items opens. */
+function startOfDocuments(page: Buffer): number {
+  for (let at = behindSpace(page, behindSpace(page, 0) + 1); page[at] === QUOTE; ) {
+    const { name, valueFrom } = nameAt(page, at);
+    if (name === 'Documents') return valueFrom;
+    at = nextElement(page, endOfValue(page, valueFrom));
+  }
+  throw new SyntaxError('a page of the change feed has no Documents');
+}
+
+function membersAt(bytes: Buffer, start: number): Member[] {
+  const members: Member[] = [];
+  for (let from = behindSpace(bytes, start + 1); bytes[from] === QUOTE; ) {
+    const { name, valueFrom } = nameAt(bytes, from);
+    const to = endOfValue(bytes, valueFrom);
+    members.push({ name, from, valueFrom, to });
+    from = nextElement(bytes, to);
+  }
+  return members;
+}
+
+function nameAt(bytes: Buffer, from: number): { readonly name: string; readonly valueFrom: number } {
+  const to = endOfString(bytes, from);
+  return {
+    name: String(valueIn(bytes, from, to)),
+    valueFrom: behindSpace(bytes, behindSpace(bytes, to) + 1),
+  };
+}
+
+/** The start of the element or member after the one that ends at `from`, or else the closing bracket. */
+function nextElement(bytes: Buffer, from: number): number {
+  const at = behindSpace(bytes, from);
+  return bytes[at] === COMMA ? behindSpace(bytes, at + 1) : at;
+}
