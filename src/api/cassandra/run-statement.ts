@@ -2,7 +2,12 @@
 
 import { isSafeNumber, parse } from 'lossless-json';
 import type { Json } from '../../base/index.ts';
-import { type Statement, StatementError, type StatementResult } from '../protocol/index.ts';
+import {
+  type Statement,
+  StatementError,
+  type StatementResult,
+  StatementWriteError,
+} from '../protocol/index.ts';
 import type { CqlNode } from './cql-node.ts';
 import { CqlError, refuse } from './errors.ts';
 import { noteIfSlow } from './slow-report.ts';
@@ -46,6 +51,8 @@ export async function runStatement(
     );
     return { rows, charge: request.charge, continuation: result.pagingState?.toString('base64url') };
   } catch (error) {
+    if (error instanceof CqlError && error.kind === 'unauthorized' && isReadOnly)
+      throw new StatementWriteError(error.message);
     throw error instanceof CqlError ? new StatementError(error.message, error.details.position) : error;
   }
 }

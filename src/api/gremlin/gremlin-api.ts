@@ -1,10 +1,12 @@
 import type { Json } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import {
   type ApiContext,
   type ConnectionApi,
   type Statement,
   StatementError,
   type StatementResult,
+  StatementWriteError,
 } from '../protocol/index.ts';
 import { GremlinError } from './errors.ts';
 import { Locks } from './graph/locks.ts';
@@ -62,6 +64,11 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
         return result;
       } catch (error) {
         execution.noteIfSlow(true);
+        const isForbidden = error instanceof DatabaseError && error.code === 'Forbidden';
+        if (isForbidden && statement.isReadOnly && execution.writes)
+          throw Object.assign(new StatementWriteError('A read-only request cannot change the graph.'), {
+            cause: error,
+          });
         throw error instanceof GremlinError ? new StatementError(error.message, error.position) : error;
       } finally {
         execution.budget.close();

@@ -1,6 +1,10 @@
 /** Statements in Extended JSON: a filter, a pipeline or a command document. */
-
-import { type Statement, StatementError, type StatementResult } from '../protocol/index.ts';
+import {
+  type Statement,
+  StatementError,
+  type StatementResult,
+  StatementWriteError,
+} from '../protocol/index.ts';
 import {
   type Doc,
   decodeDocument,
@@ -11,6 +15,7 @@ import {
   MongoError,
   parseExtendedJson,
   toExtendedJson,
+  toTypedText,
 } from './bson/index.ts';
 import { execute, isCommandName } from './commands/dispatch.ts';
 import { noteIfSlow } from './commands/slow-report.ts';
@@ -36,9 +41,12 @@ export async function runStatement(services: Services, statement: Statement): Pr
     const cursor = reply.nested('cursor');
     const rows = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [reply.body.set('ok', 1)];
     const continuation = cursor?.count('id') ? `${cursor.count('id')}:${cursor.string('ns')}` : undefined;
-    return { rows: rows.map((row) => toExtendedJson(row)), charge: operation.charge, continuation };
+    const shown = rows.map((row) => (statement.isTyped ? toTypedText(row) : toExtendedJson(row)));
+    return { rows: shown, charge: operation.charge, continuation };
   } catch (error) {
     if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;
+    if (statement.isReadOnly && error instanceof MongoError && error.codeName === 'Unauthorized')
+      throw new StatementWriteError(error.message);
     const position = /at position (\d+)/.exec(error.message)?.[1];
     throw new StatementError(error.message, position === undefined ? undefined : Number(position));
   }

@@ -26,6 +26,7 @@ export {
   type Statement,
   StatementError,
   type StatementResult,
+  StatementWriteError,
 } from './protocol.ts';
 export { scanPages } from './scan-pages.ts';
 export { listShape, policyAdditions, withShortLists } from './slow-reports.ts';

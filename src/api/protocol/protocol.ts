@@ -44,8 +44,12 @@ export interface Statement {
   readonly container: string;
   readonly text: string;
   readonly continuation?: string | undefined;
-  /** The request was signed with a read-only key: a statement that writes must be refused. */
+  /** The key is read-only, or the request asks only to read: a statement that writes must be refused. */
   readonly isReadOnly?: boolean;
+  /** MongoDB and Table only: each row is a JSON text that keeps the types and the order of its fields. */
+  readonly isTyped?: boolean;
+  /** Table only: the text is not a filter, but the entities to write, one on each line. */
+  readonly write?: string | undefined;
 }
 
 export interface StatementResult {
@@ -65,6 +69,9 @@ export class StatementError extends Error {
     this.position = position;
   }
 }
+
+/** The refusal of a read-only statement that would write. Nothing has changed. */
+export class StatementWriteError extends StatementError {}
 
 interface ApiBase {
   /** Rejects with StatementError or DatabaseError. */

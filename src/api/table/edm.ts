@@ -118,11 +118,12 @@ const TYPE_NAMES = new Map<number, string>(Object.entries(EDM).map(([name, tag])
  * Which values get an `@odata.type`. The JavaScript client cannot tell 5.0 from 5 without one, while the .NET
  * client fails on an annotated number.
  */
-export type Annotations = 'none' | 'strings' | 'strings and whole doubles';
+export type Annotations = 'none' | 'strings' | 'strings and whole doubles' | 'strings and doubles';
 
 /** The value's `@odata.type`, unless its JSON text shows the type. */
 export function annotationOf({ $t, $v }: EdmValue, annotations: Annotations): string | undefined {
   if (annotations === 'none' || (annotations === 'strings' && typeof $v !== 'string')) return undefined;
+  if (annotations === 'strings and doubles' && $t === EDM.Double) return TYPE_NAMES.get($t);
   const isAmbiguous = typeof $v === 'string' ? $t !== EDM.String : $t === EDM.Double && Number.isInteger($v);
   return isAmbiguous ? TYPE_NAMES.get($t) : undefined;
 }

@@ -165,3 +165,26 @@ test('a whole double is annotated only for the JavaScript client', async () => {
     expect(await read('azsdk-js-data-tables/13.3.2')).toContain('"v@odata.type":"Edm.Double","v":2.0');
   }
 });
+
+test('a statement writes entities with their types, and checks the ETag', async () => {
+  await send('POST', '/Tables', { TableName: 'edited' });
+  const run = (text, more = {}) =>
+    regions.until(
+      endpoint('A').runStatement({ database: '', container: 'edited', text, isTyped: true, ...more }),
+    );
+  const write = (write, entity, more = {}) => run(JSON.stringify(entity), { write, ...more });
+  const entity = { ...KEY, ...typed('Int64', '9007199254740993'), share: 2.5 };
+  await expect(write('insert', entity, { isReadOnly: true })).rejects.toThrow('read-only');
+  await write('insert', entity);
+  await expect(write('insert', entity)).rejects.toThrow('already exists');
+  const first = JSON.parse((await run('')).rows[0]);
+  expect(first).toMatchObject({ ...entity, 'share@odata.type': 'Edm.Double' });
+  const { rows } = await write('replace', { ...first, share: 3 });
+  expect(rows[0]).toContain('"share@odata.type":"Edm.Double","share":3.0');
+  for (const kind of ['replace', 'delete']) await expect(write(kind, first)).rejects.toThrow('condition');
+  await expect(write('delete', KEY)).rejects.toThrow('odata.etag');
+  await expect(write('merge', KEY)).rejects.toThrow('insert, replace or delete');
+  await expect(write('insert', [KEY])).rejects.toThrow('JSON object');
+  await write('delete', JSON.parse(rows[0]));
+  expect((await run('')).rows).toEqual([]);
+});

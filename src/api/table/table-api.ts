@@ -5,9 +5,10 @@ import { runBatch } from './batch.ts';
 import { errorResponse, isExpected, TableError } from './errors.ts';
 import type { Exchange, Meter } from './exchange.ts';
 import { ODataWriter } from './odata-writer.ts';
-import { readEntities, runFilter } from './reads.ts';
+import { readEntities } from './reads.ts';
 import { header, readRequest } from './request.ts';
 import { noteIfSlow } from './slow-report.ts';
+import { runStatement } from './statement.ts';
 import { createTable, deleteTable, listTables, readTable } from './tables.ts';
 import { writeEntity } from './writes.ts';
 
@@ -18,7 +19,7 @@ const PRINTABLE_ID = /^[ -~]{1,1024}$/;
 export function createTableApi(context: ApiContext): HttpApi {
   return {
     handle: (http) => handle(context, http),
-    runStatement: (statement) => runFilter(context, statement),
+    runStatement: (statement) => runStatement(context, statement),
     close: () => undefined,
   };
 }

@@ -43,7 +43,10 @@ export function readWrite(exchange: Exchange): Write {
   return { exchange, kind, key, ifMatch, properties: readProperties(json, http.body, context.strict) };
 }
 
-export function decide({ kind, key, properties, ifMatch }: Write, current: Item | undefined): Change {
+export function decide(
+  { kind, key, properties, ifMatch }: Omit<Write, 'exchange'>,
+  current: Item | undefined,
+): Change {
   if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
   if (ifMatch !== undefined) {
     if (current === undefined) throw new TableError('ResourceNotFound');

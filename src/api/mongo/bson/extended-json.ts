@@ -30,6 +30,8 @@ import {
 
 /** The last millisecond of the year 9999. */
 export const ISO_MS_MAX = 253_402_300_799_999;
+/** The first millisecond of the year 1. */
+const ISO_MS_MIN = -62_135_596_800_000;
 const SHOWN_MAX = 200;
 
 /** Extended JSON v2. The relaxed form writes numbers and dates naturally where no digit is lost. */
@@ -82,6 +84,21 @@ export function toExtendedJson(value: Value, isRelaxed = true): Json {
     default:
       return { [`$${value.type}`]: 1 };
   }
+}
+
+/**
+ * Extended JSON text for editing: it keeps the order of fields, and only an int32 is a bare number, so that
+ * a number keeps its type whatever digits replace it.
+ */
+export function toTypedText(value: Value): string {
+  if (Array.isArray(value)) return `[${value.map(toTypedText).join(',')}]`;
+  if (isDoc(value)) {
+    const fields = [...value].map(([name, field]) => `${JSON.stringify(name)}:${toTypedText(field)}`);
+    return `{${fields.join(',')}}`;
+  }
+  if (value instanceof DateTime && value.ms >= ISO_MS_MIN && value.ms <= ISO_MS_MAX)
+    return `{"$date":"${new Date(value.ms).toISOString()}"}`;
+  return JSON.stringify(toExtendedJson(value, isInt32(value)));
 }
 
 /** A value as error messages show it, cut if long. */

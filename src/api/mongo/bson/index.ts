@@ -4,7 +4,7 @@ export { compareStrings, compareValues, isIdentical, keyOf, rankOf } from './com
 export { compareNumbers, Decimal128, type Rounding } from './decimal128.ts';
 export { DEPTH_MAX, type DecodeBudget, decodeDocument } from './decode.ts';
 export { bsonSize, encodeDocument, heapSize } from './encode.ts';
-export { ISO_MS_MAX, parseExtendedJson, show, toExtendedJson } from './extended-json.ts';
+export { ISO_MS_MAX, parseExtendedJson, show, toExtendedJson, toTypedText } from './extended-json.ts';
 export {
   ANNOTATION,
   annotationOf,

@@ -2,7 +2,7 @@
 import { isJsonObject, type Json, stringifyWithLongs } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { type Statement, StatementError } from '../../protocol/index.ts';
+import { type Statement, StatementError, StatementWriteError } from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { commonHeaders } from '../http/response.ts';
@@ -13,16 +13,20 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (run === undefined) throw new DatabaseError('NotFound', 'This endpoint runs no statements.');
   if (request.method !== 'POST') throw methodNotAllowed(request);
   try {
-    const result = await run(route.id, { ...readStatement(request.body), isReadOnly });
+    const result = await run(route.id, readStatement(route.id, request.body, isReadOnly));
     return { status: 200, headers: commonHeaders(exchange, result.charge), body: stringifyWithLongs(result) };
   } catch (error) {
     if (!(error instanceof StatementError)) throw error;
-    const body = JSON.stringify({ code: 'BadRequest', message: error.message, position: error.position });
+    // Gremlin answers a read-only key with 403.
+    if (isReadOnly && error.cause instanceof DatabaseError) throw error.cause;
+    const { message, position } = error;
+    const writes = error instanceof StatementWriteError || undefined;
+    const body = JSON.stringify({ code: 'BadRequest', message, position, writes });
     return { status: 400, headers: commonHeaders(exchange, 0), body };
   }
 }
 
-function readStatement(bytes: Buffer): Statement {
+function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Statement {
   let body: Json;
   try {
     body = JSON.parse(bytes.toString()) as Json;
@@ -34,7 +38,20 @@ function readStatement(bytes: Buffer): Statement {
     if (typeof value !== 'string') throw new StatementError(`The body's '${name}' must be a string.`);
     return value;
   };
+  const flag = (name: string): boolean => {
+    const value = (isJsonObject(body) ? body[name] : undefined) ?? false;
+    if (typeof value !== 'boolean') throw new StatementError(`The body's '${name}' must be true or false.`);
+    return value;
+  };
+  const isTyped = flag('typed');
+  const write = field('write', '') || undefined;
+  if (isTyped && api !== 'mongo' && api !== 'table')
+    throw new StatementError("Only MongoDB and Table statements take 'typed'.");
+  if (write !== undefined && api !== 'table') throw new StatementError("Only Table statements take 'write'.");
   return {
+    isReadOnly: flag('readOnly') || isKeyReadOnly,
+    isTyped,
+    write,
     text: field('text'),
     database: field('database', ''),
     container: field('container', ''),

@@ -120,6 +120,16 @@ test('statements are filters, pipelines or commands', async () => {
   await expect(send('{"a":1,,}')).rejects.toMatchObject({ position: 7 });
 });
 
+test('typed rows keep the types and the order of their fields', async () => {
+  const send = (text) =>
+    regions.until(endpoint('A').runStatement({ database: 'mongo', container: 'typed', text, isTyped: true }));
+  const text =
+    '{"_id":1,"b":{"$numberLong":"5"},"2":[{"$numberDouble":"2.5"},{"$numberDouble":"3"}],' +
+    '"1":{"$numberDecimal":"1.50"},"at":{"$date":"2001-02-03T00:00:00.000Z"}}';
+  await send(`{"insert":"typed","documents":[${text}]}`);
+  expect((await send('{}')).rows).toEqual([text]);
+});
+
 test('idle cursors and transactions expire', async () => {
   const { cursor } = await run({ find: 'c' });
   const session = { lsid: { id: 2 }, txnNumber: 1, autocommit: false };
