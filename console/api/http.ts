@@ -6,6 +6,8 @@ export class ApiError extends Error {
   status = 0;
   /** The offset of the mistake in a query's text. */
   position: number | undefined;
+  /** The server refused a read-only statement because it would write. */
+  writes = false;
 }
 
 export interface Reply<T> {
@@ -58,14 +60,18 @@ export async function send<T>(
 }
 
 /** The APIs wrap their messages in up to two layers of JSON. */
-function unwrap(text: string, position?: number): { message: string; position?: number } {
+function unwrap(text: string, position?: number, writes = false): Partial<ApiError> {
   const message = text.replace(/^Message: /, '').replace(/\r\nActivityId: .*$/s, '');
   try {
     const body = JSON.parse(message);
     const inner = body.error ?? body.errors?.[0] ?? body;
-    return unwrap(inner.Errors?.[0] ?? inner.message, inner.location?.start ?? inner.position);
+    return unwrap(
+      inner.Errors?.[0] ?? inner.message,
+      inner.location?.start ?? inner.position,
+      inner.writes === true,
+    );
   } catch {
-    return { message, position };
+    return { message, position, writes };
   }
 }
 

@@ -1,3 +1,5 @@
+import { indent } from './json-text.ts';
+
 export type Item = Record<string, unknown>;
 
 const { rawJSON, isRawJSON } = JSON as {
@@ -34,7 +36,42 @@ export function withoutSystemProperties(item: Item): Item {
   return Object.fromEntries(Object.entries(item).filter(([name]) => !SYSTEM_PROPERTIES.has(name)));
 }
 
+/** A number that keeps these digits through JSON.stringify; a string where JSON has no such number. */
+export function exactNumber(digits: string): unknown {
+  if (!/^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i.test(digits)) return digits;
+  return String(Number(digits)) === digits ? Number(digits) : (rawJSON?.(digits) ?? digits);
+}
+
+/** An item in the form of its own API, with the types that plain JSON values lack. */
+interface Original {
+  json: string;
+  etag?: string;
+}
+
+const originals = new WeakMap<object, Original>();
+
+/** Lets `fields`, the plain values that a grid shows, stand for an item that is edited and exported as `json`. */
+export function standFor(fields: Item, original: Original): Item {
+  originals.set(fields, original);
+  return fields;
+}
+
+export function etagOf(item: Item): string | undefined {
+  return originals.has(item) ? originals.get(item)?.etag : (item._etag as string | undefined);
+}
+
+/** A row's properties. Whole SQL items hide their system properties; a projection shows all that it names. */
+export function fieldsOf(row: unknown): Item {
+  if (!isItem(row)) return { value: row };
+  return '_attachments' in row && !originals.has(row) ? withoutSystemProperties(row) : row;
+}
+
+/** A row on one line, as the user wrote it. */
+export function jsonOf(row: unknown): string {
+  return isItem(row) ? (originals.get(row)?.json ?? JSON.stringify(fieldsOf(row))) : JSON.stringify(row);
+}
+
 /** An item as the user wrote it; empty if there is no item. */
 export function itemText(item: Item | null | undefined): string {
-  return item ? pretty(withoutSystemProperties(item)) : '';
+  return item ? indent(originals.get(item)?.json ?? JSON.stringify(withoutSystemProperties(item))) : '';
 }

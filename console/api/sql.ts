@@ -98,15 +98,23 @@ export async function readPage<Row = Item>(
   }
 }
 
+/** See docs/operating.md. */
+export interface StatementOptions {
+  continuation?: string;
+  readOnly?: boolean;
+  typed?: boolean;
+  write?: 'insert' | 'replace' | 'delete';
+}
+
 /** Runs a statement in the language of one of the other four APIs. */
 export async function runStatement(
   region: string,
   api: Api,
   { database, container }: ContainerName,
   text: string,
-  continuation?: string,
+  options?: StatementOptions,
 ): Promise<Page> {
-  return (await sql<Page>(region, 'POST', ['_statements', api], { database, container, text, continuation }))
+  return (await sql<Page>(region, 'POST', ['_statements', api], { database, container, text, ...options }))
     .body;
 }
 

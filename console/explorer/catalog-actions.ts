@@ -6,6 +6,7 @@ import { type HeaderMap, pathOf, runStatement, sql } from '../api/sql.ts';
 import { API_NAMES, type Api } from '../api/types.ts';
 import { ask, askToDelete, type Field } from '../ui/dialog.tsx';
 import { navigate } from '../ui/state.ts';
+import { releaseDrafts } from './unsaved.ts';
 
 const DEFAULTS = {
   api: 'sql',
@@ -145,6 +146,7 @@ export function askToCreateContainer(region: string, database = ''): void {
 export function askToDeleteContainer(scope: Scope): void {
   askToDelete(`the container ${scope.container}`, 'All its items are deleted in every region.', async () => {
     await sql(scope.writer, 'DELETE', pathOf(scope));
+    releaseDrafts();
     navigate('data', { database: scope.database });
   });
 }

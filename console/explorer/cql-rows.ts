@@ -1,6 +1,6 @@
 /** Cassandra rows, which only CQL may write. A lightweight transaction takes the place of the ETag check. */
 import { type Scope, STALE_MESSAGE } from '../api/items.ts';
-import { type Item, parseItem, parseJson } from '../api/json.ts';
+import { type Item, parseItem, parseJson, pretty } from '../api/json.ts';
 import { type Page, runStatement } from '../api/sql.ts';
 import { cqlName } from './catalog-actions.ts';
 import { clausesOf, type ItemSource } from './item-source.ts';
@@ -19,7 +19,7 @@ function equations(columns: string[], row: Item, separator = ' AND '): string {
 }
 
 function run(region: string, scope: Scope, text: string, continuation?: string): Promise<Page<Item>> {
-  return runStatement(region, 'cassandra', scope, text, continuation) as Promise<Page<Item>>;
+  return runStatement(region, 'cassandra', scope, text, { continuation }) as Promise<Page<Item>>;
 }
 
 async function readColumns(scope: Scope): Promise<{ keys: string[]; others: string[] }> {
@@ -75,7 +75,9 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
   };
   return {
     scope,
-    template,
+    template: pretty(template),
+    keyFields: keys.map(jsonName),
+    keyText: `primary key ${keys.join(', ')}`,
     exampleFilter: 'price > 10',
     addressOf(row) {
       const values = keys.map((name) => valueIn(row, name));
@@ -83,17 +85,28 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
       return { id: (typeof last === 'string' && last) || JSON.stringify(last), key: JSON.stringify(values) };
     },
     list: (filter, continuation) => select(scope.reader, clausesOf(filter), continuation),
+    async count(filter) {
+      const text = `SELECT COUNT(*) FROM ${table} ${clausesOf(filter)} ALLOW FILTERING`;
+      return Number((await run(scope.reader, scope, text)).rows[0]?.count);
+    },
     read: async (region, { key }) => find(region, rowOf(parseJson(key))),
-    async save(row, base) {
+    async save(text, base) {
+      const row = parseItem(text);
       if (base) await update(row, base);
       else
         await write(
           `INSERT INTO ${table} JSON ${jsonText(row)} IF NOT EXISTS`,
           'A row with this key exists.',
         );
-      return row;
+      return (await find(scope.writer, row)) ?? row;
     },
-    upsert: (row) => write(`INSERT INTO ${table} JSON ${jsonText(row)}`),
+    prepare: (text) => JSON.stringify(parseItem(text)),
+    upsert(texts) {
+      // The statements of a batch share a timestamp, so the order would not decide between two rows of one key.
+      const latest = new Map(texts.map((text) => [equations(keys, parseItem(text)), text]));
+      const inserts = [...latest.values()].map((text) => `INSERT INTO ${table} JSON ${cqlText(text)};`);
+      return write(`BEGIN UNLOGGED BATCH ${inserts.join(' ')} APPLY BATCH`);
+    },
     remove: (row) => write(`DELETE FROM ${table} ${ifCurrent(row)}`),
   };
 }

@@ -1,17 +1,23 @@
 import type { Scope } from '../api/items.ts';
 import { chooseRegions } from '../api/sql.ts';
-import { API_NAMES, type Overview, type Topology } from '../api/types.ts';
+import { API_NAMES, type Api, type Container, type Overview, type Topology } from '../api/types.ts';
 import { Welcome } from '../connect/welcome.tsx';
 import { QueryTab } from '../query/query-tab.tsx';
-import { Button, Empty, Heading, Select, Tabs } from '../ui/parts.tsx';
+import { Button, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
 import { route, setParams, useStore } from '../ui/state.ts';
-import { askToCreateContainer, askToDeleteDatabase } from './catalog-actions.ts';
+import { askToCreateContainer, askToDeleteDatabase, TABLE_DATABASE } from './catalog-actions.ts';
 import { ContainerTree } from './container-tree.tsx';
 import { ItemsTab } from './items-tab.tsx';
+import { useSource } from './open-source.ts';
 import { ScriptsTab } from './scripts-tab.tsx';
 import { SettingsTab, Throughput } from './settings-tab.tsx';
 
 const TABS = { items: 'Items', query: 'Query', scripts: 'Scripts', settings: 'Settings' };
+
+/** Table clients also see a container that the SQL API created in their layout. */
+function apiOf({ api, database, partitionKey }: Container): Api {
+  return database === TABLE_DATABASE && /^\/["']?\$pk["']?$/.test(partitionKey.join()) ? 'table' : api;
+}
 
 export function ExplorerPage({ topology, overview }: { topology: Topology; overview: Overview }) {
   const { database = '', container, region } = useStore(route).params;
@@ -20,7 +26,11 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
   const content = () => {
     if (found)
       return (
-        <ContainerView key={found.rid} scope={{ ...found, ...regions }} regions={topology.account.regions} />
+        <ContainerView
+          key={found.rid}
+          scope={{ ...found, ...regions, api: apiOf(found) }}
+          regions={topology.account.regions}
+        />
       );
     if (!container && overview.databases.includes(database))
       return (
@@ -59,12 +69,13 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
 }
 
 function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) {
-  const { tab = 'items' } = useStore(route).params;
+  const { tab = 'items', elements } = useStore(route).params;
+  const source = useSource(scope, elements === 'edges');
   return (
     <>
       <Heading
         title={`${scope.database} / ${scope.container}`}
-        text={`${API_NAMES[scope.api]} API · partition key ${scope.partitionKey.join(', ') || 'none'}`}
+        text={[`${API_NAMES[scope.api]} API`, source.data?.keyText].filter(Boolean).join(' · ')}
       >
         <Select
           label="Region"
@@ -79,7 +90,9 @@ function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) 
         options={Object.entries(TABS)}
         onChange={(name) => setParams({ tab: name })}
       />
-      {tab === 'items' && <ItemsTab scope={scope} regions={regions} />}
+      {tab === 'items' && (
+        <Loaded from={source}>{(items) => <ItemsTab source={items} regions={regions} />}</Loaded>
+      )}
       <div class="stack" hidden={tab !== 'query'}>
         <QueryTab scope={scope} />
       </div>

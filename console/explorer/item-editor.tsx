@@ -1,57 +1,125 @@
-import { useState } from 'preact/hooks';
-import { type Item, itemText, parseItem } from '../api/json.ts';
+import { useRef, useState } from 'preact/hooks';
+import { etagOf, type Item, itemText } from '../api/json.ts';
 import { askToDelete } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
-import { Button, Card } from '../ui/parts.tsx';
-import { setParams } from '../ui/state.ts';
+import { Button, Card, Empty, Loaded } from '../ui/parts.tsx';
+import { route, setParams, useLoad } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
-import type { ItemSource } from './item-source.ts';
+import type { ItemAddress, ItemSource } from './item-source.ts';
+import { askToDiscard, releaseDrafts, useUnsaved } from './unsaved.ts';
+
+interface Props {
+  source: ItemSource;
+  /** `before` is missing for a new item, and `after` for a deleted one. */
+  onChange(before: Item | undefined, after: Item | undefined): void;
+}
+
+export function closeItem(): void {
+  setParams({ id: undefined, key: undefined, view: undefined });
+}
+
+export function OpenItem({ address, ...props }: Props & { address: ItemAddress }) {
+  const { scope } = props.source;
+  const [reloads, setReloads] = useState(0);
+  const loaded = useRef<Item | null>(null);
+  // Once it has the item, the editor stays, even if another client deletes the item.
+  const loading = useLoad(async () => {
+    loaded.current ??= await props.source.read(scope.reader, address);
+    return loaded.current;
+  }, [reloads]);
+  const reload = () => {
+    loaded.current = null;
+    setReloads(reloads + 1);
+  };
+  return (
+    <Loaded from={loading}>
+      {(item) =>
+        item ? (
+          <ItemEditor {...props} item={item} onReload={reload} />
+        ) : (
+          <div class="card">
+            <Empty title={`${scope.reader} does not have this item`}>
+              <div class="row">
+                <Button onClick={() => setParams({ view: 'regions' })}>Compare regions</Button>
+                <Button onClick={closeItem}>Close</Button>
+              </div>
+            </Empty>
+          </div>
+        )
+      }
+    </Loaded>
+  );
+}
 
 /** Edits an item, or without one creates it. */
 export function ItemEditor({
   source,
   item,
+  onChange,
   onReload,
-}: {
-  source: ItemSource;
-  item?: Item;
-  onReload?: () => void;
-}) {
+}: Props & { item?: Item; onReload?: () => void }) {
   const { scope } = source;
-  // The ETag check uses the version that the text came from, whatever has been loaded since.
-  const [base, setBase] = useState(item);
-  const [text, setText] = useState(() => itemText(item ?? source.template));
+  // The check for a concurrent change uses the version that the text came from.
+  const [{ base, text, savedText }, setDraft] = useState(() => {
+    const text = item ? itemText(item) : source.template;
+    return { base: item, text, savedText: text };
+  });
+  const isDirty = text !== savedText;
+  useUnsaved(isDirty, 'id', 'key', 'view', 'elements');
   const save = () =>
     perform(`Save in ${scope.writer}`, async () => {
-      const saved = await source.save(parseItem(text), base);
-      setBase(saved);
+      const saved = await source.save(text, base);
+      const savedText = itemText(saved);
+      setDraft((draft) => ({ base: saved, savedText, text: draft.text === text ? savedText : draft.text }));
+      onChange(base, saved);
+      if (base || route.value.params.view !== 'new') return;
+      releaseDrafts();
       setParams({ ...source.addressOf(saved), view: undefined });
     });
   const remove = (current: Item) =>
-    askToDelete(`the item ${source.addressOf(current).id}`, 'It is deleted in every region.', async () => {
+    askToDelete(`the item ${source.addressOf(current).id}`, deletionText(source), async () => {
       await source.remove(current);
-      setParams({ id: undefined, key: undefined });
+      onChange(current, undefined);
+      releaseDrafts();
+      closeItem();
     });
+  const etag = base && etagOf(base);
   return (
     <Card
       title={base ? source.addressOf(base).id : 'New item'}
       actions={
-        base && (
-          <Button kind="quiet" onClick={() => setParams({ view: 'regions' })}>
-            Compare regions
+        <>
+          {base && (
+            <Button kind="quiet" onClick={() => setParams({ view: 'regions' })}>
+              Compare regions
+            </Button>
+          )}
+          <Button kind="quiet" onClick={closeItem}>
+            Close
           </Button>
-        )
+        </>
       }
     >
-      <Editor label="Item" language="json" value={text} onChange={setText} onSubmit={save} />
+      <Editor
+        label="Item"
+        language="json"
+        value={text}
+        onChange={(value) => setDraft((draft) => ({ ...draft, text: value }))}
+        onSubmit={save}
+      />
       <div class="row">
         <Button kind="primary" onClick={save}>
           Save in {scope.writer}
         </Button>
-        {onReload && <Button onClick={onReload}>Reload</Button>}
+        {onReload && <Button onClick={() => (isDirty ? askToDiscard(onReload) : onReload())}>Reload</Button>}
         {base && <Button onClick={() => remove(base)}>Delete</Button>}
+        {isDirty && <small class="muted">Not saved</small>}
       </div>
-      {base?._etag !== undefined && <small class="muted">ETag {String(base._etag)}</small>}
+      {etag !== undefined && <small class="muted grow">ETag {etag}</small>}
     </Card>
   );
+}
+
+export function deletionText({ scope }: ItemSource): string {
+  return `This deletes in every region.${scope.api === 'gremlin' ? ' A vertex takes its edges with it.' : ''}`;
 }

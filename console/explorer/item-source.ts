@@ -1,28 +1,37 @@
-import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf, upsertItem } from '../api/items.ts';
-import type { Item } from '../api/json.ts';
+import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf, upsertItems } from '../api/items.ts';
+import { type Item, parseItem, pretty } from '../api/json.ts';
 import { type Page, pathOf, readPage } from '../api/sql.ts';
 
 /** Identifies an item in the page's address. `key` is a JSON array. */
-export interface ItemAddress {
-  id: string;
-  key: string;
-}
+export type ItemAddress = { id: string; key: string };
 
-/** How the Items tab reads and writes a container. */
+/** How the explorer reads and writes a container, through the container's own API. */
 export interface ItemSource {
   scope: Scope;
-  template: Item;
+  /** The text of a new item. */
+  template: string;
   exampleFilter: string;
+  /** The fields that identify an item, which the grid shows first. */
+  keyFields: string[];
+  /** The container's key in the words of its API. */
+  keyText: string;
   addressOf(item: Item): ItemAddress;
   list(filter: string, continuation?: string, size?: number): Promise<Page<Item>>;
+  /** Missing if the API cannot count. */
+  count?(filter: string): Promise<number>;
   /** Null if the region does not have the item. */
   read(region: string, address: ItemAddress): Promise<Item | null>;
   /** Replaces `base` if it is still current; without a base, creates the item. */
-  save(item: Item, base?: Item): Promise<Item>;
-  upsert(item: Item): Promise<unknown>;
+  save(text: string, base?: Item): Promise<Item>;
+  /** Checks an item's text, and puts it in the form that `upsert` takes. */
+  prepare(text: string): string;
+  /** Writes up to 100 items in bulk. Repeating the call is harmless. */
+  upsert(texts: string[]): Promise<unknown>;
   /** Deletes the item if this version is still current. */
   remove(item: Item): Promise<unknown>;
 }
+
+export const PAGE_SIZE = 100;
 
 /** A stronger read could be answered by another region. */
 const LOCAL_READ = { 'x-ms-consistency-level': 'Eventual' };
@@ -32,29 +41,56 @@ export function clausesOf(filter: string): string {
   return /^\s*(where\b|order\s+by\b|$)/i.test(filter) ? filter : `WHERE ${filter}`;
 }
 
-function templateOf({ api, partitionKey }: Scope): Item {
-  if (api === 'table') return { id: 'row', $pk: 'partition', $id: 'row', name: { $t: 2, $v: 'text' } };
-  const nest = (path: string) =>
-    segmentsOf(path).reduceRight<unknown>((value, name) => ({ [name]: value }), '');
-  return Object.assign({ id: '' }, ...partitionKey.filter((path) => path !== '/_partitionKey').map(nest));
+/** The first texts whose weights add up to `weightMax` or less; always at least one. */
+export function firstFitting(texts: string[], weightMax: number, weigh: (text: string) => number): string[] {
+  let weight = 0;
+  const end = texts.findIndex((text, at) => {
+    weight += weigh(text);
+    return at > 0 && weight > weightMax;
+  });
+  return texts.slice(0, end < 0 ? undefined : end);
 }
 
-/** Items as they are stored, through the SQL API. */
-export function storedItems(scope: Scope): ItemSource {
+/** The paths of the partition key; none for a container that was created without one. */
+export function keyPathsOf({ partitionKey }: Scope): string[] {
+  return partitionKey.filter((path) => path !== '/_partitionKey');
+}
+
+export function sqlItems(scope: Scope): ItemSource {
+  const paths = keyPathsOf(scope);
+  const template: Item = { id: '' };
+  for (const segments of paths.map(segmentsOf)) {
+    let parent = template;
+    for (const name of segments.slice(0, -1)) {
+      parent[name] ??= {};
+      parent = parent[name] as Item;
+    }
+    parent[segments.at(-1) ?? ''] = '';
+  }
+  const query = <Row>(text: string, continuation?: string, size = PAGE_SIZE) =>
+    readPage<Row>(scope.reader, pathOf(scope, 'docs'), { query: text, continuation, size });
   return {
     scope,
-    template: templateOf(scope),
+    template: pretty(template),
     exampleFilter: 'c.price > 10 ORDER BY c.price',
+    keyFields: Object.keys(template),
+    keyText: `partition key ${paths.join(', ') || 'none'}`,
     addressOf: (item) => ({ id: String(item.id), key: keyOf(scope, item) }),
-    list: (filter, continuation, size) =>
-      readPage(scope.reader, pathOf(scope, 'docs'), {
-        query: `SELECT * FROM c ${clausesOf(filter)}`,
-        continuation,
-        size,
-      }),
+    list: (filter, continuation, size) => query(`SELECT * FROM c ${clausesOf(filter)}`, continuation, size),
+    async count(filter) {
+      const { rows } = await query<number>(
+        `SELECT VALUE COUNT(1) FROM (SELECT VALUE 1 FROM c ${clausesOf(filter)})`,
+      );
+      return rows[0] ?? 0;
+    },
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
-    save: (item, base) => saveItem(scope.writer, scope, item, base),
-    upsert: (item) => upsertItem(scope.writer, scope, item),
+    save: (text, base) => saveItem(scope.writer, scope, parseItem(text), base),
+    prepare(text) {
+      const item = parseItem(text);
+      if (typeof item.id !== 'string') throw new Error('An item needs an "id" that is a string.');
+      return JSON.stringify(item);
+    },
+    upsert: (texts) => upsertItems(scope.writer, scope, texts.map(parseItem)),
     remove: (item) => deleteItem(scope.writer, scope, item),
   };
 }

@@ -1,24 +1,15 @@
 import { useRef, useState } from 'preact/hooks';
-import type { Scope } from '../api/items.ts';
-import { API_NAMES } from '../api/types.ts';
-import { Button, Empty, Loaded, Pager } from '../ui/parts.tsx';
+import { Button, Empty, Loaded, Pager, Select } from '../ui/parts.tsx';
 import { href, refresh, route, setParams, useLoad, useStore } from '../ui/state.ts';
-import { perform } from '../ui/tasks.tsx';
-import { cqlRows } from './cql-rows.ts';
-import { ItemEditor } from './item-editor.tsx';
-import { type ItemSource, storedItems } from './item-source.ts';
+import { askToDownload } from './download.ts';
+import { ItemEditor, OpenItem } from './item-editor.tsx';
+import type { ItemSource } from './item-source.ts';
 import { RegionComparison } from './region-comparison.tsx';
-import { askToUpload, download } from './transfer.ts';
+import { askToUpload } from './upload.ts';
 
-export function ItemsTab({ scope, regions }: { scope: Scope; regions: string[] }) {
-  const open = async () => (scope.api === 'cassandra' ? cqlRows(scope) : storedItems(scope));
-  const loading = useLoad(open, [scope.reader, scope.writer]);
-  return <Loaded from={loading}>{(source) => <Items source={source} regions={regions} />}</Loaded>;
-}
-
-function Items({ source, regions }: { source: ItemSource; regions: string[] }) {
+export function ItemsTab({ source, regions }: { source: ItemSource; regions: string[] }) {
   const { scope } = source;
-  const { filter = '', id, key = '[]', view } = useStore(route).params;
+  const { filter = '', id, key = '[]', view, region, elements = 'vertices' } = useStore(route).params;
   const picker = useRef<HTMLInputElement>(null);
   if (id && view === 'regions')
     return <RegionComparison source={source} regions={regions} id={id} partitionKey={key} />;
@@ -28,12 +19,20 @@ function Items({ source, regions }: { source: ItemSource; regions: string[] }) {
     refresh();
   };
   const upload = (input: HTMLInputElement) => {
-    if (input.files?.[0]) askToUpload(source, input.files[0]);
+    if (input.files?.[0]) askToUpload(source, input.files[0], refresh);
     input.value = '';
   };
   return (
     <>
       <form class="row" onSubmit={applyFilter}>
+        {scope.api === 'gremlin' && (
+          <Select
+            label="Show"
+            value={elements}
+            options={['vertices', 'edges']}
+            onChange={(name) => setParams({ elements: name, id: undefined, key: undefined })}
+          />
+        )}
         <input
           class="grow code"
           name="filter"
@@ -50,22 +49,25 @@ function Items({ source, regions }: { source: ItemSource; regions: string[] }) {
           onChange={(event) => upload(event.currentTarget)}
         />
         <Button onClick={() => picker.current?.click()}>Upload</Button>
-        <Button onClick={() => perform('Download', (report) => download(source, filter, report))}>
+        <Button
+          onClick={() =>
+            askToDownload(scope.container, 'All items that match the filter.', (next) =>
+              source.list(filter, next, 1000),
+            )
+          }
+        >
           Download
         </Button>
         <Button onClick={() => setParams({ view: 'new', id: undefined, key: undefined })}>New item</Button>
       </form>
-      {scope.api !== 'sql' && scope.api !== 'cassandra' && (
-        <p class="muted">
-          These are the items as stored. The Query tab shows them as {API_NAMES[scope.api]} clients see them.
-        </p>
-      )}
       <div class="split">
-        <ItemList key={filter} source={source} filter={filter} />
-        {id && <OpenItem source={source} id={id} partitionKey={key} />}
+        <ItemList key={scope.reader + filter} source={source} filter={filter} />
+        {id && (
+          <OpenItem key={[region, id, key].join()} source={source} address={{ id, key }} onChange={refresh} />
+        )}
         {!id &&
           (view === 'new' ? (
-            <ItemEditor source={source} />
+            <ItemEditor source={source} onChange={refresh} />
           ) : (
             <div class="card">
               <Empty
@@ -108,30 +110,6 @@ function ItemList({ source, filter }: { source: ItemSource; filter: string }) {
             <Pager trail={trail} next={continuation} onChange={setTrail} />
           </>
         )}
-      </Loaded>
-    </div>
-  );
-}
-
-function OpenItem({ source, id, partitionKey }: { source: ItemSource; id: string; partitionKey: string }) {
-  const { scope } = source;
-  const [reloads, setReloads] = useState(0);
-  const loading = useLoad(
-    () => source.read(scope.reader, { id, key: partitionKey }),
-    [scope.reader, id, partitionKey, reloads],
-  );
-  return (
-    <div class="stack">
-      <Loaded from={loading}>
-        {(item) =>
-          item ? (
-            <ItemEditor source={source} item={item} onReload={() => setReloads(reloads + 1)} />
-          ) : (
-            <Empty title={`${scope.reader} does not have this item`}>
-              <Button onClick={() => setParams({ view: 'regions' })}>Compare regions</Button>
-            </Empty>
-          )
-        }
       </Loaded>
     </div>
   );

@@ -8,6 +8,7 @@ import { Editor } from '../ui/editor.tsx';
 import { Button, Card, Loaded, Scroll, Select } from '../ui/parts.tsx';
 import { href, route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
+import { releaseDrafts, useUnsaved } from './unsaved.ts';
 
 type Script = { id: string; body: string; triggerType?: string; triggerOperation?: string };
 
@@ -33,7 +34,7 @@ export function ScriptsTab({ scope }: { scope: Scope }) {
   const kind = params.kind === 'triggers' || params.kind === 'udfs' ? params.kind : 'sprocs';
   const scripts = useLoad(
     () => readPage<Script>(scope.reader, pathOf(scope, kind), { size: 1000 }),
-    [scope.reader, kind],
+    [params.region, kind],
   );
   const chosen = scripts.data?.rows.find(({ id }) => id === params.script);
   return (
@@ -91,6 +92,10 @@ function askToExecute(scope: Scope, id: string, onResult: (text: string) => void
 
 function ScriptEditor({ scope, kind, script }: { scope: Scope; kind: Kind; script?: Script }) {
   const [draft, setDraft] = useState<Script & Item>(script ?? TEMPLATES[kind]);
+  const [saved, setSaved] = useState(draft);
+  const contentOf = ({ id, body, triggerType, triggerOperation }: Script) =>
+    JSON.stringify([id, body, triggerType, triggerOperation]);
+  useUnsaved(contentOf(draft) !== contentOf(saved), 'kind', 'script');
   const [result, setResult] = useState('');
   const change = (name: string) => (value: unknown) => setDraft((old) => ({ ...old, [name]: value }));
   const path = pathOf(scope, kind, draft.id);
@@ -100,6 +105,8 @@ function ScriptEditor({ scope, kind, script }: { scope: Scope; kind: Kind; scrip
         ? sql(scope.writer, 'PUT', path, draft, ifMatch(draft))
         : sql(scope.writer, 'POST', pathOf(scope, kind), draft);
       change('_etag')((await saving.catch(explainStale)).body._etag);
+      setSaved(draft);
+      releaseDrafts();
       setParams({ script: draft.id });
     });
   const remove = () =>

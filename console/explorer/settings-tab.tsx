@@ -8,6 +8,7 @@ import { formatNumber } from '../ui/format.ts';
 import { Button, Card, Loaded } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import { askToDeleteContainer } from './catalog-actions.ts';
+import { askToDiscard, useUnsaved } from './unsaved.ts';
 
 interface Offer extends Item {
   id: string;
@@ -16,7 +17,7 @@ interface Offer extends Item {
 
 export function SettingsTab({ scope }: { scope: Scope }) {
   const [reloads, setReloads] = useState(0);
-  const definition = useLoad(() => sql(scope.reader, 'GET', pathOf(scope)), [scope.reader, reloads]);
+  const definition = useLoad(() => sql(scope.reader, 'GET', pathOf(scope)), [reloads]);
   return (
     <>
       <Throughput region={scope.writer} path={pathOf(scope)} />
@@ -40,9 +41,11 @@ export function SettingsTab({ scope }: { scope: Scope }) {
 function Policies({ scope, definition, onReload }: { scope: Scope; definition: Item; onReload: () => void }) {
   const [base] = useState(definition);
   const { id, partitionKey, ...rest } = base;
-  const [text, setText] = useState(
-    pretty(Object.fromEntries(Object.entries(rest).filter(([name]) => !name.startsWith('_')))),
+  const savedText = pretty(
+    Object.fromEntries(Object.entries(rest).filter(([name]) => !name.startsWith('_'))),
   );
+  const [text, setText] = useState(savedText);
+  useUnsaved(text !== savedText);
   const save = () =>
     ask({
       title: 'Save the policies?',
@@ -59,7 +62,7 @@ function Policies({ scope, definition, onReload }: { scope: Scope; definition: I
       title="Policies"
       actions={
         <>
-          <Button onClick={onReload}>Reload</Button>
+          <Button onClick={() => (text === savedText ? onReload() : askToDiscard(onReload))}>Reload</Button>
           <Button kind="primary" onClick={save}>
             Save policies
           </Button>

@@ -1,8 +1,9 @@
 /** The most recent queries, kept in the browser. */
-import type { Api, ContainerName } from '../api/types.ts';
+import type { ContainerName } from '../api/types.ts';
+import type { Language } from './statements.ts';
 
 interface Entry extends ContainerName {
-  language: Api;
+  language: Language;
   text: string;
 }
 
@@ -19,7 +20,7 @@ export function historyOf({ database, container }: ContainerName): Entry[] {
   return readAll().filter((entry) => entry.database === database && entry.container === container);
 }
 
-export function remember({ database, container }: ContainerName, language: Api, text: string): void {
+export function remember({ database, container }: ContainerName, language: Language, text: string): void {
   if (text.length > TEXT_LENGTH_MAX) return;
   const entry = { database, container, language, text };
   const others = readAll().filter((other) => JSON.stringify(other) !== JSON.stringify(entry));

@@ -1,60 +1,12 @@
-import { useRef, useState } from 'preact/hooks';
-import type { ApiError } from '../api/http.ts';
+import { useState } from 'preact/hooks';
 import type { Scope } from '../api/items.ts';
-import { type Page, pathOf, readPage, runStatement } from '../api/sql.ts';
-import type { Api } from '../api/types.ts';
-import { cqlName, TABLE_DATABASE } from '../explorer/catalog-actions.ts';
 import { Editor } from '../ui/editor.tsx';
 import { Button, Empty, type Option, Problem, Progress, Select } from '../ui/parts.tsx';
 import { route, setParams } from '../ui/state.ts';
 import { historyOf, remember } from './history.ts';
-import { type Result, Results } from './results.tsx';
-
-const LANGUAGES = {
-  sql: 'SQL',
-  mongo: 'MongoDB filter or pipeline',
-  cassandra: 'CQL',
-  gremlin: 'Gremlin',
-  table: 'Table filter',
-};
-
-function exampleOf(language: Api, { container }: Scope): string {
-  const examples = {
-    sql: 'SELECT * FROM c',
-    mongo: '{}',
-    cassandra: `SELECT * FROM ${cqlName(container)}`,
-    gremlin: 'g.V().limit(50)',
-    table: "PartitionKey ge ''",
-  };
-  return examples[language];
-}
-
-function fetchPage({ scope, language, text, pages }: Result): Promise<Page> {
-  const continuation = pages.at(-1)?.continuation;
-  if (language !== 'sql') return runStatement(scope.reader, language, scope, text, continuation);
-  return readPage(scope.reader, pathOf(scope, 'docs'), {
-    query: text,
-    continuation,
-    size: 100,
-    headers: { 'x-orrery-explain': 'true' },
-  });
-}
-
-/** Statements may write, so they run only on request, and pages are kept instead of being fetched again. */
-function useQuery() {
-  const [state, setState] = useState<{ result?: Result; error?: ApiError; isRunning?: boolean }>({});
-  const latest = useRef<Result | undefined>(undefined);
-  const fetchNext = async (result: Result) => {
-    latest.current = result;
-    setState({ result, isRunning: true });
-    const outcome = await fetchPage(result).then(
-      (page) => ({ result: { ...result, pages: [...result.pages, page] } }),
-      (error) => ({ result, error }),
-    );
-    if (latest.current === result) setState(outcome);
-  };
-  return { ...state, fetchNext };
-}
+import { Results } from './results.tsx';
+import { exampleOf, LANGUAGES, type Language, languagesOf } from './statements.ts';
+import { useQuery } from './use-query.ts';
 
 function describePosition(text: string, position: number): string {
   const lines = text.slice(0, position).split('\n');
@@ -63,12 +15,9 @@ function describePosition(text: string, position: number): string {
 
 export function QueryTab({ scope }: { scope: Scope }) {
   const { params } = route.value;
-  const languages: Api[] =
-    scope.api === 'sql'
-      ? ['sql', scope.database === TABLE_DATABASE ? 'table' : 'gremlin']
-      : [scope.api, 'sql'];
+  const languages = languagesOf(scope);
   const first = languages.find((name) => name === params.language) ?? scope.api;
-  const [{ language, text }, setDraft] = useState({
+  const [{ language, text }, setDraft] = useState<{ language: Language; text: string }>({
     language: first,
     text: params.query ?? exampleOf(first, scope),
   });
@@ -84,7 +33,7 @@ export function QueryTab({ scope }: { scope: Scope }) {
       <div class="card stack">
         <Editor
           label="Query"
-          language={language}
+          language={language === 'command' ? 'mongo' : language}
           value={text}
           error={error}
           isShort
@@ -100,7 +49,12 @@ export function QueryTab({ scope }: { scope: Scope }) {
             label="Language"
             value={language}
             options={languages.map((name) => [name, LANGUAGES[name]])}
-            onChange={(name) => setDraft({ language: name as Api, text: exampleOf(name as Api, scope) })}
+            onChange={(name) =>
+              setDraft({
+                language: name as Language,
+                text: text === exampleOf(language, scope) ? exampleOf(name as Language, scope) : text,
+              })
+            }
           />
           <Select
             label="History"

@@ -1,20 +1,12 @@
 import { useMemo, useState } from 'preact/hooks';
-import type { Scope } from '../api/items.ts';
-import { isItem, pretty, withoutSystemProperties } from '../api/json.ts';
+import { fieldsOf, jsonOf } from '../api/json.ts';
+import { indent } from '../api/json-text.ts';
 import type { Page } from '../api/sql.ts';
-import type { Api } from '../api/types.ts';
 import { formatCount, formatNumber } from '../ui/format.ts';
 import { Button, Empty, Scroll, Table, Tabs } from '../ui/parts.tsx';
 import { elementsIn, Graph } from './graph.tsx';
 import { Plan } from './plan.tsx';
-
-/** A query, and the pages fetched so far. */
-export interface Result {
-  scope: Scope;
-  language: Api;
-  text: string;
-  pages: Page[];
-}
+import type { Result } from './use-query.ts';
 
 const COLUMNS_MAX = 40;
 const CELL_LENGTH_MAX = 120;
@@ -59,7 +51,7 @@ export function Results({
       {view === 'Table' && <Rows rows={rows} />}
       {view === 'JSON' && (
         <Scroll>
-          <pre>{pretty(rows)}</pre>
+          <pre>{indent(`[${rows.map(jsonOf).join()}]`)}</pre>
         </Scroll>
       )}
       {view === 'Plan' && plan && <Plan explanation={JSON.parse(decodeURIComponent(plan))} />}
@@ -72,15 +64,9 @@ function cellOf(value: unknown): string {
   return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX)}…` : text;
 }
 
-/** Whole items hide their system properties; a projection shows all that it names. */
-function recordOf(row: unknown): Map<string, unknown> {
-  if (!isItem(row)) return new Map([['value', row]]);
-  return new Map(Object.entries('_attachments' in row ? withoutSystemProperties(row) : row));
-}
-
 function Rows({ rows }: { rows: unknown[] }) {
   if (rows.length === 0) return <Empty title="The statement returned no rows" />;
-  const records = rows.map(recordOf);
+  const records = rows.map((row) => new Map(Object.entries(fieldsOf(row))));
   const names = [...new Set(records.flatMap((record) => [...record.keys()]))];
   const head = names.slice(0, COLUMNS_MAX);
   return (

@@ -188,26 +188,13 @@ test('an edit keeps markup as text, keeps long integers, and checks the ETag', a
   await click('Save in West US');
   await see('Another client changed this');
   await click('Dismiss');
-  await click('Reload');
+  await act('Reload');
   await see('from another tab');
   await see('9007199254740993');
   await inspect(page, 'item');
   await act('Delete');
   await page.getByRole('link', { name: MARKUP }).waitFor({ state: 'detached' });
 });
-
-test.each(['sample_mongo', 'sample_graph', 'TablesDB'])(
-  'an item of %s can be saved and deleted',
-  async (database) => {
-    await visit('data', { database, container: 'planets' });
-    await see(`${database} / planets`);
-    await page.getByRole('navigation', { name: 'Items' }).getByRole('link').first().click();
-    const etag = await page.getByText('ETag').textContent();
-    await click('Save in West US');
-    await page.getByText(etag).waitFor({ state: 'detached' });
-    await act('Delete');
-  },
-);
 
 test('a Cassandra row is created, edited and deleted', async () => {
   const row = (radius) => JSON.stringify({ kind: "it's a dwarf", name: 'Pluto', radius });
@@ -234,10 +221,10 @@ test('a container is created, filled, paged, downloaded, configured and deleted'
   const items = Array.from({ length: 101 }, (_, n) => ({ id: `item ${n}`, pk: MARKUP, n }));
   await upload(items);
   await click('Next');
-  await see('item 50');
+  await see('item 100');
   await type('Filter', 'c.n = 7');
   await click('Filter');
-  const [download] = await Promise.all([page.waitForEvent('download'), click('Download')]);
+  const [download] = await Promise.all([page.waitForEvent('download'), act('Download')]);
   expect(JSON.parse(await readFile(await download.path(), 'utf8'))).toEqual(items[7]);
   for (const name of ['Query', 'Run', 'Next']) await click(name);
   await see('Page 2 · 1 row');

@@ -71,14 +71,29 @@ export function useLoad<T>(load: () => Promise<T>, inputs: readonly unknown[], p
 
 type Params = Readonly<Record<string, string | undefined>>;
 
-function readRoute(): { page: string; params: Params } {
+export interface Route {
+  page: string;
+  params: Params;
+}
+
+function readRoute(): Route {
   const [, page, query] = /^#\/(\w*)\??(.*)/.exec(location.hash) ?? [];
   return { page: page || 'map', params: Object.fromEntries(new URLSearchParams(query)) };
 }
 
 /** The address: `#/PAGE?PARAMS`. */
 export const route = new Store(readRoute());
-addEventListener('hashchange', () => route.set(readRoute()));
+addEventListener('hashchange', followAddress);
+
+/** A guard returns true to keep the page at its current address. */
+export const routeGuards = new Set<(next: Route) => boolean>();
+
+function followAddress(): void {
+  const next = readRoute();
+  const { page, params } = route.value;
+  if ([...routeGuards].some((holds) => holds(next))) history.replaceState(null, '', href(page, params));
+  else route.set(next);
+}
 
 export function href(page: string, params: Params = {}): string {
   const query = new URLSearchParams();
@@ -88,7 +103,7 @@ export function href(page: string, params: Params = {}): string {
 
 export function navigate(page: string, params?: Params): void {
   location.hash = href(page, params);
-  route.set(readRoute());
+  followAddress();
 }
 
 /** Changes some parameters of the current address. */

@@ -1,0 +1,127 @@
+/** MongoDB documents, as Extended JSON. Commands are built as text, which keeps types and field order. */
+import { type Scope, STALE_MESSAGE } from '../api/items.ts';
+import { exactNumber, type Item, isItem, jsonOf, parseItem, parseJson, standFor } from '../api/json.ts';
+import { newObjectId, toExtendedJson } from '../api/mongo-syntax.ts';
+import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
+import type { ContainerName } from '../api/types.ts';
+import { type ItemSource, PAGE_SIZE } from './item-source.ts';
+
+/** Replaces the wrappers of numbers, dates and ids with their values. */
+function plainValue(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(plainValue);
+  if (!isItem(value)) return value;
+  const entries = Object.entries(value);
+  const [name = '', inner] = entries[0] ?? [];
+  if (entries.length === 1 && typeof inner === 'string') {
+    if (/^\$number(Long|Double|Decimal)$/.test(name)) return exactNumber(inner);
+    if (name === '$oid' || name === '$date') return inner;
+  }
+  return Object.fromEntries(entries.map(([field, member]) => [field, plainValue(member)]));
+}
+
+/** Without a container, the server takes every document as a command and guesses nothing. */
+export async function runCommand(
+  region: string,
+  { database }: ContainerName,
+  command: string | object,
+  options?: StatementOptions,
+): Promise<Page<Item>> {
+  const text = typeof command === 'string' ? command : JSON.stringify(command);
+  const page = await runStatement(region, 'mongo', { database, container: '' }, text, {
+    ...options,
+    typed: true,
+  });
+  const rows = (page.rows as string[]).map((json) =>
+    standFor(plainValue(JSON.parse(json)) as Item, { json }),
+  );
+  return { ...page, rows };
+}
+
+/** A filter as Extended JSON. */
+export function filterOf(text: string): string {
+  const json = toExtendedJson(text.trim() === '' ? '{}' : text);
+  if (!json.startsWith('{')) throw new Error('A filter is a document, such as {name: "Ada"}.');
+  return json;
+}
+
+/** A document as Extended JSON. If it has no `_id`, it gets `id`. */
+function documentOf(text: string, id: unknown = { $oid: newObjectId() }): string {
+  const json = toExtendedJson(text);
+  const document = parseItem(json);
+  // As a replacement, such a document would run as an update.
+  const operator = Object.keys(document).find((name) => name.startsWith('$'));
+  if (operator !== undefined) throw new Error(`A document cannot have the field ${operator}.`);
+  if ('_id' in document) return json;
+  return `{"_id":${JSON.stringify(id)}${json === '{}' ? '' : ','}${json.slice(1)}`;
+}
+
+export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
+  const name = JSON.stringify(scope.container);
+  const write = async (command: string) => (await runCommand(scope.writer, scope, command)).rows[0]?.n;
+  const described = await runCommand(scope.reader, scope, {
+    customAction: 'GetCollection',
+    collection: scope.container,
+  });
+  const [shardKey] = Object.keys(described.rows[0]?.shardKeyDefinition ?? {});
+  const keyFields = [...new Set(['_id', shardKey ?? '_id'])];
+  const keyIn = (json: string) => {
+    const document = parseItem(json);
+    const child = (parent: unknown, field: string) => (isItem(parent) ? parent[field] : undefined);
+    return keyFields.map((path) => path.split('.').reduce(child, document) ?? null);
+  };
+  const match = (key: unknown[]) =>
+    keyFields
+      .map((field, at) => `${JSON.stringify(field)}:{"$eq":${JSON.stringify(key[at] ?? null)}}`)
+      .join();
+  const find = (region: string, filter: string, continuation?: string, size = PAGE_SIZE) =>
+    runCommand(region, scope, `{"find":${name},"filter":${filter},"batchSize":${size}}`, { continuation });
+  const read = async (region: string, key: unknown[]) =>
+    (await find(region, `{${match(key)}}`)).rows[0] ?? null;
+  /** Writes if the whole document is unchanged. The server's atomic comparison takes 5 and 5.0 as equal; the read does not. */
+  const writeIfCurrent = async (base: Item, command: (condition: string) => string) => {
+    const json = jsonOf(base);
+    const key = keyIn(json);
+    const condition = `"q":{${match(key)},"$expr":{"$eq":["$$ROOT",{"$literal":${json}}]}},"collation":{"locale":"simple"}`;
+    const isCurrent = jsonOf(await read(scope.writer, key)) === json;
+    if (!isCurrent || (await write(command(condition))) !== 1) throw new Error(STALE_MESSAGE);
+  };
+  return {
+    scope,
+    template: `{\n  ${JSON.stringify(shardKey ?? 'name')}: ""\n}`,
+    exampleFilter: '{price: {$gt: 10}}',
+    keyFields: keyFields.map((path) => path.split('.')[0] ?? path),
+    keyText: shardKey === undefined ? 'unsharded' : `shard key ${shardKey}`,
+    addressOf: (item) => ({
+      id: (typeof item._id === 'string' && item._id) || JSON.stringify(item._id),
+      key: JSON.stringify(keyIn(jsonOf(item))),
+    }),
+    list: async (filter, continuation, size) => find(scope.reader, filterOf(filter), continuation, size),
+    count: async (filter) =>
+      Number(
+        (await runCommand(scope.reader, scope, `{"count":${name},"query":${filterOf(filter)}}`)).rows[0]?.n,
+      ),
+    read: (region, { key }) => read(region, parseJson(key)),
+    async save(text, base) {
+      const json = documentOf(text, base && keyIn(jsonOf(base))[0]);
+      if (base)
+        await writeIfCurrent(
+          base,
+          (condition) => `{"update":${name},"updates":[{${condition},"u":${json}}]}`,
+        );
+      else await write(`{"insert":${name},"documents":[${json}]}`);
+      const saved = await read(scope.writer, keyIn(json));
+      if (saved === null) throw new Error('The document was saved, and has since been deleted.');
+      return saved;
+    },
+    prepare: (text) => documentOf(text),
+    // The server runs inserts side by side, but upserts one after another.
+    upsert: (texts) =>
+      write(`{"insert":${name},"documents":[${texts.join()}],"ordered":false}`).catch((error: Error) => {
+        if (!error.message.includes('E11000')) throw error;
+        const updates = texts.map((json) => `{"q":{${match(keyIn(json))}},"u":${json},"upsert":true}`);
+        return write(`{"update":${name},"updates":[${updates.join()}]}`);
+      }),
+    remove: (item) =>
+      writeIfCurrent(item, (condition) => `{"delete":${name},"deletes":[{${condition},"limit":1}]}`),
+  };
+}
