@@ -27,6 +27,7 @@ const BOTH_WAYS = [...suites('regions'), ...SLOW_BOTH_WAYS];
 const SLOW = suites(
   'disks',
   'failover',
+  'manual',
   'slas',
   ...['shards', 'query-clauses', 'search', 'command-line', 'default-client', 'merge-procedures'],
   ...[

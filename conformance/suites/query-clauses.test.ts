@@ -335,7 +335,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk, module }) => {
   });
   afterAll(() => readers.close());
 
-  // What clients can go on with in another process: see "Where it differs" in docs/sql.md.
+  // What clients can go on with in another process: see docs/sql-limits.md.
   test.each<[string, FeedOptions, string, unknown[], 'in any order'?]>([
     [
       'within a key',

@@ -71,11 +71,11 @@ function* textSteps(value: Value): Steps<Value> {
 export const CONVERSION_FUNCTIONS: FunctionFamily = {
   title: 'Conversions',
   functions: [
-    ofNested('STRINGTOARRAY', 'the array whose JSON the text is', Array.isArray),
-    fromText('STRINGTOBOOLEAN', 'the boolean whose JSON the text is', toBoolean),
-    fromText('STRINGTONULL', '`null` when the text is its JSON', toNull),
-    fromText('STRINGTONUMBER', 'the number whose JSON the text is', toNumber),
-    ofNested('STRINGTOOBJECT', 'the object whose JSON the text is', isJsonObject),
+    ofNested('STRINGTOARRAY', 'the text parsed as a JSON array', Array.isArray),
+    fromText('STRINGTOBOOLEAN', 'the text parsed as a boolean', toBoolean),
+    fromText('STRINGTONULL', 'the text parsed as `null`', toNull),
+    fromText('STRINGTONUMBER', 'the text parsed as a number', toNumber),
+    ofNested('STRINGTOOBJECT', 'the text parsed as a JSON object', isJsonObject),
     {
       ...stepwise('TOSTRING(value)', 'a text as it is, any other value as JSON', {
         effort: effortOf,

@@ -208,10 +208,10 @@ export const DATE_TIME_FUNCTIONS: FunctionFamily = {
   functions: [
     stable(
       'AGO(part[, amount])',
-      'so much before now: `("day", 3)`, or with both in one text, `("3d")`; `undefined` for `("day")`',
+      'now minus an amount: `("day", 3)`, or with both in one text, `("3d")`; `undefined` for `("day")`',
       () => fromNow(-1),
     ),
-    pure('DATETIMEADD(part, amount, dateTime)', 'so much later', (part, amount, dateTime) =>
+    pure('DATETIMEADD(part, amount, dateTime)', 'the time plus `amount` parts', (part, amount, dateTime) =>
       textOf(shifted(instantOf(dateTime), partOf(part), amount)),
     ),
     pure(
@@ -241,7 +241,7 @@ export const DATE_TIME_FUNCTIONS: FunctionFamily = {
     fieldOf('MONTH', 'month, 1 to 12'),
     stable(
       'NOW([part[, amount]])',
-      'now, or so much later: `("day", 3)`, or with both in one text, `("3d")`; `undefined` for `("day")`',
+      'now, plus an amount: `("day", 3)`, or with both in one text, `("3d")`; `undefined` for `("day")`',
       () => fromNow(1),
     ),
     takingLongs(

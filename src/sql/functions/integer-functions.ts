@@ -39,12 +39,12 @@ export const INTEGER_FUNCTIONS: FunctionFamily = {
   title: 'Integers of 64 bits',
   functions: [
     ofIntegers('INTADD(integer, integer)', 'sum', (x, y) => x + y),
-    ofIntegers('INTBITAND(integer, integer)', 'bits that both have', (x, y) => x & y),
+    ofIntegers('INTBITAND(integer, integer)', 'bitwise AND', (x, y) => x & y),
     ofIntegers('INTBITLEFTSHIFT(integer, bits)', 'shifted left', shiftLeft),
     ofIntegers('INTBITNOT(integer)', 'all bits inverted', (x) => ~x),
-    ofIntegers('INTBITOR(integer, integer)', 'bits that either has', (x, y) => x | y),
+    ofIntegers('INTBITOR(integer, integer)', 'bitwise OR', (x, y) => x | y),
     ofIntegers('INTBITRIGHTSHIFT(integer, bits)', 'shifted right, the sign stays', shiftRight),
-    ofIntegers('INTBITXOR(integer, integer)', 'bits that one of them has', (x, y) => x ^ y),
+    ofIntegers('INTBITXOR(integer, integer)', 'bitwise XOR', (x, y) => x ^ y),
     ofIntegers('INTDIV(integer, integer)', 'quotient, cut off towards zero', (x, y) =>
       y === 0n ? undefined : x / y,
     ),

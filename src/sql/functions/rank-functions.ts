@@ -8,12 +8,11 @@ export const RANK_FUNCTIONS = [
     /** As in `BuiltInFunction`. */
     signature: 'FULLTEXTSCORE(path, phrase, ...)',
     /** Whom it puts first, for the reference page. */
-    about: 'whose text has the phrases most; items without a text there are left out. A phrase may be a list',
+    about: 'the best match by BM25; items without a string there come last. A phrase may be a list',
   },
   {
     name: 'RRF',
     signature: 'RRF(score, score, ...[, weights])',
-    about:
-      'who rank high by the scores, `FULLTEXTSCORE` and `VECTORDISTANCE`; `weights` has a number for each',
+    about: 'the best fused rank of `FULLTEXTSCORE` and `VECTORDISTANCE`; `weights` has a number for each',
   },
 ] as const;

@@ -147,12 +147,12 @@ export const REGEX_FUNCTIONS: FunctionFamily = {
   functions: [
     ofRegex(
       'REGEXEXTRACT(text, pattern[, modifiers[, group]])',
-      'the first match, or what a group took of it, counted from 1; `undefined` without one',
+      'the first match, or its capture group, counted from 1; `undefined` without one',
       extract,
     ),
     ofRegex(
       'REGEXEXTRACTALL(text, pattern[, modifiers[, group]])',
-      'an array of all matches, or of what a group took of them',
+      'an array of all matches, or of their capture group',
       extractAll,
     ),
     ofRegex(

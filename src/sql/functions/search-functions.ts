@@ -183,9 +183,17 @@ const VECTOR_OPTIONS: OptionsOperand = { place: 3, problemOf: optionsProblem, co
 export const FULL_TEXT_FUNCTIONS: FunctionFamily = {
   title: 'Full text',
   functions: [
-    textFunction('FULLTEXTCONTAINS(text, phrase)', 'true when the phrase stands in the text', containsAll),
-    textFunction('FULLTEXTCONTAINSALL(text, phrase, ...)', 'true when all phrases do', containsAll),
-    textFunction('FULLTEXTCONTAINSANY(text, phrase, ...)', 'true when a phrase does', containsAny),
+    textFunction('FULLTEXTCONTAINS(text, phrase)', 'true when the text contains the phrase', containsAll),
+    textFunction(
+      'FULLTEXTCONTAINSALL(text, phrase, ...)',
+      'true when the text contains all phrases',
+      containsAll,
+    ),
+    textFunction(
+      'FULLTEXTCONTAINSANY(text, phrase, ...)',
+      'true when the text contains any phrase',
+      containsAny,
+    ),
     textFunction(
       '_FULLTEXTSCORE(text, phrases, documentCount, wordCount, hitCounts)',
       'how well the text answers the phrases, by statistics of all texts',

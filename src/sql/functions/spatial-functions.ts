@@ -185,16 +185,11 @@ export const SPATIAL_FUNCTIONS: FunctionFamily = {
     ),
     ofTwoShapes(
       'ST_DISTANCE',
-      'metres (units) between the nearest places; 0 when they meet',
+      'metres (units) between the nearest points; 0 if they intersect',
       shapeDistance,
       shapeDistanceSteps,
     ),
-    ofTwoShapes(
-      'ST_INTERSECTS',
-      'true when they have a place in common',
-      shapesIntersect,
-      shapesIntersectSteps,
-    ),
+    ofTwoShapes('ST_INTERSECTS', 'true when they share a point', shapesIntersect, shapesIntersectSteps),
     ofShape('ST_ISVALID(geometry)', 'true for a valid geometry', (parsed) => parsed.kind === 'shape'),
     ofShape('ST_ISVALIDDETAILED(geometry)', '`{valid}`, and the `reason` when it is not', (parsed) =>
       parsed.kind === 'shape' ? { valid: true } : { valid: false, reason: parsed.reason },

@@ -313,30 +313,29 @@ const PIECE = 4_096;
 
 /** Positions and lengths count UTF-16 units from 0; comparisons are ordinal. */
 export const STRING_FUNCTIONS: FunctionFamily = {
-  title: 'Texts',
+  title: 'Strings',
   functions: [
-    withEffort(pure('CONCAT(text, text, ...)', 'the texts one behind the other', concat), copyingEffort),
-    ofTwoTexts('CONTAINS', 'true when the part stands in the text', CONTAINS),
-    ofParts('CONTAINS_ALL_CI', 'true when all parts do, whatever their case', allOf, lowered),
-    ofParts('CONTAINS_ALL_CS', 'true when all parts do', allOf, asIs),
-    ofParts('CONTAINS_ANY_CI', 'true when any part does, whatever its case', anyOf, lowered),
-    ofParts('CONTAINS_ANY_CS', 'true when any part does', anyOf, asIs),
+    withEffort(pure('CONCAT(text, text, ...)', 'concatenates strings', concat), copyingEffort),
+    ofTwoTexts('CONTAINS', 'true when the text contains the part', CONTAINS),
+    ofParts('CONTAINS_ALL_CI', 'true when the text contains all parts, ignoring case', allOf, lowered),
+    ofParts('CONTAINS_ALL_CS', 'true when the text contains all parts', allOf, asIs),
+    ofParts('CONTAINS_ANY_CI', 'true when the text contains any part, ignoring case', anyOf, lowered),
+    ofParts('CONTAINS_ANY_CS', 'true when the text contains any part', anyOf, asIs),
     ofTwoTexts(
       'ENDSWITH',
       'true when the text ends with the part',
       comparing((text, part) => text.endsWith(part)),
     ),
-    stepwise('INDEX_OF(text, part[, start])', 'first place of the part, -1 without one', {
+    stepwise('INDEX_OF(text, part[, start])', 'position of the first occurrence, or -1', {
       effort: placeEffort,
       steps: indexOf,
     }),
-    stepwise(
-      'LASTINDEXOF(text, part[, end])',
-      'last place of the part, -1 without one; the part lies before or at `end`',
-      { effort: placeEffort, steps: lastIndexOf },
-    ),
-    sideOf('LASTSUBSTRINGAFTER', 'what stands behind the last place of the part', lastPlaceSteps, false),
-    sideOf('LASTSUBSTRINGBEFORE', 'what stands before the last place of the part', lastPlaceSteps, true),
+    stepwise('LASTINDEXOF(text, part[, end])', 'position of the last occurrence before or at `end`, or -1', {
+      effort: placeEffort,
+      steps: lastIndexOf,
+    }),
+    sideOf('LASTSUBSTRINGAFTER', 'the text after the last occurrence', lastPlaceSteps, false),
+    sideOf('LASTSUBSTRINGBEFORE', 'the text before the last occurrence', lastPlaceSteps, true),
     cutting('LEFT(text, length)', 'the first characters', (text, length) => substring(text, 0, length)),
     ofText('LENGTH', 'number of UTF-16 units', (text) => text.length),
     ofCase('LOWER', 'in lower case', lowered),
@@ -365,7 +364,7 @@ export const STRING_FUNCTIONS: FunctionFamily = {
       'true when they are the same',
       comparing((text, part) => text === part),
     ),
-    stepwise('STRINGJOIN(array, separator)', 'the texts of an array in one', {
+    stepwise('STRINGJOIN(array, separator)', 'joins the strings of an array', {
       effort: (array, separator) => lengthOf(array, separator) + lengthOf(array) * copyingEffort(separator),
       steps: stringJoin,
     }),
@@ -375,11 +374,11 @@ export const STRING_FUNCTIONS: FunctionFamily = {
     }),
     cutting(
       'SUBSTRING(text, start, length)',
-      'so many characters from `start`; empty when there are none',
+      '`length` characters from `start`; empty if there are none',
       substring,
     ),
-    sideOf('SUBSTRINGAFTER', 'what stands behind the first place of the part', placeSteps, false),
-    sideOf('SUBSTRINGBEFORE', 'what stands before the first place of the part', placeSteps, true),
+    sideOf('SUBSTRINGAFTER', 'the text after the first occurrence', placeSteps, false),
+    sideOf('SUBSTRINGBEFORE', 'the text before the first occurrence', placeSteps, true),
     trimming('TRIM', 'without white space, or the characters, at both ends', { start: true, end: true }),
     ofCase('UPPER', 'in upper case', raised),
   ],

@@ -1,19 +1,19 @@
 import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import {
   FUNCTION_ALIASES,
   FUNCTION_FAMILIES,
   findFunction,
 } from '../../../src/sql/functions/function-table.ts';
 import { RANK_FUNCTIONS } from '../../../src/sql/functions/rank-functions.ts';
+import { EngineDeployment } from '../../kit/engine-deployment.ts';
+import { KEY_P, sqlClient } from '../../kit/sql-client.ts';
 
 /** The pages that name the functions are made from the table, or compared with it. */
 
 const all = FUNCTION_FAMILIES.flatMap((family) => family.functions);
 
 const SQL_PAGE = new URL('../../../docs/sql.md', import.meta.url);
-const HEADING = '## Functions\n';
 
 interface Described {
   readonly signature: string;
@@ -22,7 +22,7 @@ interface Described {
 
 function renderTable(title: string, gives: string, functions: readonly Described[]): string[] {
   return [
-    `### ${title}`,
+    `## ${title}`,
     '',
     `| function | ${gives} |`,
     '|---|---|',
@@ -33,24 +33,24 @@ function renderTable(title: string, gives: string, functions: readonly Described
 
 function renderFunctions(): string {
   const families = FUNCTION_FAMILIES.flatMap(({ title, functions }) =>
-    renderTable(title, 'gives', functions),
+    renderTable(title, 'returns', functions),
   );
   const aliases = Object.entries(FUNCTION_ALIASES).map(([alias, name]) => `| \`${alias}\` | \`${name}\` |`);
   return [
-    HEADING,
-    'Names may be written in any case. What stands in brackets may be left out; `...` stands for any number more. An argument',
-    'of another type than the function takes, or one that is `undefined`, makes the result `undefined`, unless the line says',
-    'otherwise; type checks answer `false`. A wrong number of arguments is error SC2050, an unknown function SC2005.',
+    '# SQL functions',
     '',
-    'Lengths and places in texts count UTF-16 units, of which most emoji have two: `LEFT` may cut one in half.',
+    'Names are case-insensitive. Arguments in brackets are optional, and `...` stands for any number more.',
+    'An undefined argument, or one of the wrong type, makes the result undefined unless the table says otherwise;',
+    'type checks return `false`. A wrong number of arguments is error SC2050, and an unknown function SC2005.',
     '',
-    'What the functions mean down to the corners is written in the cases of `test/semantics`.',
+    'String lengths and positions count UTF-16 code units. Most emoji have two, so `LEFT` can cut one in half.',
+    'The cases in `test/semantics` define the edge cases. [SQL queries](sql.md) describes the language.',
     '',
-    'This part is made from `src/sql/functions`: `npx vitest run --project unit sql/reference -u` writes it anew.',
+    'This page is generated from `src/sql/functions`: `npx vitest run sql/reference -u` regenerates it.',
     '',
     ...families,
-    ...renderTable('Ranks, behind `ORDER BY RANK` only', 'puts those first', RANK_FUNCTIONS),
-    '### Other names',
+    ...renderTable('Scores of `ORDER BY RANK`', 'ranks first', RANK_FUNCTIONS),
+    '## Other names',
     '',
     '| name | is |',
     '|---|---|',
@@ -59,9 +59,21 @@ function renderFunctions(): string {
   ].join('\n');
 }
 
-test('docs/sql.md ends with the functions of the table', async () => {
-  const [before = ''] = readFileSync(SQL_PAGE, 'utf8').split(HEADING);
-  await expect(before + renderFunctions()).toMatchFileSnapshot(fileURLToPath(SQL_PAGE));
+test('docs/sql-functions.md has the functions of the table', async () => {
+  await expect(renderFunctions()).toMatchFileSnapshot('../../../docs/sql-functions.md');
+});
+
+test('each query of docs/sql.md has the result that it shows', async () => {
+  const page = readFileSync(SQL_PAGE, 'utf8');
+  const deployment = await EngineDeployment.open();
+  onTestFinished(() => deployment.close());
+  await deployment.makeContainer();
+  const client = sqlClient(deployment);
+  for (const item of JSON.parse(/```json\n(.*?)```/s.exec(page)[1])) await client.upsert(item);
+  const queries = [...page.matchAll(/^```sql\n(.*?)^```/gms)].flatMap(([, block]) => block.split('\n\n'));
+  expect(queries.length).toBeGreaterThan(12);
+  for (const [query, result] of queries.map((example) => example.split('\n--> ')))
+    expect.soft(await client.rows(query, 100, KEY_P), query).toEqual(JSON.parse(result));
 });
 
 test('COMPATIBILITY.md names every function in the row of its family, and no other', () => {

@@ -1,0 +1,91 @@
+/** Runs the manual's programs and commands as they stand, with the default ports replaced by free ones. */
+import { exec } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test } from 'vitest';
+import { makeDataFolder, ServerProcess } from '../harness/server-process.ts';
+
+const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
+
+function blocksOf(page) {
+  const text = readFileSync(pathOf(`../../${page}`), 'utf8');
+  return [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, code]) => ({ language, code }));
+}
+
+/** A reader's folder, with the clients installed. */
+async function openReader() {
+  const cwd = await makeDataFolder();
+  await symlink(pathOf('../node_modules'), join(cwd, 'node_modules'));
+  let server: ServerProcess;
+  onTestFinished(() => server.kill());
+  const withPorts = (code) => {
+    const { endpoint, management, regions, apis } = server;
+    const urls = {
+      8081: endpoint,
+      8082: regions[0].endpoint,
+      8083: regions[1]?.endpoint,
+      8090: management,
+      8901: apis.gremlin,
+      10255: apis.mongo,
+      10350: `cql://${apis.cassandra.contactPoint}`,
+    };
+    return code.replace(/(?:localhost|127\.0\.0\.1):(\d+)/g, (_, port) => new URL(urls[port]).host);
+  };
+  return {
+    async start(flags, data = 'data') {
+      await server?.stop();
+      server = await ServerProcess.start({ flags, data: join(cwd, data) });
+    },
+    save: (name, code) => writeFile(join(cwd, name), withPorts(code)),
+    async run(line) {
+      const env = { ...process.env, NO_COLOR: '1', ORRERY_MANAGEMENT: server.management };
+      const command = line.replace(/^orrery /, `node "${pathOf('../../dist/cli/launch.cjs')}" `);
+      return (await promisify(exec)(command, { cwd, env, timeout: 120_000 })).stdout;
+    },
+  };
+}
+
+test('the tutorial runs, and prints what it shows', async () => {
+  const reader = await openReader();
+  let [output, checked] = ['', 0];
+  for (const { language, code } of blocksOf('docs/tutorial.md')) {
+    const [isStart, regions, data] = /^orrery start (?:--regions "(.*)" )?--data (\S+)\n$/.exec(code) ?? [];
+    if (isStart) await reader.start(regions ? ['--regions', regions] : [], data);
+    else if (language === 'js') await reader.save(/^\/\/ (\S+)/.exec(code)[1], code);
+    else if (language === 'sh') for (const line of code.trim().split('\n')) output = await reader.run(line);
+    else expect(output, `output ${++checked}`).toBe(code);
+  }
+  expect(checked).toBeGreaterThan(5);
+});
+
+test('the first program of each API and the page on scripts run', async () => {
+  const reader = await openReader();
+  await reader.start(['--regions', 'West US']);
+  const run = (blocks) =>
+    reader
+      .save('main.mjs', blocks.map(({ code }) => code).join('\n'))
+      .then(() => reader.run('node main.mjs'));
+  const inLanguage = (page, wanted) => blocksOf(page).filter(({ language }) => language === wanted);
+  for (const [page, expected] of [
+    ['README.md', "customer: 'ada'"],
+    ['docs/gremlin.md', 'ada'],
+    ['docs/table.md', "rowKey: 'mars'"],
+  ])
+    expect(await run(inLanguage(page, 'js').slice(0, 1)), page).toContain(expected);
+  expect(await run(inLanguage('docs/scripts.md', 'js'))).toBe(
+    inLanguage('docs/scripts.md', 'text')
+      .map(({ code }) => code)
+      .join(''),
+  );
+  // These two create `shop.orders` as well.
+  for (const [page, expected] of [
+    ['docs/mongo.md', "customer: 'Ada'"],
+    ['docs/cassandra.md', 'total: 9.5'],
+  ]) {
+    await reader.start(['--regions', 'West US'], page.slice(5, -3));
+    expect(await run(inLanguage(page, 'js').slice(0, 1)), page).toContain(expected);
+  }
+});
