@@ -39,6 +39,7 @@ export const CATALOGUE = {
   Conflict: { status: 409, name: 'Conflict', advice: 'depends-on-data' },
   NameCacheStale: { status: 410, substatus: 1000, name: 'Gone', advice: 'after-refresh' },
   PartitionKeyRangeGone: { status: 410, substatus: 1002, name: 'Gone', advice: 'after-refresh' },
+  ReplicaOutdated: { status: 410, substatus: 1007, name: 'Gone', advice: 'after-refresh' },
   PreconditionFailed: { status: 412, name: 'PreconditionFailed', advice: 'read-again' },
   RequestEntityTooLarge: { status: 413, name: 'RequestEntityTooLarge', advice: 'fix-request' },
   ResponseTooLarge: { status: 413, substatus: 3402, name: 'RequestEntityTooLarge', advice: 'fix-request' },

@@ -7,14 +7,14 @@ export const HARMLESS_TOKENS = namesById(`
   29:CanCharge 2a:CanThrottle 33:SupportSpatialLegacyCoordinates 35:CollectionRid
   3c:UsePolygonsSmallerThanAHemisphere 41:DisableRUPerMinuteUsage 43:ResponseContinuationTokenLimitInKb
   48:PopulateCollectionThroughputInfo 49:RemainingTimeInMsOnClientRequest 4a:ClientRetryAttemptCount
-  4b:TargetLsn 4c:TargetGlobalCommittedLsn 54:ForceQueryScan 5a:EffectivePartitionKey
-  65:ContentSerializationFormat 66:AllowTentativeWrites 67:IsUserRequest 70:IncludeTentativeWrites
-  71:PopulateResourceCount 75:IsBatchOrdered 79:MaxPollingIntervalMilliseconds 7b:PopulateLogStoreInfo
-  7c:GetAllPartitionKeyStatistics 84:PopulateUnflushedMergeEntryCount 87:IsClientEncrypted
-  96:RetriableWriteRequestId 97:IsRetriedWriteRequest 98:RetriableWriteRequestStartTimestamp
-  9f:PopulateUniqueIndexReIndexProgress a2:SDKSupportedCapabilities aa:PopulateAnalyticalMigrationProgress
-  ac:ShouldReturnCurrentServerDateTime b0:CorrelatedActivityId b2:ChangeFeedWireFormatVersion
-  b3:PopulateBYOKEncryptionProgress b5:IncludePhysicalPartitionThroughputInfo
+  4b:TargetLsn 4c:TargetGlobalCommittedLsn 54:ForceQueryScan 57:ExcludeSystemProperties
+  5a:EffectivePartitionKey 65:ContentSerializationFormat 66:AllowTentativeWrites 67:IsUserRequest
+  70:IncludeTentativeWrites 71:PopulateResourceCount 75:IsBatchOrdered 79:MaxPollingIntervalMilliseconds
+  7b:PopulateLogStoreInfo 7c:GetAllPartitionKeyStatistics 84:PopulateUnflushedMergeEntryCount
+  87:IsClientEncrypted 96:RetriableWriteRequestId 97:IsRetriedWriteRequest
+  98:RetriableWriteRequestStartTimestamp 9f:PopulateUniqueIndexReIndexProgress a2:SDKSupportedCapabilities
+  aa:PopulateAnalyticalMigrationProgress ac:ShouldReturnCurrentServerDateTime b0:CorrelatedActivityId
+  b2:ChangeFeedWireFormatVersion b3:PopulateBYOKEncryptionProgress b5:IncludePhysicalPartitionThroughputInfo
   b8:PopulateOldestActiveSchemaId c4:SupportedSerializationFormats c8:OptimisticDirectExecute
   c9:PopulateMinGLSNForDocumentOperations ca:PopulateHighestTentativeWriteLLSN cb:PopulateCapacityType
   cc:TraceParent cd:TraceState ce:GlobalDatabaseAccountName d5:PopulateCurrentPartitionThroughputInfo
@@ -35,9 +35,9 @@ export const REFUSED_TOKENS = namesById(`
   34:PartitionCount 36:PartitionKeyRangeName 3a:SchemaName 3b:FilterBySchemaRid 3d:GatewaySignature
   45:RemoteStorageType 46:CollectionRemoteStorageSecurityIdentifier 4e:RestoreMetadataFilter
   4f:RestoreParams 50:ShareThroughput 51:PartitionResourceFilter 52:IsReadOnlyScript 53:IsAutoScaleRequest
-  56:CanOfferReplaceComplete 57:ExcludeSystemProperties 58:BinaryId 59:TimeToLiveInSeconds
-  5b:BinaryPassthroughRequest 5c:UserDefinedTypeName 5d:EnableDynamicRidRangeAllocation 5f:StartId 60:EndId
-  61:FanoutOperationState 69:PreserveFullContent 72:MergeStaticId 76:SchemaOwnerRid 77:SchemaHash
+  56:CanOfferReplaceComplete 58:BinaryId 59:TimeToLiveInSeconds 5b:BinaryPassthroughRequest
+  5c:UserDefinedTypeName 5d:EnableDynamicRidRangeAllocation 5f:StartId 60:EndId 61:FanoutOperationState
+  68:SharedOfferThroughput 69:PreserveFullContent 72:MergeStaticId 76:SchemaOwnerRid 77:SchemaHash
   78:IsRUPerGBEnforcementRequest 7a:SnapshotName 7d:ForceSideBySideIndexMigration
   7e:CollectionChildResourceNameLimitInBytes 7f:CollectionChildResourceContentLengthLimitInKB
   81:MergeCheckpointGLSNKeyName 83:UniqueIndexNameEncodingMode 85:MigrateOfferToManualThroughput

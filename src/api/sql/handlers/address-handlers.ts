@@ -5,7 +5,7 @@ import type { HttpResponse } from '../../../runtime/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { METADATA_PATH, REPLICA_HEADER, replicaOf, replicaPath } from '../http/replica-path.ts';
-import { containerPath, headerOf, hostOf } from '../http/request-headers.ts';
+import { containerPath, headerOf, hostOf, rangeIdOf as namedRangeOf } from '../http/request-headers.ts';
 import { commonHeaders } from '../http/response.ts';
 import { addressParameter } from '../http/route.ts';
 
@@ -21,23 +21,26 @@ export function readAddresses(exchange: Exchange): HttpResponse {
   if (filter !== undefined && !/^protocol[ +]eq[ +]rntbd$/i.test(filter))
     throw new DatabaseError('BadRequest', "The address feed supports only the filter 'protocol eq rntbd'.");
   const authority = /:\d+$/.test(host) ? host : `${host}:${request.secure ? 443 : 80}`;
-  const address = (rangeId: string, path: string) => ({
-    isPrimary: true,
-    protocol: 'rntbd',
-    // The protocol spells it so.
-    physcialUri: `rntbd://${authority}${path}`,
-    partitionKeyRangeId: rangeId,
-    partitionIndex: '0@0',
-    // Tells the .NET client that a quorum read may use the primary.
-    partitionTargetReplicaSetSize: 1,
-  });
-  const container =
-    route.container === '' ? undefined : service.engine.resources.containerOf(containerPath(route));
+  const { account, resources } = service.engine;
+  // For a quorum read the Java client looks for a secondary, and without one reads this feed again each time.
+  const readsQuorums = ['Strong', 'BoundedStaleness'].includes(account.consistency.level);
+  const addressesOf = (rangeId: string, path: string) =>
+    (readsQuorums ? [true, false] : [true]).map((isPrimary) => ({
+      isPrimary,
+      protocol: 'rntbd',
+      // The protocol spells it so.
+      physcialUri: `rntbd://${authority}${path}/replicas/1${isPrimary ? 'p' : 's'}/`,
+      partitionKeyRangeId: rangeId,
+      partitionIndex: '0@0',
+      // Tells the .NET client that a quorum read may use the primary.
+      partitionTargetReplicaSetSize: 1,
+    }));
+  const container = route.container === '' ? undefined : resources.containerOf(containerPath(route));
   const addresses =
     container === undefined
-      ? [address(METADATA_RANGE, METADATA_PATH)]
-      : askedRanges(container, request.target).map((rangeId) =>
-          address(rangeId, replicaPath({ containerRid: container.rid, rangeId })),
+      ? addressesOf(METADATA_RANGE, METADATA_PATH)
+      : askedRanges(container, request.target).flatMap((rangeId) =>
+          addressesOf(rangeId, replicaPath({ containerRid: container.rid, rangeId })),
         );
   const body = { _rid: container?.rid ?? '', Addresss: addresses, _count: addresses.length };
   return { status: 200, headers: commonHeaders(exchange, 0), body: JSON.stringify(body) };
@@ -56,7 +59,7 @@ let current: { readonly path: string; readonly container: ContainerRecord } | un
 /**
  * A client in direct mode picks its session token by the range that it believes to address. So it must learn
  * of a split or a new container even where the request could be served.
- * @throws DatabaseError `NameCacheStale`, `PartitionKeyRangeGone`
+ * @throws DatabaseError `NameCacheStale`, `ReplicaOutdated`, `PartitionKeyRangeGone`
  */
 export function checkReplica({ request, route, service }: Exchange): void {
   const path = headerOf(request, REPLICA_HEADER);
@@ -67,7 +70,10 @@ export function checkReplica({ request, route, service }: Exchange): void {
   if (replica === undefined) return;
   if (replica.containerRid !== container.rid)
     throw new DatabaseError('NameCacheStale', 'The container was deleted and created again.');
-  if (!container.partitions.some((partition) => rangeIdOf(partition) === replica.rangeId))
-    throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${replica.rangeId}' is gone.`);
+  if (!container.partitions.some((partition) => rangeIdOf(partition) === replica.rangeId)) {
+    // Clients handle 1002 only where they named the range. After 1007 they route by the key again.
+    const code = namedRangeOf(request) === undefined ? 'ReplicaOutdated' : 'PartitionKeyRangeGone';
+    throw new DatabaseError(code, `The partition key range '${replica.rangeId}' is gone.`);
+  }
   current = { path, container };
 }

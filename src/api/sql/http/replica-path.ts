@@ -9,11 +9,11 @@ export interface Replica {
 }
 
 /** The address of databases, containers, users and permissions. */
-export const METADATA_PATH = '/metadata/replicas/1p/';
+export const METADATA_PATH = '/metadata';
 
 /** The rid is in hexadecimal, because clients escape and unescape paths in different ways. */
 export function replicaPath({ containerRid, rangeId }: Replica): string {
-  return `/containers/${Buffer.from(containerRid).toString('hex')}/partitions/${rangeId}/replicas/1p/`;
+  return `/containers/${Buffer.from(containerRid).toString('hex')}/partitions/${rangeId}`;
 }
 
 /** Undefined for the metadata's path, and for any that Orrery did not issue. */

@@ -1,0 +1,164 @@
+// Frames that Microsoft.Azure.Cosmos 3.64.0 sent, replayed over TLS against a whole server.
+import { get } from 'node:http';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { accountResourceId } from '../../../src/api/protocol/index.ts';
+import { WELL_KNOWN_KEY } from '../../../src/config/index.ts';
+import {
+  ADDRESS_REQUESTS,
+  connectDirect,
+  RECORDED_AT_MS,
+  STEPS,
+  withTokens,
+} from '../../kit/direct-client.ts';
+import { REMOTE, scratchFolders, serve } from './managed-server.ts';
+
+// Script threads run only from a build.
+vi.mock('../../../src/script/script-pool.ts', async () => ({
+  createScriptPool: (await import('../../../src/script/in-process-runner.ts')).createInProcessRunner,
+}));
+
+const folder = scratchFolders();
+const [CREATE, READ] = STEPS.items;
+const CONTAINER = '/dbs/d/colls/c';
+const statuses = (responses) => responses.map(({ status }) => status);
+const json = ({ body }) => JSON.parse(body);
+
+// The frames are signed with their date.
+beforeEach(() => vi.useFakeTimers({ toFake: ['Date'], now: RECORDED_AT_MS, shouldAdvanceTime: true }));
+afterEach(() => vi.useRealTimers());
+
+async function start(regions = 'A', ...flags) {
+  const server = await serve('--data', folder(), '--regions', regions, '--write', 'single', ...flags);
+  await server.client.makeContainer('d', 'c', 400);
+  const open = (endpoint = server.endpoint) => {
+    const line = connectDirect(endpoint, server.certificatePath);
+    onTestFinished(() => void line.socket.destroy());
+    return line;
+  };
+  const post = (path, body) => server.client.ask('POST', path, { body });
+  const manage = (line, body) => server.ask(line, { token: WELL_KNOWN_KEY, body });
+  return { ...server, open, post, manage, line: open() };
+}
+
+/** Sends a recorded request for the address feed; returns the addresses, or the status of a failure. */
+function addresses(endpoint, { target, date, authorization }, host = 'localhost:9') {
+  const { hostname, port } = new URL(endpoint);
+  const headers = { 'x-ms-date': date, authorization, host };
+  return new Promise((resolve) => {
+    get({ hostname, port, path: target, headers, agent: false }, async (response) => {
+      const text = (await response.toArray()).join('');
+      resolve(JSON.parse(text).Addresss ?? response.statusCode);
+    });
+  });
+}
+
+test('items, batches, scripts, queries, the change feed, bulk and metadata', async () => {
+  const { line, post, ask } = await start();
+  const created = await line.send(CREATE);
+  // Three frames have conditions on the etag that the recorded server gave.
+  const conditional = STEPS.items.slice(2, 5).map((frame) => withTokens(frame, { 8: created.etag }));
+  const items = [created, ...(await line.play([READ, ...conditional, ...STEPS.items.slice(5)]))];
+  expect(statuses(items)).toEqual([201, 200, 304, 200, 412, 409, 200, 201, 204, 404]);
+  expect([json(items[1]).n, json(items[6]).n, items[7].body.length]).toEqual([1, 7, 0]);
+  expect(items[1]).toMatchObject({ charge: 1, owner: 'dbs/d/colls/c', activityId: READ.subarray(8, 24) });
+  expect(statuses(await line.play(STEPS.batch))).toEqual([200, 207]);
+
+  const body = 'function (x) { console.log("é"); if (x < 0) throw 1; __.response.setBody(x + 1); }';
+  await post(`${CONTAINER}/sprocs`, { id: 's', body });
+  const trigger = 'function () { __.request.setBody({ ...__.request.getBody(), n: 42 }); }';
+  await post(`${CONTAINER}/triggers`, {
+    id: 't',
+    triggerType: 'Pre',
+    triggerOperation: 'All',
+    body: trigger,
+  });
+  const [result, triggered, failed] = await line.play(STEPS.scripts);
+  expect([json(result), result.log, json(triggered).n, failed.status]).toEqual([2, '%C3%A9', 42, 400]);
+
+  const [page] = await line.play(STEPS.query);
+  expect(json(page).Documents.map(({ payload }) => payload)).toEqual(['tr', 't1', 'a']);
+  const changes = await line.send(STEPS.changes[0]);
+  const unchanged = await line.send(withTokens(STEPS.changes[1], { 8: changes.etag }));
+  expect([changes.itemCount, unchanged.status, unchanged.itemCount]).toEqual([3, 304, 0]);
+  expect(json((await line.play(STEPS.escapes))[1])).toMatchObject({ id: 'ü 😀%20', pk: 'ü' });
+  expect(statuses(await line.play(STEPS.bulk))).toEqual([200]);
+
+  await post('/dbs/d/users', { id: 'm' });
+  await post('/dbs/d/users/m/permissions', { id: 'p', permissionMode: 'Read', resource: 'dbs/d/colls/c' });
+  expect(statuses(await line.play(STEPS.metadata))).toEqual([
+    200, 200, 200, 200, 200, 204, 200, 200, 200, 404,
+  ]);
+  const metrics = String((await ask('GET /metrics', { token: WELL_KNOWN_KEY })).body);
+  expect(metrics).toContain('orrery_requests_total{region="A",operation="patch",outcome="ok"} 1');
+});
+
+test('addresses follow the Host header, and name a secondary where clients read quorums', async () => {
+  const { endpoint, manage } = await start();
+  const [metadata, range] = ADDRESS_REQUESTS;
+  expect(await addresses(endpoint, metadata, 'db.example')).toMatchObject([
+    { isPrimary: true, partitionKeyRangeId: 'M', physcialUri: 'rntbd://db.example:80/metadata/replicas/1p/' },
+  ]);
+  expect(await addresses(endpoint, range)).toMatchObject([
+    { partitionKeyRangeId: '0', physcialUri: expect.stringMatching(/^rntbd:\/\/localhost:9\//) },
+  ]);
+  expect(await addresses(endpoint, { ...range, authorization: metadata.authorization })).toBe(401);
+  await manage('PATCH /account', { consistency: { level: 'Strong' } });
+  expect(await addresses(endpoint, range)).toMatchObject([{ isPrimary: true }, { isPrimary: false }]);
+});
+
+test('a Strong read needs no barrier, even in an empty range', async () => {
+  const { line } = await start('A', '--consistency', 'Strong');
+  const [missing, , , found] = await line.play(
+    [READ, CREATE, STEPS.items[7], READ].map((frame) => withTokens(frame, { 5: undefined })),
+  );
+  expect(missing).toMatchObject({ status: 404, lsn: 1, quorumLsn: 1, localLsn: 1, replicas: 1 });
+  expect(found).toMatchObject({ status: 200, lsn: 2, quorumLsn: 2, localLsn: 2 });
+  expect(found.readRegions).toBeUndefined();
+});
+
+test('an outdated address gets the 410 that the client handles', async () => {
+  const { line, client, manage, endpoint } = await start();
+  await manage('POST /split', { container: 'd/c' });
+  const gone = await line.play([CREATE, STEPS.query[0], STEPS.bulk[0]]);
+  expect(gone.map(({ status, substatus }) => `${status}/${substatus}`)).toEqual([
+    '410/1007',
+    '410/1002',
+    '410/1002',
+  ]);
+  expect(await addresses(endpoint, ADDRESS_REQUESTS[1])).toEqual([]);
+  await client.ask('DELETE', CONTAINER);
+  await client.makeContainer('d', 'c');
+  expect(await line.send(CREATE)).toMatchObject({ status: 410, substatus: 1000 });
+});
+
+test('a region that is offline sends writers on with 403/3, and readers with 403/1008', async () => {
+  const { regions, open, manage } = await start('A,B');
+  await manage('POST /regions/offline', { region: 'A' });
+  const refused = await open(regions[0].endpoint).play([CREATE, READ]);
+  expect(refused.map(({ status, substatus }) => `${status}/${substatus}`)).toEqual(['403/3', '403/1008']);
+});
+
+test('signatures, resource tokens and IP rules apply', async () => {
+  const { line, post, endpoint, manage } = await start();
+  expect((await line.send(withTokens(READ, { 23: 'other' }))).status).toBe(401);
+  await post('/dbs/d/users', { id: 'u' });
+  const permission = { id: 'p', permissionMode: 'Read', resource: 'dbs/d/colls/c' };
+  const authorization = (await post('/dbs/d/users/u/permissions', permission)).json._token;
+  const frames = [READ, CREATE].map((frame) => withTokens(frame, { 1: authorization, 5: undefined }));
+  expect(statuses(await line.play(frames))).toEqual([404, 403]);
+  for (const request of ADDRESS_REQUESTS)
+    expect(await addresses(endpoint, { ...request, authorization })).toHaveLength(1);
+  await manage(`PATCH ${accountResourceId('orrery')}`, {
+    properties: { ipRules: [{ ipAddressOrRange: REMOTE }] },
+  });
+  await vi.waitUntil(async () => (await line.send(frames[0])).status === 403, 10_000);
+});
+
+test('a bad frame closes only its own connection, and a stop closes the others', async () => {
+  const { line, open, client, close } = await start();
+  const bad = open();
+  bad.socket.write(Buffer.alloc(40, 0xff));
+  await bad.closed;
+  expect([(await line.send(CREATE)).status, (await client.ask('GET', CONTAINER)).status]).toEqual([201, 200]);
+  await Promise.all([close(), line.closed]);
+});
