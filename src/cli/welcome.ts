@@ -18,7 +18,9 @@ export function welcomeLines(server: RunningServer, options: StartOptions): stri
     Regions: server.regions.map(({ name, endpoint }) => `${name} :${new URL(endpoint).port}`).join(', '),
     Data: `${server.dataPath}${options.data === undefined ? ' (deleted at exit)' : ''}`,
     Certificate: server.certificatePath,
-    '.NET': 'append DisableServerCertificateValidation=True; to the SQL line, or trust the certificate',
+    '.NET':
+      `trust it (Linux: SSL_CERT_FILE=${server.certificatePath}), ` +
+      'or append DisableServerCertificateValidation=True; to the SQL line',
   };
   return Object.entries(rows).flatMap(([label, text]) => (text ? [`  ${label.padEnd(12)} ${text}`] : []));
 }

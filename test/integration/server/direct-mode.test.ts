@@ -13,9 +13,10 @@ import {
 import { REMOTE, scratchFolders, serve } from './managed-server.ts';
 
 // Script threads run only from a build.
-vi.mock('../../../src/script/script-pool.ts', async () => ({
-  createScriptPool: (await import('../../../src/script/in-process-runner.ts')).createInProcessRunner,
-}));
+vi.mock('../../../src/script/script-pool.ts', async () => {
+  const { createInProcessRunner } = await import('../../../src/script/in-process-runner.ts');
+  return { createScriptPool: ({ runtime }) => createInProcessRunner(runtime) };
+});
 
 const folder = scratchFolders();
 const [CREATE, READ] = STEPS.items;
