@@ -13,9 +13,9 @@ import {
 import { REMOTE, scratchFolders, serve } from './managed-server.ts';
 
 // Script threads run only from a build.
-vi.mock('../../../src/script/script-pool.ts', async () => {
-  const { createInProcessRunner } = await import('../../../src/script/in-process-runner.ts');
-  return { createScriptPool: ({ runtime }) => createInProcessRunner(runtime) };
+vi.mock('../../../src/script/index.ts', async (importOriginal) => {
+  const script = await importOriginal();
+  return { ...script, createScriptPool: ({ runtime }) => script.createInProcessRunner(runtime) };
 });
 
 const folder = scratchFolders();
