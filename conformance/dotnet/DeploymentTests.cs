@@ -38,6 +38,20 @@ public class DeploymentTests
         Assert.Contains($"//{server.AddressOfRegion(1)}/", read.Diagnostics.ToString());
     }
 
+    [Fact]
+    public async Task TwoSettingsNeedNoTrustInTheCertificate()
+    {
+        await using var server = await OwnServer.StartUntrusted();
+        using var direct =
+            new CosmosClient($"{server.ConnectionString}DisableServerCertificateValidation=True;");
+        using var gateway = server.Connect(ConnectionMode.Gateway);
+        foreach (var client in new[] { direct, gateway })
+        {
+            var container = await client.NewContainer();
+            SameItems(await container.Fill(3), await container.Query<Item>("SELECT * FROM c"));
+        }
+    }
+
     [Theory, Modes]
     public async Task AThrottledWriteIsRefusedOrRetried(ConnectionMode mode)
     {

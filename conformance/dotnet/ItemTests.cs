@@ -20,6 +20,7 @@ public class ItemTests
         await Refused(HttpStatusCode.Conflict, () => container.CreateItemAsync(item));
         var read = await container.ReadItemAsync<Item>(item.id, A);
         Assert.Equal((item, created.ETag), (read.Resource, read.ETag));
+        Assert.Equal(mode == ConnectionMode.Direct, read.Diagnostics.ToString().Contains("rntbd://"));
         using var same =
             await container.ReadItemStreamAsync(item.id, A, new() { IfNoneMatchEtag = read.ETag });
         Assert.Equal(HttpStatusCode.NotModified, same.StatusCode);

@@ -13,7 +13,7 @@ public record Item(string id, string pk, long n = 0);
 /// <summary>Runs a theory once in each connection mode, which precedes the given arguments.</summary>
 public sealed class ModesAttribute(params object[] arguments) : DataAttribute
 {
-    static readonly ConnectionMode[] All = [ConnectionMode.Gateway];
+    static readonly ConnectionMode[] All = [ConnectionMode.Direct, ConnectionMode.Gateway];
 
     public override IEnumerable<object[]> GetData(MethodInfo method) =>
         All.Select(mode => (object[])[mode, .. arguments]);

@@ -103,6 +103,13 @@ public sealed class OwnServer : Server, IAsyncDisposable
         return server;
     }
 
+    public static async Task<OwnServer> StartUntrusted()
+    {
+        var server = new OwnServer([]);
+        await server.Launch();
+        return server;
+    }
+
     public async Task KillAndRestart()
     {
         await Kill();
