@@ -15,6 +15,13 @@ export function checkContainerStrictly(body: JsonObject): void {
     if (!language)
       throw refuse("The Full Text Policy contains invalid syntax: each path needs a 'language'.");
   }
+  for (const index of objectsAt(objectAt(body, 'indexingPolicy') ?? {}, 'spatialIndexes') ?? []) {
+    if (listAt(index, 'types')?.length !== 0) continue;
+    throw refuse(
+      "The spatial data types array cannot be empty. Assign at least one spatial type for the 'types' " +
+        `array for the path '${String(index.path)}'.`,
+    );
+  }
   if (body.ttlPropertyPath && body.defaultTtl === undefined)
     throw refuse("'ttlPropertyPath' needs a 'defaultTtl'.");
   // A replacement does not inherit the embeddings that its vector indexes need.

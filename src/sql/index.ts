@@ -9,6 +9,7 @@ export {
 export { prepareParameters } from './binder/parameters.ts';
 export { parseFeatures } from './client-plan/client-features.ts';
 export {
+  AS_ONE_MAX,
   isPlannedAsOne,
   isServableAcrossPartitions,
   isServableAsOne,

@@ -1,6 +1,8 @@
-import { familyOf, formerRangesOf, type PartitionRecord, rangeById } from '../../account/index.ts';
+import { familyOf, formerRangesOf, type PartitionRecord, rangeById, rangeIdOf } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type EpkRange, partitionKeyRange } from '../../resource/index.ts';
+import { AS_ONE_MAX } from '../../sql/index.ts';
 import { type ContainerHandle, partitionsOverlapping } from '../catalog/container-handle.ts';
 import type { FeedScope, QueryRequest } from '../engine.ts';
 import { EVERYTHING, type FeedStep, type FeedToken, intersectRanges } from './feed-token.ts';
@@ -35,6 +37,20 @@ export function scopeOf(
   // An empty slice of the key space still belongs to somebody, who answers with nothing.
   const records = touched.length > 0 ? touched : named.slice(0, 1);
   return { confine, asked, records, all, isWhole: rangeId !== undefined && records.length > 1 };
+}
+
+/**
+ * Whether a query that was planned as one names the range of its plan, the first, which stands for the whole
+ * container. Any other range, or a part of the first, is a feed range that the application chose.
+ */
+export function namesPlannedRange({ record }: ContainerHandle, request: QueryRequest): boolean {
+  const { rangeId = '', epkRange, followsSplits } = request;
+  const first = record.partitions.find(({ range }) => range.min === EVERYTHING.min);
+  assert(first !== undefined, 'the ranges of a container cover all keys');
+  if (followsSplits === true || formerRangesOf(first).includes(rangeId)) return true;
+  if (rangeIdOf(first) !== rangeId) return false;
+  if (epkRange === undefined) return true;
+  return epkRange.min === EVERYTHING.min && (epkRange.max === AS_ONE_MAX || epkRange.max >= first.range.max);
 }
 
 function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undefined {

@@ -51,7 +51,14 @@ import { ResultError } from '../requests/result-error.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { compiledFor } from './compile-query.ts';
-import { checkResumption, narrower, type RequestScope, scopeOf, shareOf } from './feed-scope.ts';
+import {
+  checkResumption,
+  namesPlannedRange,
+  narrower,
+  type RequestScope,
+  scopeOf,
+  shareOf,
+} from './feed-scope.ts';
 import { openParts, ownRecords, type Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
@@ -122,7 +129,11 @@ export class Feeds {
 
   query(request: QueryRequest): Promise<FeedResult> {
     const { rangeId, epkRange: _, ...everywhere } = request;
-    const asked = rangeId !== undefined && isPlannedAsOne(request.spec) ? everywhere : request;
+    const isEverywhere =
+      rangeId !== undefined &&
+      isPlannedAsOne(request.spec) &&
+      namesPlannedRange(this.#options.containers.owner(request.path), request);
+    const asked = isEverywhere ? everywhere : request;
     return this.#begin(asked, { kind: 'query', request: asked });
   }
 

@@ -62,6 +62,7 @@ import {
   idOf,
   parseJson,
   readOwn,
+  requireVisible,
   writeCharge,
 } from './item-decision.ts';
 import { isByRid, keyByRid } from './item-rid.ts';
@@ -192,7 +193,17 @@ export class ItemOperations {
   async replace(target: ItemTarget, body: Buffer): Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const place = await this.#openTarget(handle, record, key, target);
-    const item = readOwn(handle, target.partitionKey ?? [], body);
+    let item: ReadItem;
+    try {
+      item = readOwn(handle, target.partitionKey ?? [], body);
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || error.kind.status !== 400) throw error;
+      // The hosted service reports a missing item before a faulty body.
+      return this.#commit(place, (visible) => {
+        requireVisible(visible);
+        throw error;
+      });
+    }
     const id = idIn(place.key);
     if (idOf(item.members) !== id)
       return renameItem({ ...this.#options, items: this }, { ...target, id }, body);

@@ -113,7 +113,7 @@ export class ScriptOperations {
       const { body, log } = await this.#run(scope, script, transaction, { ...given, endMs });
       return (outcome) => ({
         ...headOf(directory.state, scope.handle, scope.record, scope.partition, chargeOf(transaction)),
-        body: bodyText(JSON.stringify(body ?? ''), transaction.renamed(outcome)),
+        body: bodyText(JSON.stringify(body === undefined ? '' : body), transaction.renamed(outcome)),
         log,
       });
     });
@@ -352,22 +352,21 @@ function perform(
   // Without the client's etag, the digits that the client sent prevail over those of the stored item.
   { _etag, ...body }: JsonObject,
 ): Performed {
+  // A trigger may have left any value, even one that has no text: the write refuses it.
+  const key = itemKey(epk, typeof body.id === 'string' ? body.id : '');
   if ('write' in triggered) {
     const { op, write } = triggered;
-    const { id } = body;
-    // A trigger may have left any value, even one that has no text: the write refuses it.
-    const key = itemKey(epk, typeof id === 'string' ? id : '');
     const status = transaction.get(key) === undefined ? 201 : 200;
     const options = { disableAutomaticIdGeneration: true, ...writeOptions(write) };
     return { status, key, resource: transaction.write(op, body, options) };
   }
   const { op, target } = triggered;
-  const key = itemKey(epk, target.id);
+  const oldKey = itemKey(epk, target.id);
   if (op === 'replace') {
-    return { status: 200, key, resource: transaction.replace(key, body, writeOptions(target)) };
+    return { status: 200, key, resource: transaction.replace(oldKey, body, writeOptions(target)) };
   }
-  transaction.delete(key, writeOptions(target));
-  return { status: 204, key, resource: undefined };
+  transaction.delete(oldKey, writeOptions(target));
+  return { status: 204, key: oldKey, resource: undefined };
 }
 
 /** What the request says of its write, as a script would. */

@@ -109,6 +109,8 @@ export class ScriptTransaction {
   #readBytes = 0;
   #charge = 0;
   #isRolledBack = false;
+  /** Why a write was left half done, which ends the script. */
+  #failure: unknown;
 
   constructor(options: ScriptTransactionOptions, scope: ScriptScope) {
     this.#options = options;
@@ -141,6 +143,7 @@ export class ScriptTransaction {
         else answers.push(this.#perform(request));
       } catch (error) {
         if (!(error instanceof DatabaseError) || NOT_FOR_SCRIPTS.includes(error.code)) throw error;
+        if (error === this.#failure) throw error;
         answers.push({
           error: { number: error.kind.status, body: JSON.stringify({ Errors: [error.message] }) },
         });
@@ -255,12 +258,24 @@ export class ScriptTransaction {
     return this.#apply(key, decide(this.get(key)));
   }
 
-  /** @throws DatabaseError as replaces do. */
+  /** With another id, deletes the item and creates a new one. @throws DatabaseError as replaces do. */
   replace(key: ItemKey, body: Json | undefined, options: JsonObject): Json | undefined {
-    const { item, key: named } = this.#item(itemIn(body));
-    if (named !== key) throw new DatabaseError('BadRequest', 'The id of an item cannot be changed.');
-    const decide = decideReplace(this.#scope.handle, item, conditionsIn(options));
-    return this.#apply(key, decide(this.get(key)));
+    const { handle } = this.#scope;
+    const { item, key: named } = this.#item(itemIn(body), key);
+    const terms = conditionsIn(options);
+    if (named === key) return this.#apply(key, decideReplace(handle, item, terms)(this.get(key)));
+    const old = this.get(key);
+    const removal = decideDelete(terms)(old);
+    const creation = decideCreate(handle, item, terms)(this.get(named));
+    // The old item goes first, because it may hold a unique key of the new one.
+    this.#apply(key, removal);
+    try {
+      return this.#apply(named, creation);
+    } catch (error) {
+      // A script that went on after this error would commit the delete alone.
+      this.#failure = error;
+      throw error;
+    }
   }
 
   /** @throws DatabaseError as deletes do. */
@@ -268,11 +283,11 @@ export class ScriptTransaction {
     this.#apply(key, decideDelete(conditionsIn(options))(this.get(key)));
   }
 
-  #item(body: JsonObject): { readonly item: ReadItem; readonly key: ItemKey } {
+  #item(body: JsonObject, replaces?: ItemKey): { readonly item: ReadItem; readonly key: ItemKey } {
     const { handle, key, epk } = this.#scope;
     signZeros(body, handle.keyPaths, key);
     const item = readItem(
-      Buffer.from(stringifyJson(this.#withDigits(body))),
+      Buffer.from(stringifyJson(this.#withDigits(body, replaces))),
       handle.wanted,
       handle.idBytesMax,
     );
@@ -289,9 +304,9 @@ export class ScriptTransaction {
   }
 
   /** The sandbox has only doubles. Numbers that a script did not change get their digits back. */
-  #withDigits(body: JsonObject): Json {
+  #withDigits(body: JsonObject, replaces: ItemKey | undefined): Json {
     if (typeof body.id !== 'string' || !hasLongNumber(body)) return body;
-    const stored = this.get(itemKey(this.#scope.epk, body.id));
+    const stored = this.get(replaces ?? itemKey(this.#scope.epk, body.id));
     const originals = [this.incoming, stored?.body];
     // Where both have the same double, the version that the script started from decides.
     if (stored !== undefined && body._etag === etagOf(stored)) originals.reverse();

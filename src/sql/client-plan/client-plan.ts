@@ -110,10 +110,13 @@ function* planSteps(
 }
 
 /**
- * Behind a query that is to be answered for the whole container, whatever range the request names: clients
- * that follow plans always name one.
+ * Behind a query that is to be answered for the whole container, although the request names the first
+ * range: clients that follow plans always name one.
  */
 const AS_ONE = '\n/* over all partition key ranges */';
+
+/** The upper bound of the one range in such a plan. */
+export const AS_ONE_MAX = '00';
 
 /** The request of one range is answered for all of them: nothing is left to the client. */
 function planAsOne(compiled: CompiledQuery, text: string): ClientPlan {
@@ -122,7 +125,7 @@ function planAsOne(compiled: CompiledQuery, text: string): ClientPlan {
     partitionedQueryExecutionInfoVersion: 2,
     // The .NET client ignores the rewritten text if the range is a point or the plan has no clause to apply.
     queryInfo: { ...queryInfo, offset: 0, rewrittenQuery: text + AS_ONE },
-    queryRanges: [{ ...FIRST_RANGE, max: '00', isMaxInclusive: false }],
+    queryRanges: [{ ...FIRST_RANGE, max: AS_ONE_MAX, isMaxInclusive: false }],
   };
 }
 

@@ -5,7 +5,13 @@ import type { HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
 import { resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
+import {
+  addContext,
+  containerPath,
+  type Mutable,
+  partitionKeyOf,
+  readsOneRange,
+} from '../http/request-headers.ts';
 import { dataHeaders } from '../http/response.ts';
 
 /** Of the request's body, in bytes. */
@@ -35,24 +41,31 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
       );
     }
   }
+  const hasOneEtag = readsOneRange(request);
   const batch: Mutable<BatchRequest> = {
     path: containerPath(route),
     partitionKey,
-    operations: operations.map(engineOperation),
+    operations: operations.map((operation) => engineOperation(operation, hasOneEtag)),
   };
   addContext(request, batch);
   const answer = await service.engine.items.batch(batch);
   const body = resultsBody(request, operations, answer.results);
   const headers = dataHeaders(exchange, answer);
-  return { status: answer.isCommitted ? 200 : 207, headers, body };
+  const isMixed =
+    hasOneEtag &&
+    answer.results.some((one) => typeof one === 'object' && 'status' in one && one.status === 304);
+  return { status: answer.isCommitted && !isMixed ? 200 : 207, headers, body };
 }
 
-function engineOperation(operation: BatchOperation): EngineOperation {
+function engineOperation(operation: BatchOperation, hasOneEtag: boolean): EngineOperation {
   const { type, id, resourceBody: body } = operation;
   const conditions = optionsOf(operation);
   if (type === 'Create') return { kind: 'create', body, ...conditions };
   if (type === 'Upsert') return { kind: 'upsert', body, ...conditions };
   if (id === undefined) throw new DatabaseError('BadRequest', `The ${type} operation lacks an id.`);
+  // For the .NET and Java clients the service has one etag per operation, whatever its name.
+  if (type === 'Read' && hasOneEtag && conditions.ifMatch !== undefined)
+    return { kind: 'read', id, ifNoneMatch: conditions.ifMatch, ...conditions };
   if (type === 'Read') return { kind: 'read', id, ...conditions };
   if (type === 'Delete') return { kind: 'delete', id, ...conditions };
   return { kind: type === 'Replace' ? 'replace' : 'patch', id, body, ...conditions };

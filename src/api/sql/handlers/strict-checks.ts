@@ -27,6 +27,9 @@ export function checkStrictly(exchange: Exchange): void {
   ) {
     checkContainerStrictly(objectBody(request));
     if (route.kind === 'container') checkEncryptionKept(exchange);
+  } else if (route.type === 'sprocs' && route.id !== '' && request.method === 'POST') {
+    if (/^\s*[-\d"tf]/.test(request.body.toString('latin1', 0, 64)))
+      throw new DatabaseError('BadRequest', 'The arguments of a stored procedure must be a JSON array.');
   }
 }
 

@@ -44,3 +44,63 @@ test('index metrics name the partition key that confines a query', async () => {
   expect((await used(KEY_P)).SingleIndexes).toEqual([{ IndexSpec: '/pk/?' }]);
   expect((await used({})).SingleIndexes).toEqual([]);
 });
+
+test('groups in an order stay within the feed range of the request', async () => {
+  await client.send('DELETE /dbs/d');
+  await deployment.makeContainer({}, 20_000);
+  await Promise.all(Array.from({ length: 40 }, (_, n) => client.upsert({ id: `${n}`, pk: `${n}` })));
+  const text = 'SELECT VALUE c.pk FROM c GROUP BY c.pk ORDER BY c.pk';
+  const plan = await client.query(text, { 'x-ms-cosmos-is-query-plan-request': 'true' });
+  const [first, second] = (await client.send('GET /dbs/d/colls/c/pkranges')).json.PartitionKeyRanges;
+  const scope = (range, max?) => ({
+    'x-ms-documentdb-partitionkeyrangeid': range.id,
+    ...(max && { 'x-ms-start-epk': range.minInclusive, 'x-ms-end-epk': max }),
+  });
+  const groups = (headers) => client.rows(plan.json.queryInfo.rewrittenQuery, 100, headers);
+  for (const headers of [scope(second), scope(first, '08')]) {
+    const inside = await client.rows('SELECT VALUE c.pk FROM c', 100, headers);
+    expect(inside.length).toBeLessThan(40);
+    expect(await groups(headers)).toEqual(inside.sort());
+  }
+  // How clients ask for the range that the plan names.
+  for (const max of [undefined, '00', first.maxExclusive])
+    expect(await groups(scope(first, max))).toHaveLength(40);
+});
+
+test('a replace finds its item missing before it finds fault with the body', async () => {
+  const replace = async (body) => (await client.send(`PUT ${DOCS}/i`, body, KEY_P)).status;
+  const faulty = [{ id: 'i', pk: 'other' }, { pk: 'p' }];
+  for (const body of faulty) expect(await replace(body)).toBe(404);
+  await client.upsert({ id: 'i' });
+  for (const body of faulty) expect(await replace(body)).toBe(400);
+});
+
+test('a batch of the .NET client takes the etag of a read as If-None-Match', async () => {
+  const { _etag } = (await client.upsert({ id: 'i' })).json;
+  const batch = async (ifMatch, agent) => {
+    const headers = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-atomic': 'true', ...KEY_P };
+    const operations = [{ operationType: 'Read', id: 'i', ifMatch }];
+    const { status, json } = await client.send(`POST ${DOCS}`, operations, {
+      ...headers,
+      'user-agent': agent,
+    });
+    return [status, json[0].statusCode];
+  };
+  expect(await batch(_etag, 'cosmos-netstandard-sdk/3.64.0')).toEqual([207, 304]);
+  expect(await batch('"other"', 'cosmos-netstandard-sdk/3.64.0')).toEqual([200, 200]);
+  expect(await batch(_etag, 'azure-cosmos-js/4.10.1')).toEqual([200, 200]);
+});
+
+test('--strict refuses an empty list of spatial types, and a scalar as the arguments of a procedure', async () => {
+  await client.send('POST /dbs/d/colls/c/sprocs', { id: 's', body: 'function () {}' });
+  const indexingPolicy = { spatialIndexes: [{ path: '/a/*', types: [] }] };
+  const headers = { host: 'localhost', ...KEY_P };
+  const statuses = async ({ send }) => [
+    (await send('POST /dbs/d/colls', { id: 'e', partitionKey: { paths: ['/pk'] }, indexingPolicy }, headers))
+      .status,
+    (await send('POST /dbs/d/colls/c/sprocs/s', '"a"', headers)).status,
+    (await send('POST /dbs/d/colls/c/sprocs/s', '["a"]', headers)).status,
+  ];
+  expect(await statuses(sqlClient(deployment, { settings: { strict: true } }))).toEqual([400, 400, 200]);
+  expect(await statuses(client)).toEqual([201, 200, 200]);
+});

@@ -97,6 +97,18 @@ describe('items', () => {
     expect(await value(create('{ disableAutomaticIdGeneration: true }'), id)).toBe(400);
   });
 
+  test('get another id by a replace, unless that id is taken', async () => {
+    const { pk, put, value, read, triggered } = partition();
+    await Promise.all([put({ id: 'a' }), put({ id: 'taken' })]);
+    const rename = `__.replaceDocument(link('a'), { id: given, pk }, (e, item) => say(e ? e.number : item.id));`;
+    expect([await value(rename, 'taken'), await value(rename, 'b')]).toEqual([409, 'b']);
+    expect(await value(rename, 'c')).toBe(404);
+    const renamed = await triggered('Pre', '', `PUT ${DOCS}/b`, { id: 'c', pk });
+    expect(renamed).toMatchObject({ status: 200, json: { id: 'c' } });
+    const statuses = await Promise.all(['a', 'b', 'c'].map(async (id) => (await read(id)).status));
+    expect(statuses).toEqual([404, 404, 200]);
+  });
+
   test('are not read again while their etag matches', async () => {
     const { put, value } = partition();
     const { _etag } = (await put({ id: 'i' })).json;
@@ -134,6 +146,7 @@ test('the body of a response is a value named Body', async () => {
   const body = await value(`var r = __.response;
     r.setValue('Body', 'a'); r.appendBody('b'); r.appendValue('Body', r.getValue('Body'));`);
   expect(body).toBe('abab');
+  expect([await value('say(null);'), await value('')]).toEqual([null, '']);
 });
 
 test('__.spatial gives what the functions of queries give', async () => {
