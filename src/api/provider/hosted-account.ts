@@ -70,4 +70,6 @@ export interface ProviderOptions {
   readonly document: { read(): Promise<Json | undefined>; write(value: Json): Promise<void> };
   /** Appends to the audit log; never rejects. */
   readonly audit: (entry: JsonObject) => Promise<void>;
+  /** The audit entries before a byte offset as `value`, newest first, and `before` for the next page. */
+  readonly auditPage: (before: number) => Promise<JsonObject>;
 }

@@ -7,12 +7,23 @@ import { Operations } from './accounts/operations.ts';
 import type { ProviderOptions } from './hosted-account.ts';
 import { badRequest, found, ProviderError } from './http/errors.ts';
 import { type Call, match, ok, type Route, sameName } from './http/route.ts';
+import { demandUnlocked } from './resources/locks.ts';
 import { ROUTES } from './routes.ts';
 import { ProviderStore } from './store.ts';
 
 const API_VERSION_MIN = '2015-01-01';
 /** Routes that name no account, but show the resources of any. */
-const SHARED_ROUTE = /\/(metricAlerts|actionGroups|\{operation\})(\/|$)/;
+const SHARED_ROUTE = /\/(metricAlerts|actionGroups|locks|deployments|eventtypes|\{operation\})(\/|$)/;
+
+/** A request that a route makes for its caller. */
+export interface InnerRequest {
+  readonly method: string;
+  /** The path, not yet escaped. */
+  readonly id: string;
+  readonly body?: JsonObject | undefined;
+  /** By default that of the outer request. */
+  readonly apiVersion?: string | undefined;
+}
 
 export class Provider {
   readonly options: ProviderOptions;
@@ -48,12 +59,33 @@ export class Provider {
     return { ...response, headers };
   }
 
+  /**
+   * Serves a request with the rights of the call's caller, and waits for the operation that it starts.
+   * @returns the body of the first response. @throws ProviderError or DatabaseError
+   */
+  async send(outer: Call, inner: InnerRequest): Promise<JsonObject> {
+    const response = await this.#serve(requestOf(outer, inner), outer.caller);
+    await this.operations.complete(response);
+    return response.body === undefined ? {} : JSON.parse(String(response.body));
+  }
+
+  /** Throws the refusals of `send` that can be foreseen. Without a body, it checks only rights and locks. */
+  check(outer: Call, inner: InnerRequest): void {
+    const { route, call } = this.#admit(requestOf(outer, inner), outer.caller);
+    if (inner.body !== undefined) route.check?.(call);
+  }
+
   async close(): Promise<void> {
     await this.operations.stop();
     await this.accounts.close();
   }
 
   async #serve(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
+    const { route, call } = this.#admit(request, caller);
+    return route.run(call);
+  }
+
+  #admit(request: HttpRequest, caller: Caller): { route: Route; call: Call } {
     const [path = ''] = request.target.split('?');
     const { route, values } = routeOf(request.method, path);
     authorize(caller, route);
@@ -79,7 +111,8 @@ export class Provider {
       body: () => bodyOf(request),
       account: () => this.accounts.get(param('group'), param('account')),
     };
-    return route.run(call);
+    if (!route.ignoresLocks) demandUnlocked(this.store.state.locks, request.method, call.id);
+    return { route, call };
   }
 
   #confine({ name }: Caller, route: Route, account: string): void {
@@ -91,6 +124,12 @@ export class Provider {
       `The caller '${name}' reaches only the account '${id}'.`,
     );
   }
+}
+
+function requestOf({ request, query }: Call, { method, id, body, apiVersion }: InnerRequest): HttpRequest {
+  const path = id.split('/').map(encodeURIComponent).join('/');
+  const target = `${path}?api-version=${encodeURIComponent(apiVersion ?? String(query.get('api-version')))}`;
+  return { ...request, method, target, body: Buffer.from(body === undefined ? '' : JSON.stringify(body)) };
 }
 
 function routeOf(method: string, path: string): { route: Route; values: Map<string, string> } {

@@ -8,6 +8,9 @@ import type { Route } from './http/route.ts';
 import { INSIGHTS_ALERT_ROUTES } from './monitoring/insights-alerts.ts';
 import { INSIGHTS_METRIC_ROUTES } from './monitoring/insights-metrics.ts';
 import { PROVIDER_METRIC_ROUTES } from './monitoring/provider-metrics.ts';
+import { ACTIVITY_LOG_ROUTES } from './resources/activity-log.ts';
+import { LOCK_ROUTES } from './resources/lock-routes.ts';
+import { RESOURCE_ROUTES } from './resources/resource-routes.ts';
 import { POLICY_ROUTES } from './subscription/policy-routes.ts';
 import { SUBSCRIPTION_ROUTES } from './subscription/subscription-routes.ts';
 
@@ -24,4 +27,7 @@ export const ROUTES: readonly Route[] = [
   ...PROVIDER_METRIC_ROUTES,
   ...INSIGHTS_METRIC_ROUTES,
   ...INSIGHTS_ALERT_ROUTES,
+  ...RESOURCE_ROUTES,
+  ...ACTIVITY_LOG_ROUTES,
+  ...LOCK_ROUTES,
 ];

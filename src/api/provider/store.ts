@@ -15,6 +15,29 @@ export interface AccountRecord {
   phase?: 'Creating' | 'Deleting' | undefined;
   tags: JsonObject;
   capabilities: string[];
+  /** Absent for the default account, and in format 1. */
+  readonly createdAt?: string;
+  /** These three are shown, and have no effect. */
+  settings?: JsonObject;
+  identity?: JsonObject;
+  zoneRedundantRegions?: string[];
+}
+
+export interface LockRecord {
+  /** The id of what is locked. */
+  readonly scope: string;
+  readonly name: string;
+  readonly level: 'CanNotDelete' | 'ReadOnly';
+  readonly notes: string;
+}
+
+/** Holds no secure parameter and no key. */
+export interface DeploymentRecord {
+  readonly id: string;
+  readonly tags: JsonObject;
+  /** As the API shows them. */
+  readonly properties: JsonObject;
+  readonly operations: JsonObject[];
 }
 
 export interface OperationRecord {
@@ -33,9 +56,13 @@ export interface ProviderState {
   operations: OperationRecord[];
   /** Resources of other namespaces, by lower-case id. They are deleted with their resource group. */
   extensions: Record<string, JsonObject>;
+  locks: LockRecord[];
+  /** Oldest first. */
+  deployments: DeploymentRecord[];
 }
 
-const FORMAT = 1;
+/** Format 2 adds locks, deployments and the recorded settings of accounts. */
+const FORMAT = 2;
 
 export class ProviderStore {
   readonly #document: ProviderOptions['document'];
@@ -50,9 +77,10 @@ export class ProviderStore {
   static async open(options: ProviderOptions): Promise<ProviderStore> {
     const stored = await options.document.read();
     if (stored === undefined) return new ProviderStore(options.document, initialState(options));
-    if (!isJsonObject(stored) || stored.format !== FORMAT)
-      throw new DatabaseError('ServiceUnavailable', `The provider's state is not of format ${FORMAT}.`);
-    return new ProviderStore(options.document, stored as unknown as ProviderState);
+    if (!isJsonObject(stored) || (stored.format !== 1 && stored.format !== FORMAT))
+      throw new DatabaseError('ServiceUnavailable', `The provider's state is not of format 1 or ${FORMAT}.`);
+    const state = { locks: [], deployments: [], ...stored, format: FORMAT };
+    return new ProviderStore(options.document, state as unknown as ProviderState);
   }
 
   get state(): Readonly<ProviderState> {
@@ -84,6 +112,8 @@ function initialState({ defaultAccount }: ProviderOptions): ProviderState {
     policies: geoFences.flatMap(({ assignment }) => (assignment ? [inDefaultGroup(assignment)] : [])),
     operations: [],
     extensions: {},
+    locks: [],
+    deployments: [],
   };
 }
 

@@ -6,7 +6,7 @@ import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { kindOfKey, rightsOfKey } from './sign-in.ts';
 
 const DISCOVERY = /^\/([\w.-]+)(?:\/adfs|\/v2\.0)?\/\.well-known\/openid-configuration$/;
-const TOKEN = /^\/[\w.-]+\/oauth2(\/v2\.0)?\/token$/;
+const TOKEN = /^(\/adfs)?\/[\w.-]+\/oauth2(\/v2\.0)?\/token$/;
 const MANAGEMENT_HOSTS = ['management.azure.com', 'management.core.windows.net'];
 
 /** Undefined for a request that is not the issuer's. Links begin with `root`. */
@@ -19,11 +19,7 @@ export async function serveIssuer(
   if (request.method === 'POST' && TOKEN.test(path)) return grantToken(access, request, root);
   if (request.method !== 'GET') return undefined;
   const { href } = root;
-  if (path === '/metadata/endpoints') {
-    // With a login endpoint other than `adfs`, clients ask the public cloud about it.
-    const authentication = { loginEndpoint: `${href}adfs`, audiences: [href] };
-    return jsonResponse({ galleryEndpoint: href, graphEndpoint: href, portalEndpoint: href, authentication });
-  }
+  if (path === '/metadata/endpoints') return describeCloud(href);
   const tenant = DISCOVERY.exec(path)?.[1];
   if (tenant === undefined) return undefined;
   const issuer = href + tenant;
@@ -34,6 +30,28 @@ export async function serveIssuer(
     authorization_endpoint: `${issuer}/oauth2/authorize`,
     jwks_uri: `${issuer}/discovery/keys`,
     grant_types_supported: ['client_credentials'],
+  });
+}
+
+/** Every endpoint is this listener, so that a client sends nothing elsewhere. */
+function describeCloud(href: string): HttpResponse {
+  return jsonResponse({
+    name: 'Orrery',
+    resourceManager: href,
+    microsoftGraphResourceId: href,
+    galleryEndpoint: href,
+    graphEndpoint: href,
+    portalEndpoint: href,
+    // Terraform does not start without these two, though nothing serves them.
+    suffixes: { storage: 'storage.localhost', keyVaultDns: 'vault.localhost' },
+    authentication: {
+      // With a login endpoint other than `adfs`, clients ask the public cloud about it.
+      loginEndpoint: `${href}adfs`,
+      audiences: [href],
+      // With other values, Terraform takes the server for Azure Stack and refuses it.
+      tenant: 'common',
+      identityProvider: 'AAD',
+    },
   });
 }
 

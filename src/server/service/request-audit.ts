@@ -7,6 +7,8 @@ import type { HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts'
 import { isBackup, isData, isRead, pathOf } from './request-kinds.ts';
 
 const AUDITED_BODY_BYTES_MAX = 4096;
+/** The body of a deployment may hold secure parameters. */
+const DEPLOYMENT_PATH = /\/deployments(\/|$)/i;
 const TEXT_LENGTH_MAX = 512;
 /** A running backup is recorded once in each period. */
 const PERIOD_MS = 15 * 60_000;
@@ -80,7 +82,9 @@ function isAudited(request: HttpRequest): boolean {
 }
 
 /** The JSON body with its URLs cut down to their hosts, since a webhook's address may hold a secret. */
-function auditedBody({ body }: HttpRequest): Json {
+function auditedBody(request: HttpRequest): Json {
+  const { body } = request;
+  if (DEPLOYMENT_PATH.test(unescapePath(pathOf(request)))) return null;
   if (body.length > AUDITED_BODY_BYTES_MAX) return `(${body.length} bytes)`;
   const isUrl = (value: Json): value is string => typeof value === 'string' && /^https?:\/\//i.test(value);
   try {

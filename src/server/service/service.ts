@@ -24,7 +24,12 @@ export async function openService(options: ServiceOptions): Promise<Service> {
   let provider: Promise<Provider> | undefined;
   const load = () => {
     provider ??= import('../../api/provider/index.ts').then(({ Provider }) =>
-      Provider.open({ ...options, document: files, audit: files.audit }),
+      Provider.open({
+        ...options,
+        document: files,
+        audit: files.audit,
+        auditPage: (before) => files.auditPage(before),
+      }),
     );
     return provider;
   };

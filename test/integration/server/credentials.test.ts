@@ -122,7 +122,10 @@ const MANAGEMENT = [
   if (line === 'POST /backup') return [line, 'signature'];
   if (/readonlykeys/.test(line)) return [line, 'readKeys'];
   if (/^(GET|HEAD)|( |management)\/sql\//.test(line)) return [line, 'read'];
-  return [line, /Keys?$|ConnectionStrings|sqlRole|policyAssignments/.test(line) ? 'administer' : 'change'];
+  return [
+    line,
+    /Keys?$|ConnectionStrings|sqlRole|policyAssignments|locks/.test(line) ? 'administer' : 'change',
+  ];
 });
 
 const BATCH = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-atomic': 'true' };

@@ -15,6 +15,7 @@ import { isAddressRange } from '../../../runtime/index.ts';
 import { badRequest } from '../http/errors.ts';
 import { flag, integer, object, objects, required, tagMap, text } from '../http/fields.ts';
 import type { AccountRecord } from '../store.ts';
+import { readIdentity, readSettings } from './recorded-settings.ts';
 
 /** The account as the request wants it. What the request leaves out stays as it is. */
 export interface AccountRequest {
@@ -26,7 +27,9 @@ export interface AccountRequest {
   readonly totalThroughputLimit: number | undefined;
   readonly consistency: AccountState['consistency'];
   readonly security: Partial<Security>;
-  readonly labels: Partial<Pick<AccountRecord, 'tags' | 'capabilities'>>;
+  readonly labels: Partial<
+    Pick<AccountRecord, 'tags' | 'capabilities' | 'settings' | 'identity' | 'zoneRedundantRegions'>
+  >;
 }
 
 type Current = Pick<AccountState, 'regions' | 'multipleWriteRegions' | 'automaticFailover' | 'consistency'>;
@@ -46,7 +49,11 @@ const IP_RULES_MAX = 1000;
 /** Accepting one of these would promise a protection that the server does not give. */
 const UNSUPPORTED = ['isVirtualNetworkFilterEnabled', 'disableKeyBasedMetadataWriteAccess', 'keyVaultKeyUri'];
 
-export function readAccountRequest(body: JsonObject, current = NEW_ACCOUNT): AccountRequest {
+export function readAccountRequest(
+  body: JsonObject,
+  current = NEW_ACCOUNT,
+  settings?: JsonObject,
+): AccountRequest {
   const properties = object(body, 'properties') ?? {};
   const unsupported = UNSUPPORTED.find((name) => properties[name]);
   if (unsupported !== undefined) throw badRequest(`'${unsupported}' is not supported.`);
@@ -64,6 +71,10 @@ export function readAccountRequest(body: JsonObject, current = NEW_ACCOUNT): Acc
   const isUnsafe = isUnchanged || consistency.level !== 'BoundedStaleness';
   const tags = tagMap(body, 'tags');
   const capabilities = objects(properties, 'capabilities')?.map((one) => required(text, one, 'name'));
+  const identity = readIdentity(body);
+  const zoneRedundantRegions = locations
+    ?.filter((entry) => String(entry.isZoneRedundant).toLowerCase() === 'true')
+    .map((entry) => regionNamed(required(text, entry, 'locationName'), current));
   return {
     regions,
     multipleWriteRegions,
@@ -72,7 +83,13 @@ export function readAccountRequest(body: JsonObject, current = NEW_ACCOUNT): Acc
     totalThroughputLimit: readThroughputLimit(properties),
     consistency: checkConsistencyPolicy(consistency, { regionCount, multipleWriteRegions, isUnsafe }),
     security: readSecurity(properties),
-    labels: { ...(tags && { tags }), ...(capabilities && { capabilities }) },
+    labels: {
+      ...(tags && { tags }),
+      ...(capabilities && { capabilities }),
+      ...(identity && { identity }),
+      ...(zoneRedundantRegions && { zoneRedundantRegions }),
+      settings: readSettings(properties, settings),
+    },
   };
 }
 

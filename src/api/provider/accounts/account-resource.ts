@@ -5,6 +5,7 @@ import { accountResourceId } from '../../protocol/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
 import type { Call } from '../http/route.ts';
 import type { AccountRecord } from '../store.ts';
+import { showIdentity, showSettings } from './recorded-settings.ts';
 
 /** The wire name of each key. */
 export const KEY_NAMES = {
@@ -17,9 +18,11 @@ export const KEY_NAMES = {
 const REGION_STATES = { joining: 'Creating', leaving: 'Deleting', offline: 'Offline' } as const;
 /** Earlier API versions have `ipRangeFilter` in place of `ipRules`. */
 const IP_RULES_VERSION = '2020-04-01';
+/** What Azure shows at the levels that have no bounds. */
+const IDLE_BOUNDS = { maxStalenessPrefix: 100, maxIntervalInSeconds: 5 };
 
 export function accountResource(call: Call, record: AccountRecord): JsonObject {
-  const { name, group, location, kind, tags, capabilities, phase, plan } = record;
+  const { name, group, location, kind, tags, capabilities, phase, plan, createdAt } = record;
   const hosted = call.provider.accounts.hostedOf(record);
   const running = call.provider.operations.isLocked(name) ? 'Updating' : 'Succeeded';
   return {
@@ -29,17 +32,20 @@ export function accountResource(call: Call, record: AccountRecord): JsonObject {
     location,
     kind,
     tags,
+    identity: showIdentity(record),
+    ...(createdAt && { systemData: { createdAt } }),
     properties: {
+      ...showSettings(record),
       provisioningState: phase ?? (hosted ? running : 'Failed'),
       databaseAccountOfferType: 'Standard',
       capabilities: capabilities.map((capability) => ({ name: capability })),
       ...(plan && { instanceId: plan.instanceId }),
-      ...(hosted && { ...distribution(call, hosted), ...access(call, hosted) }),
+      ...(hosted && { ...distribution(call, record, hosted), ...access(call, hosted) }),
     },
   };
 }
 
-function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
+function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccount): JsonObject {
   const { id, regions, consistency, multipleWriteRegions, automaticFailover } = hosted.directory.state;
   const { totalThroughputLimit } = hosted.directory.state;
   const endpoints = hosted.endpoints(url.hostname);
@@ -53,7 +59,7 @@ function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
     ...failoverPolicies[index],
     documentEndpoint: urlOf(endpoints.regions.get(name)),
     provisioningState: phase === undefined ? 'Succeeded' : REGION_STATES[phase],
-    isZoneRedundant: false,
+    isZoneRedundant: record.zoneRedundantRegions?.includes(name) ?? false,
   }));
   const readLocations = locations.filter(({ provisioningState }) => provisioningState === 'Succeeded');
   return {
@@ -71,6 +77,8 @@ function distribution({ url }: Call, hosted: HostedAccount): JsonObject {
       defaultConsistencyLevel: consistency.level,
       maxStalenessPrefix: consistency.stalenessOperations,
       maxIntervalInSeconds: consistency.stalenessSeconds,
+      // The Azure CLI sends these back with a new level, and several regions need larger ones.
+      ...(consistency.level !== 'BoundedStaleness' && regions.length === 1 && IDLE_BOUNDS),
     },
   };
 }
@@ -87,7 +95,6 @@ function access({ query }: Call, hosted: HostedAccount): JsonObject {
       : { ipRules: ipRules.map((ipAddressOrRange) => ({ ipAddressOrRange })) }),
     publicNetworkAccess: isPublic ? 'Enabled' : 'Disabled',
     disableLocalAuth,
-    virtualNetworkRules: [],
     keysMetadata: Object.fromEntries(generations),
   };
 }

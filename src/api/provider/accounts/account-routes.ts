@@ -24,7 +24,7 @@ import {
 import type { AccountRecord } from '../store.ts';
 import { LOCATIONS, locationNamed } from '../subscription/locations.ts';
 import { demandAllowed } from '../subscription/policies.ts';
-import { readAccountRequest, readPriorities, regionNamed } from './account-request.ts';
+import { type AccountRequest, readAccountRequest, readPriorities, regionNamed } from './account-request.ts';
 import { accountResource } from './account-resource.ts';
 import { applyPriorities, untilJoined, updateAccount } from './account-update.ts';
 
@@ -41,7 +41,12 @@ export const ACCOUNT_ROUTES: readonly Route[] = [
   { method: 'GET', path: `${SUBSCRIPTION}${NAMESPACE}/databaseAccounts`, run: listAccounts },
   { method: 'GET', path: `${GROUP}${NAMESPACE}/databaseAccounts`, run: listAccounts },
   { method: 'GET', path: ACCOUNT, run: read },
-  { method: 'PUT', path: ACCOUNT, run: (call) => (recordOf(call) ? update(call) : create(call)) },
+  {
+    method: 'PUT',
+    path: ACCOUNT,
+    check: checkPut,
+    run: (call) => (recordOf(call) ? update(call) : create(call)),
+  },
   { method: 'PATCH', path: ACCOUNT, run: update },
   { method: 'DELETE', path: ACCOUNT, run: remove },
   { method: 'POST', path: `${ACCOUNT}/failoverPriorityChange`, run: changePriorities },
@@ -50,8 +55,8 @@ export const ACCOUNT_ROUTES: readonly Route[] = [
   { method: 'GET', path: `${ACCOUNT}/availableLocations`, run: listAvailableLocations },
   ...['GET', 'POST', 'PUT', 'PATCH', 'DELETE'].flatMap((method): Route[] => [
     // The SQL API checks the request's own signature.
-    { method, path: `${ACCOUNT}/management/sql/{rest}`, right: 'read', run: manage },
-    { method, path: `${ACCOUNT}/management/{rest}`, run: manage },
+    { method, path: `${ACCOUNT}/management/sql/{rest}`, right: 'read', ignoresLocks: true, run: manage },
+    { method, path: `${ACCOUNT}/management/{rest}`, ignoresLocks: true, run: manage },
   ]),
 ];
 
@@ -71,8 +76,14 @@ function read(call: Call): HttpResponse {
   return ok(accountResource(call, record));
 }
 
-async function create(call: Call): Promise<HttpResponse> {
-  const { accounts, operations, options } = call.provider;
+function checkPut(call: Call): void {
+  const record = recordOf(call);
+  if (record === undefined) readCreation(call);
+  else if (call.provider.accounts.hostedOf(record)) readUpdate(call);
+}
+
+function readCreation(call: Call) {
+  const { accounts, options } = call.provider;
   const name = call.param('account');
   if (!ACCOUNT_NAME.test(name))
     throw badRequest("An account's name has 3 to 44 lower-case letters, digits and single inner hyphens.");
@@ -90,15 +101,22 @@ async function create(call: Call): Promise<HttpResponse> {
     kind,
     tags: {},
     capabilities: [],
+    createdAt: new Date(options.runtime.nowMs()).toISOString(),
     ...wanted.labels,
   };
   demandAllowed(name, accounts.fencesOf(account), regions);
   if (text(object(body, 'properties'), 'createMode') === 'Restore')
     throw badRequest('The server keeps no backups of its own; use orrery backup and orrery restore.');
   const plan = { name, instanceId: options.runtime.uuid(), regions, multipleWriteRegions, consistency };
+  return { account, plan, wanted };
+}
+
+async function create(call: Call): Promise<HttpResponse> {
+  const { accounts, operations } = call.provider;
+  const { account, plan, wanted } = readCreation(call);
   const record = await accounts.reserve(account, plan);
   const work = () => accounts.create(record, (hosted) => updateAccount(hosted, wanted, operations));
-  return ok(accountResource(call, record), 200, await operations.start(call, [name], work));
+  return ok(accountResource(call, record), 200, await operations.start(call, [record.name], work));
 }
 
 async function update(call: Call): Promise<HttpResponse> {
@@ -109,11 +127,22 @@ async function update(call: Call): Promise<HttpResponse> {
     await accounts.restart(known).finally(release);
   }
   const { record, hosted } = call.account();
+  const wanted = readUpdate(call);
+  const headers = await operations.start(call, [record.name], async () => {
+    await updateAccount(hosted, wanted, operations);
+    await accounts.amend(record, wanted.labels);
+  });
+  return ok(accountResource(call, record), 200, headers);
+}
+
+function readUpdate(call: Call): AccountRequest {
+  const { accounts } = call.provider;
+  const { record, hosted } = call.account();
   const { state } = hosted.directory;
   const body = call.body();
   if ((text(body, 'kind') ?? record.kind) !== record.kind)
     throw badRequest("An account's kind cannot change.");
-  const wanted = readAccountRequest(body, state);
+  const wanted = readAccountRequest(body, state, record.settings);
   const { regions, totalThroughputLimit } = wanted;
   const limited = totalThroughputLimit === undefined ? state : { ...state, totalThroughputLimit };
   demandWithinThroughputLimit(limited, (regions ?? state.regions).length);
@@ -129,11 +158,7 @@ async function update(call: Call): Promise<HttpResponse> {
     if (state.automaticFailover && wanted.automaticFailover)
       throw badRequest('Turn automatic failover off to change the write region.');
   }
-  const headers = await operations.start(call, [record.name], async () => {
-    await updateAccount(hosted, wanted, operations);
-    await accounts.amend(record, wanted.labels);
-  });
-  return ok(accountResource(call, record), 200, headers);
+  return wanted;
 }
 
 async function remove(call: Call): Promise<HttpResponse> {

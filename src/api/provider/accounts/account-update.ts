@@ -1,6 +1,6 @@
 /** Brings a running account to the state that a request wants, through valid intermediate states. */
 import { isDeepStrictEqual } from 'node:util';
-import { findRegion, servingRegions } from '../../../account/index.ts';
+import { findRegion, securityOf, servingRegions } from '../../../account/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
 import type { AccountRequest } from './account-request.ts';
 import type { Operations } from './operations.ts';
@@ -12,14 +12,19 @@ export async function updateAccount(
 ): Promise<void> {
   const { directory, changes } = hosted;
   const { security, consistency, regions, multipleWriteRegions, automaticFailover } = wanted;
-  if (Object.keys(security).length > 0) await directory.execute({ kind: 'changeSecurity', security });
-  if (wanted.burstCapacity !== undefined)
+  const old = securityOf(directory.state);
+  if (!isDeepStrictEqual({ ...old, ...security }, old))
+    await directory.execute({ kind: 'changeSecurity', security });
+  if (wanted.burstCapacity !== undefined && wanted.burstCapacity !== (directory.state.burstCapacity ?? false))
     await directory.execute({
       kind: 'changeRateLimiting',
       setting: 'burstCapacity',
       isOn: wanted.burstCapacity,
     });
-  const limit = wanted.totalThroughputLimit;
+  const limit =
+    wanted.totalThroughputLimit === directory.state.totalThroughputLimit
+      ? undefined
+      : wanted.totalThroughputLimit;
   // A lower limit may fit only once a region is gone, and a new region only under a higher one.
   const shrinks = regions !== undefined && regions.length < directory.state.regions.length;
   if (limit !== undefined && !shrinks) await directory.execute({ kind: 'changeThroughputLimit', limit });

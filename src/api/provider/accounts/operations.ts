@@ -64,7 +64,14 @@ export class Operations {
         (error: unknown) => ({ status: 'Failed', error: ProviderError.from(error).body }) as const,
       );
       release();
-      await this.#options.audit({ operation: id, method: call.request.method, path: call.id, ...outcome });
+      const { caller, request } = call;
+      await this.#options.audit({
+        operation: id,
+        caller: caller.name,
+        method: request.method,
+        path: call.id,
+        ...outcome,
+      });
       await save(outcome);
       this.#running.delete(id);
     };
@@ -94,6 +101,21 @@ export class Operations {
     );
     if (record.status !== 'Dequeued' || this.#running.has(id)) return record;
     return { ...record, status: 'Failed', error: interrupted().body };
+  }
+
+  /** Waits for the operation that a response announces, if any. @throws ProviderError if it fails. */
+  async complete({ headers }: HttpResponse): Promise<void> {
+    const at = headers.indexOf('azure-asyncoperation');
+    if (at < 0) return;
+    const id = String(headers[at + 1]).replace(/^.*\/|\?.*$/g, '');
+    await this.#running.get(id);
+    const { error } = await this.poll(id);
+    if (error !== undefined) throw new ProviderError(400, String(error.code), String(error.message), error);
+  }
+
+  /** @throws ProviderError 503 once the server is stopping. */
+  demandRunning(): void {
+    if (this.#isStopped) throw interrupted();
   }
 
   /** Waits inside an operation, until the server stops or for an hour at most. */
@@ -126,7 +148,7 @@ export class Operations {
   }
 }
 
-function interrupted(): ProviderError {
+export function interrupted(): ProviderError {
   const message = 'The operation was interrupted. Read the resource, and repeat the request if necessary.';
   return new ProviderError(503, 'OperationInterrupted', message);
 }

@@ -1,4 +1,5 @@
 /** Data-plane role definitions and assignments. */
+import { isDeepStrictEqual } from 'node:util';
 import {
   BUILT_IN_ROLES,
   DATA_ACTIONS,
@@ -117,6 +118,13 @@ async function replace(
   if (field === 'roles' && BUILT_IN_ROLES.some(({ id }) => id === idOf(call)))
     throw badRequest('A built-in role cannot be changed.');
   const old = securityOf(hosted.directory.state);
+  if (
+    isDeepStrictEqual(
+      old[field].filter(({ id }) => id === idOf(call)),
+      entries,
+    )
+  )
+    return;
   const security = { [field]: [...old[field].filter(({ id }) => id !== idOf(call)), ...entries] };
   checkRoles({ ...old, ...security });
   // A lock of their own, so that access can be revoked during a long operation.

@@ -44,7 +44,7 @@ function offerOf({ throughput }: Definition): string[] {
   return [`cosmosdb_autoscale_max_throughput = ${throughput.maxThroughput}`];
 }
 
-function ttlOf({ resource }: Definition): string {
+function ttlOf({ resource }: Pick<Definition, 'resource'>): string {
   return `default_time_to_live = ${Math.max(0, integer(resource, 'defaultTtl') ?? 0)}`;
 }
 
@@ -63,14 +63,16 @@ function createTable(definition: Definition): Promise<unknown> {
 
 async function alterTable(definition: Definition): Promise<void> {
   const { columns, ...key } = readSchema(definition);
-  const { columns: oldColumns, ...oldKey } = (await describe(definition)).schema;
+  const { schema, defaultTtl } = await describe(definition);
+  const { columns: oldColumns, ...oldKey } = schema;
   const wanted = declare(columns);
   const existing = declare(oldColumns);
   if (!isDeepStrictEqual(key, oldKey) || existing.some((column) => !wanted.includes(column)))
     throw badRequest('An update can add columns; it cannot change the key, or change or drop a column.');
   for (const column of wanted.filter((one) => !existing.includes(one)))
     await run(definition, `ALTER TABLE ${tableOf(definition)} ADD ${column}`);
-  await run(definition, `ALTER TABLE ${tableOf(definition)} WITH ${ttlOf(definition)}`);
+  if (ttlOf(definition) !== ttlOf({ resource: { defaultTtl } }))
+    await run(definition, `ALTER TABLE ${tableOf(definition)} WITH ${ttlOf(definition)}`);
 }
 
 async function describe(target: Target): Promise<{ defaultTtl: number; schema: Schema }> {

@@ -113,7 +113,7 @@ class Catalog {
     const existing = this.container;
     if (existing === undefined) await family.createContainer(definition, this.#existingDatabase().rid);
     else {
-      await family.updateContainer?.(definition);
+      await family.updateContainer?.(definition, existing);
       if (definition.throughput) await setThroughput(this.#call, existing.rid, definition.throughput);
     }
     return this.readContainer();

@@ -1,5 +1,14 @@
 /** SQL containers, graphs and tables. */
-import { containerBody, type Model, normalizeContainer, type Throughput } from '../../../resource/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import type { JsonObject } from '../../../base/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import {
+  type ContainerDefinition,
+  containerBody,
+  type Model,
+  normalizeContainer,
+  type Throughput,
+} from '../../../resource/index.ts';
 import { TABLE_LAYOUT } from '../../protocol/index.ts';
 import { badRequest } from '../http/errors.ts';
 import { callSql } from './data-plane.ts';
@@ -17,6 +26,16 @@ function offerHeaders(throughput: Throughput | undefined): Record<string, string
   return { 'x-ms-cosmos-offer-autopilot-settings': JSON.stringify({ maxThroughput }) };
 }
 
+function isUnchanged(body: JsonObject, previous: ContainerDefinition): boolean {
+  try {
+    return isDeepStrictEqual(containerBody(normalizeContainer(body, { previous })), containerBody(previous));
+  } catch (error) {
+    // The data plane knows more of the account, and gives the refusal if there is one.
+    if (error instanceof DatabaseError) return false;
+    throw error;
+  }
+}
+
 export const SQL: Family = {
   databases: 'sqlDatabases',
   containers: 'containers',
@@ -28,8 +47,10 @@ export const SQL: Family = {
       body,
       headers: offerHeaders(throughput),
     }),
-  updateContainer: ({ hosted, database, container, resource: body }) =>
-    callSql(hosted, { method: 'PUT', path: ['dbs', database, 'colls', container], body }),
+  async updateContainer({ hosted, database, container, resource: body }, { definition }) {
+    if (isUnchanged(body, definition)) return;
+    await callSql(hosted, { method: 'PUT', path: ['dbs', database, 'colls', container], body });
+  },
   describe: (_, { definition }) => containerBody(definition),
 };
 

@@ -28,8 +28,8 @@ export interface Family {
   readonly api?: Model['api'];
   createDatabase(definition: Definition): Promise<unknown>;
   createContainer(definition: Definition, databaseRid: string): Promise<unknown>;
-  /** Changes everything but the throughput. Absent if a container has no other settings. */
-  updateContainer?(definition: Definition): Promise<unknown>;
+  /** Changes what differs, except the throughput. Absent if a container has no other settings. */
+  updateContainer?(definition: Definition, record: ContainerRecord): Promise<unknown>;
   /** The API's own members of a container's `resource`. */
   describe?(target: Target, record: ContainerRecord): JsonObject | Promise<JsonObject>;
 }

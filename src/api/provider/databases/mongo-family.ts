@@ -22,9 +22,10 @@ export const MONGO: Family = {
     const shardKey = shardKeyOf(definition);
     if (shardKey !== undefined && !Object.hasOwn(object(old, 'shardKeyDefinition') ?? {}, shardKey))
       throw badRequest("A collection's shard key cannot change.");
-    await run(definition, 'UpdateCollection', {
-      indexes: indexesOf(definition, objects(old, 'indexes') ?? []),
-    });
+    const existing = (objects(old, 'indexes') ?? []).filter(({ name }) => name !== '_id_');
+    const indexes = indexesOf(definition, existing) ?? existing;
+    if (indexes.length !== existing.length || indexes.some((index) => !existing.includes(index)))
+      await run(definition, 'UpdateCollection', { indexes });
   },
   async describe(target) {
     const collection = await run(target, 'GetCollection', { showIndexes: true });

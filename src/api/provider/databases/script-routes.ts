@@ -1,8 +1,8 @@
 /** Stored procedures, triggers and user-defined functions of SQL containers. */
 import type { JsonObject } from '../../../base/index.ts';
-import { ProviderError } from '../http/errors.ts';
+import { unlessMissing } from '../http/errors.ts';
 import { objects } from '../http/fields.ts';
-import { ACCOUNT, type Call, empty, list, ok, type Route } from '../http/route.ts';
+import { ACCOUNT, type Call, empty, list, ok, type Route, sameName } from '../http/route.ts';
 import { childResource, resourceOf } from './child-resource.ts';
 import { callSql } from './data-plane.ts';
 
@@ -12,6 +12,11 @@ const KINDS = [
   { segment: 'userDefinedFunctions', type: 'udfs', feed: 'UserDefinedFunctions' },
 ];
 const HEADERS = { 'x-ms-documentdb-is-upsert': 'true', 'x-ms-max-item-count': '1000' };
+
+function isSame(old: JsonObject, wanted: JsonObject): boolean {
+  const agree = (name: string) => sameName(String(old[name]), String(wanted[name]));
+  return old.body === wanted.body && agree('triggerType') && agree('triggerOperation');
+}
 
 export const SCRIPT_ROUTES: readonly Route[] = KINDS.flatMap(({ segment, type, feed }) => {
   const scripts = `${ACCOUNT}/sqlDatabases/{database}/containers/{container}/${segment}`;
@@ -26,13 +31,13 @@ export const SCRIPT_ROUTES: readonly Route[] = KINDS.flatMap(({ segment, type, f
   const read = async (call: Call) =>
     ok(childResource(call.id, { resource: await send(call, 'GET', [call.param('script')]) }));
   const put = async (call: Call) => {
-    const resource = await send(call, 'POST', [], resourceOf(call, call.param('script')));
+    const wanted = resourceOf(call, call.param('script'));
+    const old = await send(call, 'GET', [call.param('script')]).catch(unlessMissing);
+    const resource = old !== undefined && isSame(old, wanted) ? old : await send(call, 'POST', [], wanted);
     return ok(childResource(call.id, { resource }));
   };
   const remove = async (call: Call) => {
-    await send(call, 'DELETE', [call.param('script')]).catch((error: unknown) => {
-      if (ProviderError.from(error).status !== 404) throw error;
-    });
+    await send(call, 'DELETE', [call.param('script')]).catch(unlessMissing);
     return empty();
   };
   return [

@@ -42,7 +42,8 @@ export async function setThroughput(call: Call, rid: string, throughput: Through
   if (offer === undefined) throw badRequest('The resource was created without throughput of its own.');
   if (offer.throughput.kind !== throughput.kind)
     throw badRequest(`The throughput is ${offer.throughput.kind}; migrate it first.`);
-  await replaceOffer(call, offer, throughput);
+  if (throughputRate(offer.throughput) !== throughputRate(throughput))
+    await replaceOffer(call, offer, throughput);
 }
 
 async function replaceOffer(call: Call, { rid }: OfferRecord, throughput: Throughput): Promise<void> {

@@ -26,6 +26,12 @@ export function badRequest(message: string): ProviderError {
   return new ProviderError(400, 'BadRequest', message);
 }
 
+/** For `catch`: turns a 404 into undefined. */
+export function unlessMissing(error: unknown): undefined {
+  if (ProviderError.from(error).status !== 404) throw error;
+  return undefined;
+}
+
 /** @throws ProviderError 404 if the value is undefined. `what` begins the message. */
 export function found<T>(value: T | undefined, what: string, code = 'NotFound'): T {
   if (value === undefined) throw new ProviderError(404, code, `${what} was not found.`);

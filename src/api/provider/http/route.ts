@@ -16,6 +16,10 @@ export interface Route {
   readonly path: string;
   /** By default `read` for GET and HEAD, otherwise `write`. */
   readonly right?: Right;
+  /** Management locks do not refuse it. */
+  readonly ignoresLocks?: boolean;
+  /** Throws the refusals of `run` that it can foresee, and changes nothing. Templates are validated with it. */
+  readonly check?: (call: Call) => unknown;
   /** May throw ProviderError or DatabaseError. */
   readonly run: (call: Call) => HttpResponse | Promise<HttpResponse>;
 }
@@ -55,6 +59,11 @@ export function match({ path }: Route, segments: readonly string[]): Map<string,
 /** Resource Manager ignores case in names and ids. */
 export function sameName(a: string, b: string): boolean {
   return a.toLowerCase() === b.toLowerCase();
+}
+
+/** Whether the id is the scope, or lies below it. */
+export function isWithin(id: string, scope: string): boolean {
+  return sameName(`${id}/`.slice(0, scope.length + 1), `${scope}/`);
 }
 
 /** A JSON response, with status 200 unless given. */

@@ -1,4 +1,5 @@
 /** Azure Monitor's metric alerts and action groups. An alert is stored as a rule of its account. */
+import { isDeepStrictEqual } from 'node:util';
 import type { JsonObject } from '../../../base/index.ts';
 import { type AlertRule, oneOf, parseAlertRule, parseWebhook } from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
@@ -100,6 +101,7 @@ async function putAlert(call: Call, body: JsonObject): Promise<HttpResponse> {
   const missing = actionGroupIds(resource).find((id) => findActionGroup(call, id) === undefined);
   if (missing !== undefined) throw badRequest(`The action group '${missing}' does not exist.`);
   const old = findAlert(call);
+  if (isDeepStrictEqual(old?.resource, resource)) return ok(resource);
   const rule = parseAlertRule(old?.rule.name ?? resource.name, {
     enabled: flag(properties, 'enabled') ?? true,
     severity: integer(properties, 'severity') ?? 3,

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../base/index.ts';
 import { groupId } from '../../protocol/index.ts';
 import { badRequest, ProviderError } from '../http/errors.ts';
 import { object, required, text, texts } from '../http/fields.ts';
-import { sameName } from '../http/route.ts';
+import { isWithin, sameName } from '../http/route.ts';
 import { LOCATIONS, locationNamed } from './locations.ts';
 
 export interface PolicyDefinition {
@@ -72,8 +72,7 @@ export function fenceOf(assignment: JsonObject): GeoFence | undefined {
 
 /** Whether the assignment's scope is the given one or contains it. */
 export function appliesTo(assignment: JsonObject, scope: string): boolean {
-  const own = `${text(object(assignment, 'properties'), 'scope')}/`;
-  return sameName(`${scope}/`.slice(0, own.length), own);
+  return isWithin(scope, String(text(object(assignment, 'properties'), 'scope')));
 }
 
 export function policyFences(assignments: readonly JsonObject[], group: string): GeoFence[] {

@@ -9,6 +9,7 @@ import {
   type Call,
   empty,
   GROUP,
+  isWithin,
   list,
   NAMESPACE,
   ok,
@@ -54,7 +55,8 @@ export const SUBSCRIPTION_ROUTES: readonly Route[] = [
   },
   { method: 'HEAD', path: GROUP, run: (call) => groupOf(call) && empty() },
   { method: 'GET', path: GROUP, run: (call) => ok(groupResource(groupOf(call))) },
-  { method: 'PUT', path: GROUP, run: putGroup },
+  { method: 'PUT', path: GROUP, run: (call) => putGroup(call, call.body()) },
+  { method: 'PATCH', path: GROUP, run: patchGroup },
   { method: 'DELETE', path: GROUP, run: deleteGroup },
 ];
 
@@ -93,11 +95,15 @@ function groupResource({ name, location, tags }: Group): JsonObject {
   };
 }
 
-function putGroup(call: Call): Promise<HttpResponse> {
+function patchGroup(call: Call): Promise<HttpResponse> {
+  const { location, tags } = groupOf(call);
+  return putGroup(call, { location, tags: tagMap(call.body(), 'tags') ?? tags });
+}
+
+function putGroup(call: Call, body: JsonObject): Promise<HttpResponse> {
   const name = call.param('group');
   if (!/^[\w.()-]{0,89}[\w()-]$/.test(name))
     throw badRequest("A resource group's name has at most 90 letters, digits and characters of _.()-");
-  const body = call.body();
   const group = {
     name,
     location: locationNamed(required(text, body, 'location')).name,
@@ -118,7 +124,7 @@ function deleteGroup(call: Call): Promise<HttpResponse> {
   const { name } = groupOf(call);
   if (name === DEFAULT_GROUP) throw badRequest("The default account's resource group cannot be deleted.");
   const members = store.state.accounts.filter(({ group }) => group === name);
-  const isOutside = (id: string) => !id.toLowerCase().startsWith(`${groupId(name)}/`.toLowerCase());
+  const isOutside = (id: string) => !isWithin(id, groupId(name));
   const locks = members.map((member) => member.name);
   return operations.accept(call, locks, async () => {
     for (const member of members) await accounts.delete(member);
@@ -127,6 +133,8 @@ function deleteGroup(call: Call): Promise<HttpResponse> {
         throw new ProviderError(409, 'Conflict', 'An account was created in the group during its deletion.');
       draft.groups = draft.groups.filter((group) => group.name !== name);
       draft.policies = draft.policies.filter(({ id }) => isOutside(String(id)));
+      draft.locks = draft.locks.filter(({ scope }) => isOutside(scope));
+      draft.deployments = draft.deployments.filter(({ id }) => isOutside(id));
       draft.extensions = Object.fromEntries(Object.entries(draft.extensions).filter(([id]) => isOutside(id)));
     });
     await deleteAlertsOfGroup(call);

@@ -1,0 +1,95 @@
+/** The settings of an account that the provider stores and shows, but that have no effect. */
+import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { badRequest } from '../http/errors.ts';
+import { object, required, text } from '../http/fields.ts';
+import type { AccountRecord } from '../store.ts';
+
+const PERIODIC = {
+  backupIntervalInMinutes: 240,
+  backupRetentionIntervalInHours: 8,
+  backupStorageRedundancy: 'Geo',
+};
+const DEFAULTS: JsonObject = {
+  enableFreeTier: false,
+  enableAnalyticalStorage: false,
+  analyticalStorageConfiguration: { schemaType: 'WellDefined' },
+  enablePartitionMerge: false,
+  backupPolicy: { type: 'Periodic', periodicModeProperties: PERIODIC },
+  defaultIdentity: 'FirstPartyIdentity',
+  minimalTlsVersion: 'Tls12',
+  networkAclBypass: 'None',
+  networkAclBypassResourceIds: [],
+  virtualNetworkRules: [],
+  isVirtualNetworkFilterEnabled: false,
+  disableKeyBasedMetadataWriteAccess: false,
+  cors: [],
+};
+const MONGO_DEFAULTS: JsonObject = { apiProperties: { serverVersion: '7.0' } };
+/** Properties that take effect, or that the provider computes. Clients send the latter back. */
+const UNRECORDED = new Set([
+  ...['locations', 'readLocations', 'writeLocations', 'failoverPolicies', 'consistencyPolicy'],
+  ...['enableMultipleWriteLocations', 'enableAutomaticFailover', 'enableBurstCapacity', 'capacity'],
+  ...['ipRules', 'ipRangeFilter', 'publicNetworkAccess', 'disableLocalAuth', 'keysMetadata'],
+  ...['capabilities', 'databaseAccountOfferType', 'provisioningState', 'instanceId', 'EnabledApiTypes'],
+]);
+const API_OF_CAPABILITY = new Map([
+  ['EnableCassandra', 'Cassandra'],
+  ['EnableGremlin', 'Gremlin, Sql'],
+  ['EnableTable', 'Table, Sql'],
+]);
+const CHARACTERS_MAX = 16_384;
+
+/** The recorded properties after a request. What the request leaves out stays. */
+export function readSettings(properties: JsonObject, old: JsonObject = {}): JsonObject {
+  const given = Object.entries(properties).filter(
+    ([name, value]) => value !== null && !UNRECORDED.has(name) && !name.endsWith('Endpoint'),
+  );
+  for (const [name, value] of given) {
+    const usual = [DEFAULTS, MONGO_DEFAULTS].find((defaults) => Object.hasOwn(defaults, name))?.[name];
+    if (usual !== undefined && typeOf(usual) !== typeOf(value))
+      throw badRequest(`'${name}' must be of type ${typeOf(usual)}.`);
+  }
+  const backup = object(properties, 'backupPolicy');
+  return bounded({
+    ...old,
+    ...Object.fromEntries(given),
+    ...(backup && { backupPolicy: readBackup(backup) }),
+  });
+}
+
+export function readIdentity(body: JsonObject): JsonObject | undefined {
+  const identity = object(body, 'identity');
+  if (identity === undefined) return undefined;
+  const userAssignedIdentities = object(identity, 'userAssignedIdentities');
+  const type = text(identity, 'type') ?? 'None';
+  return bounded({ type, ...(userAssignedIdentities && { userAssignedIdentities }) });
+}
+
+export function showSettings({ kind, settings, capabilities }: AccountRecord): JsonObject {
+  const api = capabilities.flatMap((name) => API_OF_CAPABILITY.get(name) ?? [])[0] ?? 'Sql';
+  const ofKind = kind === 'MongoDB' ? { ...MONGO_DEFAULTS, EnabledApiTypes: kind } : { EnabledApiTypes: api };
+  return { ...DEFAULTS, ...ofKind, ...settings };
+}
+
+export function showIdentity({ identity = { type: 'None' }, plan, name }: AccountRecord): JsonObject {
+  if (!/SystemAssigned/i.test(String(identity.type))) return identity;
+  return { ...identity, principalId: plan?.instanceId ?? name, tenantId: 'adfs' };
+}
+
+function readBackup(policy: JsonObject): JsonObject {
+  const type = required(text, policy, 'type');
+  if (/^Periodic$/i.test(type))
+    return { type, periodicModeProperties: { ...PERIODIC, ...object(policy, 'periodicModeProperties') } };
+  if (!/^Continuous$/i.test(type)) throw badRequest("A backup policy's type is Periodic or Continuous.");
+  const tier = text(object(policy, 'continuousModeProperties'), 'tier') ?? 'Continuous30Days';
+  return { type, continuousModeProperties: { tier } };
+}
+
+function bounded(settings: JsonObject): JsonObject {
+  if (JSON.stringify(settings).length <= CHARACTERS_MAX) return settings;
+  throw badRequest("The account's properties exceed 16 KiB.");
+}
+
+function typeOf(value: Json): string {
+  return Array.isArray(value) ? 'array' : isJsonObject(value) ? 'object' : typeof value;
+}

@@ -1,0 +1,17 @@
+/** Management locks: which requests they refuse. */
+import { ProviderError } from '../http/errors.ts';
+import { isWithin } from '../http/route.ts';
+import type { LockRecord } from '../store.ts';
+
+/** A lock covers its scope and all below it, and keeps what contains the scope from being deleted. */
+export function demandUnlocked(locks: readonly LockRecord[], method: string, id: string): void {
+  if (method === 'GET' || method === 'HEAD') return;
+  const lock = locks.find(({ scope, level }) =>
+    method === 'DELETE'
+      ? isWithin(id, scope) || isWithin(scope, id)
+      : level === 'ReadOnly' && isWithin(id, scope),
+  );
+  if (lock === undefined) return;
+  const message = `The ${lock.level} lock '${lock.name}' on ${lock.scope} forbids ${method} ${id}.`;
+  throw new ProviderError(409, 'ScopeLocked', `${message} Remove the lock first.`);
+}

@@ -1,0 +1,78 @@
+/** The lists that know no particular type: resources, and resource providers. */
+import { foldedRegionName } from '../../../account/index.ts';
+import type { JsonObject } from '../../../base/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import { found } from '../http/errors.ts';
+import { object, objects } from '../http/fields.ts';
+import { type Call, GROUP, list, ok, type Route, SUBSCRIPTION, sameName } from '../http/route.ts';
+import { LOCATIONS } from '../subscription/locations.ts';
+import { readFilter } from './filter.ts';
+import { RESOURCE_TYPES } from './resource-types.ts';
+
+const ACCOUNT_TYPE = 'Microsoft.DocumentDB/databaseAccounts';
+/** As in Azure, the list has no child resources. */
+const LISTED_TYPES = [ACCOUNT_TYPE, 'Microsoft.Insights/metricAlerts', 'Microsoft.Insights/actionGroups'];
+/** Clients take the first. Every route also accepts any other version. */
+const API_VERSIONS = ['2025-10-15', '2024-11-15', '2021-10-15'];
+const TERMS = ['resourcegroup eq', 'resourcetype eq', 'name eq', 'location eq'];
+const TAG_TERMS = ['tagname eq', 'tagname startswith', 'tagvalue eq'];
+
+const PROVIDERS = [...new Set(RESOURCE_TYPES.map((type) => type.replace(/\/.*/, '')))].map((namespace) => ({
+  id: `/subscriptions/${SUBSCRIPTION_ID}/providers/${namespace}`,
+  namespace,
+  registrationState: 'Registered',
+  registrationPolicy: 'RegistrationFree',
+  resourceTypes: RESOURCE_TYPES.filter((type) => type.startsWith(`${namespace}/`)).map((type) => ({
+    resourceType: type.slice(namespace.length + 1),
+    locations: type === ACCOUNT_TYPE ? LOCATIONS.map(({ name }) => name) : [],
+    apiVersions: API_VERSIONS,
+  })),
+}));
+
+export const RESOURCE_ROUTES: readonly Route[] = [
+  { method: 'GET', path: `${SUBSCRIPTION}/resources`, run: listResources },
+  { method: 'GET', path: `${GROUP}/resources`, run: listResources },
+  { method: 'GET', path: `${SUBSCRIPTION}/providers`, run: () => list(PROVIDERS) },
+  { method: 'GET', path: `${SUBSCRIPTION}/providers/{namespace}`, run: readProvider },
+  { method: 'POST', path: `${SUBSCRIPTION}/providers/{namespace}/register`, run: readProvider },
+];
+
+function readProvider({ param }: Call): HttpResponse {
+  const provider = PROVIDERS.find(({ namespace }) => sameName(namespace, param('namespace')));
+  return ok(found(provider, `The resource provider '${param('namespace')}'`, 'InvalidResourceNamespace'));
+}
+
+async function listResources(call: Call): Promise<HttpResponse> {
+  const filter = readFilter(call.query, [...TERMS, ...TAG_TERMS]);
+  const scope = call.id.replace(/\/resources$/, '');
+  const resources: JsonObject[] = [];
+  for (const type of call.caller.isConfined ? [ACCOUNT_TYPE] : LISTED_TYPES) {
+    const page = await call.provider.send(call, { method: 'GET', id: `${scope}/providers/${type}` });
+    for (const { properties, ...resource } of objects(page, 'value') ?? []) {
+      const provisioningState = Object(properties).provisioningState ?? 'Succeeded';
+      resources.push({
+        ...resource,
+        location: foldedRegionName(String(resource.location)),
+        provisioningState,
+      });
+    }
+  }
+  return list(resources.filter((resource) => passes(resource, filter)));
+}
+
+function passes(resource: JsonObject, filter: ReadonlyMap<string, string>): boolean {
+  const has = (term: string, actual: unknown) => sameName(filter.get(term) ?? `${actual}`, `${actual}`);
+  const prefix = (filter.get('tagname startswith') ?? '').toLowerCase();
+  const isTagged = Object.entries(object(resource, 'tags') ?? {}).some(
+    ([name, value]) =>
+      has('tagname eq', name) && name.toLowerCase().startsWith(prefix) && has('tagvalue eq', value),
+  );
+  return (
+    has('resourcegroup eq', String(resource.id).split('/')[4]) &&
+    has('resourcetype eq', resource.type) &&
+    has('name eq', resource.name) &&
+    foldedRegionName(filter.get('location eq') ?? String(resource.location)) === resource.location &&
+    (isTagged || !TAG_TERMS.some((term) => filter.has(term)))
+  );
+}
