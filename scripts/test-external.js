@@ -5,6 +5,7 @@ const SUITES = {
   python: 'python/run.mjs',
   dotnet: 'dotnet/run.mjs',
   az: 'az/run.mjs',
+  terraform: 'terraform/run.mjs',
   'cassandra-python': 'cassandra-python/run.mjs',
   'mongo-tools': 'mongo-judges/tools.mjs',
   'mongo-crud': 'mongo-judges/crud-specification.mjs',

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { start } from '../../dist/cli/library.js';
 
@@ -28,9 +29,11 @@ const env = {
   KEY: server.key,
 };
 
+const cwd = fileURLToPath(new URL('templates', import.meta.url));
+
 async function run(command) {
   process.stdout.write(`${command}\n`);
-  return (await promisify(execFile)('sh', ['-c', command], { env })).stdout;
+  return (await promisify(execFile)('sh', ['-c', command], { env, cwd })).stdout;
 }
 
 /** Arguments of `az cosmosdb`, a JMESPath query, and its expected result. */
@@ -53,12 +56,47 @@ const CHECKS = [
   ],
 ];
 
+const query = async (command, path) => JSON.parse(await run(`az ${command} --query '${path}'`));
+
+async function checkTemplates() {
+  for (const api of ['mongo', 'cassandra', 'gremlin', 'table']) {
+    const account = await query(
+      `deployment group create -g retail -f ${api}.json`,
+      'properties.outputs.account.value',
+    );
+    assert.match(account, new RegExp(`^${api}-`));
+  }
+  const whatIf = 'deployment group what-if -g retail -f gremlin.json --no-pretty-print';
+  assert.deepEqual(await query(whatIf, 'changes[].changeType'), ['NoChange', 'NoChange', 'NoChange']);
+  await assert.rejects(
+    run('az deployment group validate -g retail -f sql.json -p level=Strong'),
+    /allowedValues/,
+  );
+  assert.equal(await query('deployment group list -g retail', 'length(@)'), 7);
+  assert.equal(await query('deployment operation group list -g retail -n table', 'length(@)'), 3);
+}
+
+async function checkGenericCommands() {
+  const [id] = await query('resource list -g retail -n shop', '[].id');
+  assert.equal(
+    await query(`resource show --ids ${id}/sqlDatabases/sales`, 'properties.resource.id'),
+    'sales',
+  );
+  assert.ok((await query('provider list', '[].namespace')).includes('Microsoft.DocumentDB'));
+  await assert.rejects(run('az cosmosdb delete -g retail -n shop --yes'), /ScopeLocked/);
+  await run('az lock delete -g retail -n keep');
+  const failed = await query('monitor activity-log list -g retail --status Failed', '[].operationName.value');
+  assert.equal(failed[0], 'Microsoft.DocumentDB/databaseAccounts/delete');
+}
+
 try {
   const page = await readFile(new URL('../../docs/management.md', import.meta.url), 'utf8');
   for (const command of page.replaceAll('\\\n', '').match(/^az .*/gm)) await run(command);
   await run('az cosmosdb mongodb database create -g retail -a shop -n m');
-  for (const [command, query, expected] of CHECKS)
-    assert.deepEqual(JSON.parse(await run(`az cosmosdb ${command} -g retail --query '${query}'`)), expected);
+  for (const [command, path, expected] of CHECKS)
+    assert.deepEqual(await query(`cosmosdb ${command} -g retail`, path), expected);
+  await checkTemplates();
+  await checkGenericCommands();
   await run('az cosmosdb keys regenerate -g retail -n shop --key-kind secondary');
   await run('az cosmosdb delete -g retail -n shop --yes');
   assert.equal(JSON.parse(await run('az cosmosdb check-name-exists -n shop')), false);

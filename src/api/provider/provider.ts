@@ -4,6 +4,7 @@ import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { type Caller, isForwarded, SUBSCRIPTION_ID, urlOf } from '../protocol/index.ts';
 import { Accounts } from './accounts/accounts.ts';
 import { Operations } from './accounts/operations.ts';
+import { Deployments } from './deployments/deployments.ts';
 import type { ProviderOptions } from './hosted-account.ts';
 import { badRequest, found, ProviderError } from './http/errors.ts';
 import { type Call, match, ok, type Route, sameName } from './http/route.ts';
@@ -30,12 +31,14 @@ export class Provider {
   readonly store: ProviderStore;
   readonly accounts: Accounts;
   readonly operations: Operations;
+  readonly deployments: Deployments;
 
   private constructor(options: ProviderOptions, store: ProviderStore) {
     this.options = options;
     this.store = store;
     this.accounts = new Accounts(options, store);
     this.operations = new Operations(options, store);
+    this.deployments = new Deployments(options, store);
   }
 
   /** Resolves once the stored tenants run. */

@@ -4,6 +4,7 @@ import { OPERATION_ROUTES } from './accounts/operations.ts';
 import { ROLE_ROUTES } from './accounts/role-routes.ts';
 import { DATABASE_ROUTES } from './databases/database-routes.ts';
 import { SCRIPT_ROUTES } from './databases/script-routes.ts';
+import { DEPLOYMENT_ROUTES } from './deployments/deployment-routes.ts';
 import type { Route } from './http/route.ts';
 import { INSIGHTS_ALERT_ROUTES } from './monitoring/insights-alerts.ts';
 import { INSIGHTS_METRIC_ROUTES } from './monitoring/insights-metrics.ts';
@@ -27,6 +28,7 @@ export const ROUTES: readonly Route[] = [
   ...PROVIDER_METRIC_ROUTES,
   ...INSIGHTS_METRIC_ROUTES,
   ...INSIGHTS_ALERT_ROUTES,
+  ...DEPLOYMENT_ROUTES,
   ...RESOURCE_ROUTES,
   ...ACTIVITY_LOG_ROUTES,
   ...LOCK_ROUTES,

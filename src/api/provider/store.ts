@@ -21,6 +21,8 @@ export interface AccountRecord {
   settings?: JsonObject;
   identity?: JsonObject;
   zoneRedundantRegions?: string[];
+  /** By container rid, the spelling of a definition that the container's API does not keep. */
+  spellings?: Record<string, JsonObject>;
 }
 
 export interface LockRecord {

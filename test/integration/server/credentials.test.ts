@@ -108,7 +108,10 @@ afterAll(() => Promise.all([server.close(), oidc.close()]));
 /** Requests with what each one needs. Placeholders and an invalid body keep them from changing anything. */
 const MANAGEMENT = [
   'GET /audit',
-  ...PROVIDER_ROUTES.map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, 'x')}`),
+  // Every resource has the same routes for locks, so those of the account stand for the ones below it.
+  ...PROVIDER_ROUTES.filter(
+    ({ path }) => !/\{(account|name|policy)\}\/.+\/providers\/.+\/locks/.test(path),
+  ).map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, 'x')}`),
   ...MANAGEMENT_ROUTES.map(
     ({ method, pattern }) =>
       `${method} ${pattern.source

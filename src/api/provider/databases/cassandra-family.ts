@@ -25,8 +25,27 @@ export const CASSANDRA: Family = {
   },
   createContainer: createTable,
   updateContainer: alterTable,
-  describe,
+  spellingOf: ({ resource }) => ({
+    columns: required(objects, object(resource, 'schema'), 'columns').map(({ name = '', type = '' }) => ({
+      name,
+      type,
+    })),
+  }),
+  async describe(target, _, spelling) {
+    const { defaultTtl, schema } = await describe(target);
+    return { defaultTtl, schema: { ...schema, columns: asDeclared(schema.columns, spelling) } };
+  },
 };
+
+/** CQL sorts columns and renames types. Terraform would see either as a change in every plan. */
+function asDeclared(columns: Schema['columns'], spelling: JsonObject | undefined): JsonObject[] {
+  const types = new Map(columns.map(({ name, type }) => [name, type]));
+  const declared = (objects(spelling, 'columns') ?? []).filter(
+    ({ name, type }) => types.get(String(name)) === readType(String(type)),
+  );
+  const names = new Set(declared.map(({ name }) => name));
+  return [...declared, ...columns.filter(({ name }) => !names.has(name))];
+}
 
 const quoted = (name: string) => `"${name.replaceAll('"', '""')}"`;
 const literal = (value: string) => `'${value.replaceAll("'", "''")}'`;

@@ -1,4 +1,5 @@
 /** The databases and containers of all five APIs. Changes are quick, so they complete before the response. */
+import { isDeepStrictEqual } from 'node:util';
 import { type ContainerRecord, type DatabaseRecord, PROBE_DATABASE_RID } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
@@ -116,7 +117,21 @@ class Catalog {
       await family.updateContainer?.(definition, existing);
       if (definition.throughput) await setThroughput(this.#call, existing.rid, definition.throughput);
     }
+    await this.#keepSpelling(family.spellingOf?.(definition));
     return this.readContainer();
+  }
+
+  async #keepSpelling(spelling: JsonObject | undefined): Promise<void> {
+    const { record, hosted } = this.#call.account();
+    const { rid } = found(this.container, this.#call.id);
+    if (isDeepStrictEqual(spelling, record.spellings?.[rid])) return;
+    await this.#call.provider.store.update(({ accounts }) => {
+      const draft = accounts.find(({ name }) => name === record.name);
+      if (draft === undefined || spelling === undefined) return;
+      const rids = new Set(Object.values(hosted.directory.state.containers).map((one) => one.rid));
+      const kept = Object.entries(draft.spellings ?? {}).filter(([other]) => rids.has(other));
+      draft.spellings = { ...Object.fromEntries(kept), [rid]: spelling };
+    });
   }
 
   async delete(
@@ -157,7 +172,8 @@ class Catalog {
 
   async #showContainer(id: string, record: ContainerRecord): Promise<JsonObject> {
     const container = record.definition.id;
-    const members = await this.#family.describe?.({ ...this.#target, container }, record);
+    const spelling = this.#call.account().record.spellings?.[record.rid];
+    const members = await this.#family.describe?.({ ...this.#target, container }, record, spelling);
     return this.#show(id, record, { id: container, ...members });
   }
 

@@ -30,6 +30,8 @@ export interface Family {
   createContainer(definition: Definition, databaseRid: string): Promise<unknown>;
   /** Changes what differs, except the throughput. Absent if a container has no other settings. */
   updateContainer?(definition: Definition, record: ContainerRecord): Promise<unknown>;
+  /** What `describe` needs to show a definition as it was written. Absent if the API keeps it so. */
+  spellingOf?(definition: Definition): JsonObject;
   /** The API's own members of a container's `resource`. */
-  describe?(target: Target, record: ContainerRecord): JsonObject | Promise<JsonObject>;
+  describe?(target: Target, record: ContainerRecord, spelling?: JsonObject): JsonObject | Promise<JsonObject>;
 }

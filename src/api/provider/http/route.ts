@@ -18,7 +18,7 @@ export interface Route {
   readonly right?: Right;
   /** Management locks do not refuse it. */
   readonly ignoresLocks?: boolean;
-  /** Throws the refusals of `run` that it can foresee, and changes nothing. Templates are validated with it. */
+  /** Throws the refusals of `run` that it can foresee, and changes nothing. A dry run calls it. */
   readonly check?: (call: Call) => unknown;
   /** May throw ProviderError or DatabaseError. */
   readonly run: (call: Call) => HttpResponse | Promise<HttpResponse>;

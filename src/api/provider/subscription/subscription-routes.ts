@@ -123,6 +123,7 @@ function deleteGroup(call: Call): Promise<HttpResponse> {
   const { store, accounts, operations } = call.provider;
   const { name } = groupOf(call);
   if (name === DEFAULT_GROUP) throw badRequest("The default account's resource group cannot be deleted.");
+  call.provider.deployments.demandIdle(groupId(name));
   const members = store.state.accounts.filter(({ group }) => group === name);
   const isOutside = (id: string) => !isWithin(id, groupId(name));
   const locks = members.map((member) => member.name);

@@ -1,0 +1,103 @@
+/** Reads the request for a deployment, and refuses what can be seen without evaluating its template. */
+import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { object, required, tagMap, text } from '../http/fields.ts';
+import { type Call, sameName } from '../http/route.ts';
+import { EVALUATOR_FUNCTIONS, ownFunctionsOf } from './evaluator.ts';
+import { pureFunction } from './functions.ts';
+import { SCOPE_FUNCTIONS } from './scope-functions.ts';
+import { functionsCalledBy, parseDeploymentBody, parseString } from './syntax.ts';
+import { asObject, invalid, memberOf, SECRECY, type Tracked } from './values.ts';
+
+export interface DeploymentRequest {
+  readonly id: string;
+  readonly name: string;
+  readonly group: string;
+  readonly template: JsonObject;
+  /** The given parameters, by lower-case name. */
+  readonly given: ReadonlyMap<string, Tracked>;
+  readonly tags: JsonObject;
+}
+
+/** The action of an account that each function calls, by its lower-case name. */
+export const LIST_ACTIONS = new Map([
+  ['listkeys', 'listKeys'],
+  ['listconnectionstrings', 'listConnectionStrings'],
+  ['listreadonlykeys', 'readonlykeys'],
+]);
+const FUNCTIONS = new Set([
+  ...EVALUATOR_FUNCTIONS,
+  ...SCOPE_FUNCTIONS.keys(),
+  ...LIST_ACTIONS.keys(),
+  ...['reference', 'listoutputswithsecurevalues'],
+]);
+const PROSE = ['metadata', 'comments'];
+const DECLARATIONS_MAX = 256;
+
+export function readDeploymentRequest(call: Call): DeploymentRequest {
+  const name = call.param('deployment');
+  checkDeploymentName(name);
+  const body = parseDeploymentBody(call.request.body);
+  const properties = required(object, body, 'properties');
+  const template = templateOf(properties);
+  checkFunctions(template, new Map());
+  const given = Object.entries(object(properties, 'parameters') ?? {}).map(
+    ([key, entry]) =>
+      [key.toLowerCase(), { value: readParameter(key, entry), secrecy: SECRECY.none }] as const,
+  );
+  const id = call.id.replace(/(\/deployments\/[^/]+)\/(validate|whatIf)$/, '$1');
+  return {
+    id,
+    name,
+    group: call.param('group'),
+    template,
+    given: new Map(given),
+    tags: tagMap(body, 'tags') ?? {},
+  };
+}
+
+export function checkDeploymentName(name: string): void {
+  if (!/^[\w.()-]{1,64}$/.test(name))
+    throw invalid("A deployment's name has at most 64 letters, digits and characters of _.()-");
+}
+
+/** The inline template of a deployment's properties. */
+export function templateOf(properties: JsonObject): JsonObject {
+  const link = ['templateLink', 'parametersLink'].find((name) => memberOf(properties, name));
+  if (link !== undefined)
+    throw invalid(`'${link}' is not supported: the server fetches nothing. Send it inline.`);
+  if (memberOf(properties, 'onErrorDeployment')) throw invalid("'onErrorDeployment' is not supported.");
+  const mode = text(properties, 'mode') ?? 'Incremental';
+  if (!sameName(mode, 'Incremental')) throw invalid(`The mode '${mode}' is not supported; use Incremental.`);
+  const template = required(object, properties, 'template');
+  if (typeof template.resources !== 'object' || template.resources === null)
+    throw invalid("The template lacks 'resources'.");
+  for (const section of ['parameters', 'variables', 'outputs']) {
+    if (Object.keys(object(template, section) ?? {}).length > DECLARATIONS_MAX)
+      throw invalid(`A template has at most ${DECLARATIONS_MAX} ${section}.`);
+  }
+  return template;
+}
+
+export function readParameter(name: string, entry: Json): Json {
+  const value = memberOf(asObject(entry), 'value');
+  if (value === undefined)
+    throw invalid(`The parameter '${name}' needs a 'value'. Key Vault references are not supported.`);
+  return value;
+}
+
+/** Covers the branches and nested templates that evaluation may not reach. */
+function checkFunctions(value: Json, own: ReadonlyMap<string, Json>): void {
+  if (typeof value === 'string') {
+    const isKnown = (name: string) =>
+      FUNCTIONS.has(name) || own.has(name) || pureFunction(name) !== undefined;
+    const unknown = functionsCalledBy(parseString(value)).find((name) => !isKnown(name.toLowerCase()));
+    if (unknown !== undefined) throw invalid(`The template function '${unknown}' is not supported.`);
+  } else if (Array.isArray(value)) {
+    for (const element of value) checkFunctions(element, own);
+  } else if (isJsonObject(value)) {
+    const inner = value.resources && value.functions ? ownFunctionsOf(value) : own;
+    for (const [name, member] of Object.entries(value)) {
+      if (!PROSE.includes(name)) checkFunctions([name, member], inner);
+    }
+  }
+}

@@ -1,0 +1,107 @@
+/** Template deployments to a resource group. Each begins with a dry run, so a refusal changes nothing. */
+import type { JsonObject } from '../../../base/index.ts';
+import type { HttpResponse } from '../../../runtime/index.ts';
+import { groupId } from '../../protocol/index.ts';
+import { found } from '../http/errors.ts';
+import { type Call, empty, GROUP, isWithin, list, ok, type Route } from '../http/route.ts';
+import { readFilter } from '../resources/filter.ts';
+import { DEPLOYMENT_TYPE } from '../resources/resource-types.ts';
+import type { DeploymentRecord } from '../store.ts';
+import { type DeploymentRequest, readDeploymentRequest } from './deployment-request.ts';
+import { showResults } from './deployments.ts';
+import { TemplateRun } from './template-run.ts';
+import { SECRECY } from './values.ts';
+import { changeOf } from './what-if.ts';
+import { Work } from './work.ts';
+
+const DEPLOYMENTS = `${GROUP}/providers/${DEPLOYMENT_TYPE}`;
+const DEPLOYMENT = `${DEPLOYMENTS}/{deployment}`;
+
+export const DEPLOYMENT_ROUTES: readonly Route[] = [
+  { method: 'GET', path: DEPLOYMENTS, run: listDeployments },
+  { method: 'GET', path: DEPLOYMENT, run: (call) => ok(show(call)) },
+  { method: 'HEAD', path: DEPLOYMENT, run: (call) => recordOf(call) && empty() },
+  { method: 'PUT', path: DEPLOYMENT, run: deploy },
+  {
+    method: 'DELETE',
+    path: DEPLOYMENT,
+    run: ({ provider, id }) => provider.deployments.delete(id).then(() => empty()),
+  },
+  { method: 'POST', path: `${DEPLOYMENT}/validate`, run: validate },
+  { method: 'POST', path: `${DEPLOYMENT}/whatIf`, run: whatIf },
+  { method: 'GET', path: `${DEPLOYMENT}/operations`, run: listOperations },
+  // The clients use this older path.
+  { method: 'GET', path: `${GROUP}/deployments/{deployment}/operations`, run: listOperations },
+];
+
+function recordOf({ provider, param }: Call): DeploymentRecord {
+  const id = `${groupId(param('group'))}/providers/${DEPLOYMENT_TYPE}/${param('deployment')}`;
+  return found(
+    provider.deployments.find(id),
+    `The deployment '${param('deployment')}'`,
+    'DeploymentNotFound',
+  );
+}
+
+function show(call: Call, record = recordOf(call)): JsonObject {
+  return call.provider.deployments.show(record, call.caller);
+}
+
+function listDeployments(call: Call): HttpResponse {
+  const state = readFilter(call.query, ['provisioningstate eq']).get('provisioningstate eq');
+  const records = call.provider.store.state.deployments.filter(({ id }) => isWithin(id, call.id));
+  const shown = records.reverse().map((record) => show(call, record));
+  return list(
+    shown.filter(({ properties }) => state === undefined || Object(properties).provisioningState === state),
+  );
+}
+
+function listOperations(call: Call): HttpResponse {
+  const { id, operations } = recordOf(call);
+  return list(
+    operations.map((properties, at) => ({ id: `${id}/operations/${at}`, operationId: `${at}`, properties })),
+  );
+}
+
+function runOf(call: Call, request: DeploymentRequest, isDry: boolean): TemplateRun {
+  const { runtime } = call.provider.options;
+  const work = new Work(runtime, isDry);
+  return new TemplateRun(
+    { call, work, correlationId: runtime.uuid(), requests: [], resourceCount: 0 },
+    request,
+  );
+}
+
+async function dryRun(call: Call): Promise<TemplateRun> {
+  const run = runOf(call, readDeploymentRequest(call), true);
+  await run.execute();
+  return run;
+}
+
+async function deploy(call: Call): Promise<HttpResponse> {
+  const { deployments, operations } = call.provider;
+  const { request } = await dryRun(call);
+  const isNew = deployments.find(request.id) === undefined;
+  const finish = await deployments.begin(runOf(call, request, false));
+  const running = show(call);
+  const headers = await operations.start(call, [], finish);
+  return ok(running, isNew ? 201 : 200, headers);
+}
+
+async function validate(call: Call): Promise<HttpResponse> {
+  const { request, parameters, pass } = await dryRun(call);
+  const properties = {
+    provisioningState: 'Succeeded',
+    mode: 'Incremental',
+    parameters: showResults(parameters, SECRECY.none),
+    validatedResources: pass.requests.map(({ id }) => ({ id })),
+  };
+  return ok({ id: request.id, name: request.name, type: DEPLOYMENT_TYPE, properties });
+}
+
+async function whatIf(call: Call): Promise<HttpResponse> {
+  const { pass } = await dryRun(call);
+  const changes: JsonObject[] = [];
+  for (const request of pass.requests) changes.push(await changeOf(pass, request));
+  return ok({ status: 'Succeeded', properties: { changes } });
+}

@@ -1,0 +1,140 @@
+/** The history of deployments, and which of them are running. */
+import type { JsonObject } from '../../../base/index.ts';
+import type { Caller } from '../../protocol/index.ts';
+import { interrupted } from '../accounts/operations.ts';
+import type { ProviderOptions } from '../hosted-account.ts';
+import { ProviderError } from '../http/errors.ts';
+import { isWithin, sameName } from '../http/route.ts';
+import { DEPLOYMENT_TYPE, typeOfId } from '../resources/resource-types.ts';
+import type { DeploymentRecord, ProviderStore } from '../store.ts';
+import type { Result, TemplateRun } from './template-run.ts';
+import { SECRECY } from './values.ts';
+
+/** Every change of the provider's state rewrites the history, so the oldest deployments make room. */
+const HISTORY_CHARACTERS_MAX = 2 << 20;
+
+export class Deployments {
+  readonly #options: ProviderOptions;
+  readonly #store: ProviderStore;
+  /** By lower-case id. */
+  readonly #running = new Set<string>();
+  /** Outputs with keys are never stored, and so last until the server stops. By lower-case id. */
+  readonly #outputsWithKeys = new Map<string, JsonObject>();
+
+  constructor(options: ProviderOptions, store: ProviderStore) {
+    this.#options = options;
+    this.#store = store;
+  }
+
+  find(id: string): DeploymentRecord | undefined {
+    return this.#store.state.deployments.find((one) => sameName(one.id, id));
+  }
+
+  show({ id, tags, properties }: DeploymentRecord, caller: Caller): JsonObject {
+    const key = id.toLowerCase();
+    const isInterrupted = properties.provisioningState === 'Running' && !this.#running.has(key);
+    const outputs = caller.rights.includes('administer') ? this.#outputsWithKeys.get(key) : undefined;
+    return {
+      id,
+      name: id.replace(/^.*\//, ''),
+      type: DEPLOYMENT_TYPE,
+      tags,
+      properties: {
+        ...properties,
+        ...(outputs && properties.outputs && { outputs }),
+        ...(isInterrupted && { provisioningState: 'Failed', error: interrupted().body }),
+      },
+    };
+  }
+
+  /** @throws ProviderError 409 if a deployment of that id, or in that resource group, is running. */
+  demandIdle(scope: string): void {
+    const busy = [...this.#running].find((id) => isWithin(id, scope));
+    if (busy !== undefined)
+      throw new ProviderError(409, 'DeploymentActive', `The deployment ${busy} is still running.`);
+  }
+
+  /** Records the run as `Running`. The result must be called: it executes the run and records its end. */
+  async begin(run: TemplateRun): Promise<() => Promise<void>> {
+    const key = run.request.id.toLowerCase();
+    this.demandIdle(key);
+    this.#running.add(key);
+    this.#outputsWithKeys.delete(key);
+    const startMs = this.#options.runtime.monotonicMs();
+    const save = (outcome: JsonObject) => this.#save(this.#recordOf(run, startMs, outcome));
+    await save({ provisioningState: 'Running' }).catch((error: unknown) => {
+      this.#running.delete(key);
+      throw error;
+    });
+    return async () => {
+      try {
+        await run.execute();
+        await save({ provisioningState: 'Succeeded', outputs: showResults(run.outputs, SECRECY.none) });
+        this.#outputsWithKeys.set(key, showResults(run.outputs, SECRECY.keys));
+      } catch (cause) {
+        const { message, body } = ProviderError.from(cause);
+        const error = new ProviderError(400, 'DeploymentFailed', message, { details: [body] });
+        await save({ provisioningState: 'Failed', error: error.body });
+        throw error;
+      } finally {
+        this.#running.delete(key);
+      }
+    };
+  }
+
+  /** Deletes the record, and none of the resources. */
+  delete(id: string): Promise<void> {
+    this.demandIdle(id);
+    return this.#store.update((draft) => {
+      draft.deployments = draft.deployments.filter((one) => !sameName(one.id, id));
+    });
+  }
+
+  #recordOf(
+    { request, pass, parameters, steps }: TemplateRun,
+    startMs: number,
+    outcome: JsonObject,
+  ): DeploymentRecord {
+    const { runtime } = this.#options;
+    const properties = {
+      mode: 'Incremental',
+      correlationId: pass.correlationId,
+      timestamp: new Date(runtime.nowMs()).toISOString(),
+      duration: `PT${((runtime.monotonicMs() - startMs) / 1000).toFixed(3)}S`,
+      parameters: showResults(parameters, SECRECY.none),
+      outputResources: steps.filter(({ error }) => !error).map(({ id }) => ({ id })),
+      ...outcome,
+    };
+    const operations = steps.map(({ id, error }) => ({
+      provisioningOperation: 'Create',
+      provisioningState: error ? 'Failed' : 'Succeeded',
+      targetResource: { id, resourceType: typeOfId(id), resourceName: id.replace(/^.*\//, '') },
+      ...(error && { statusMessage: { status: 'Failed', error } }),
+    }));
+    return { id: request.id, tags: request.tags, properties, operations };
+  }
+
+  async #save(record: DeploymentRecord): Promise<void> {
+    await this.#store.update((draft) => {
+      let characters = JSON.stringify(record).length;
+      const others = draft.deployments.filter(({ id }) => !sameName(id, record.id)).reverse();
+      const kept = others.filter((one) => {
+        characters += JSON.stringify(one).length;
+        return characters <= HISTORY_CHARACTERS_MAX || this.#running.has(one.id.toLowerCase());
+      });
+      draft.deployments = [...kept.reverse(), record];
+    });
+    const stored = new Set(this.#store.state.deployments.map(({ id }) => id.toLowerCase()));
+    for (const key of this.#outputsWithKeys.keys()) if (!stored.has(key)) this.#outputsWithKeys.delete(key);
+  }
+}
+
+/** Leaves out the values above the given secrecy. */
+export function showResults(results: ReadonlyMap<string, Result>, secrecyMax: number): JsonObject {
+  return Object.fromEntries(
+    [...results].map(([name, { type, value, secrecy }]) => [
+      name,
+      secrecy > secrecyMax || type.startsWith('Secure') ? { type } : { type, value },
+    ]),
+  );
+}

@@ -1,0 +1,96 @@
+/** The resources that a template declares: one for each turn of a loop, with its id. */
+import type { Json, JsonObject } from '../../../base/index.ts';
+import { groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import type { Evaluator, Frame } from './evaluator.ts';
+import { resourceIdOf } from './scope-functions.ts';
+import { asObject, asString, invalid, memberOf, UNKNOWN } from './values.ts';
+
+export interface Resource {
+  readonly id: string;
+  readonly type: string;
+  /** With the names of its parents. */
+  readonly name: string;
+  readonly group: string;
+  /** What `dependsOn` and `reference` may call it, in lower case. */
+  readonly aliases: readonly string[];
+  /** Not yet evaluated. */
+  readonly definition: JsonObject;
+  readonly frame: Frame;
+}
+
+export interface Expansion {
+  readonly evaluator: Evaluator;
+  readonly group: string;
+  readonly frame: Frame;
+  /** Called for each resource. It may refuse one too many. */
+  readonly count: (definition: JsonObject) => Promise<void>;
+}
+
+/** `declared` is a list, or an object by symbolic name. A resource may have its children inside. */
+export async function expandResources(
+  expansion: Expansion,
+  declared: Json,
+  parent?: Resource,
+): Promise<Resource[]> {
+  const resources: Resource[] = [];
+  const entries = Array.isArray(declared)
+    ? declared.map((one) => ['', one] as const)
+    : Object.entries(asObject(declared));
+  for (const [symbol, entry] of entries) {
+    const definition = asObject(entry);
+    const loop = memberOf(definition, 'copy');
+    const outer = parent?.frame ?? expansion.frame;
+    const frames = loop ? await expansion.evaluator.framesOf(asObject(loop), outer, true) : [outer];
+    for (const [at, frame] of frames.entries()) {
+      await expansion.count(definition);
+      const place = await locate(expansion, definition, frame, parent);
+      const { id, type, name } = place;
+      const ofLoop = loop ? [String(memberOf(loop, 'name')), `${symbol}[${at}]`] : [];
+      const names = [symbol, ...ofLoop, id, id.replace(/^.*?\/providers\//, ''), `${type}/${name}`, name];
+      const aliases = [...names, name.replace(/^.*\//s, '')].filter(Boolean).map((one) => one.toLowerCase());
+      const resource = { ...place, aliases, definition, frame };
+      resources.push(resource, ...(await expandResources(expansion, definition.resources ?? [], resource)));
+    }
+  }
+  return resources;
+}
+
+/** The symbolic names and loop names of a template, which name no resource if their loop is empty. */
+export function loopNamesOf(declared: Json): Set<string> {
+  const names = Object.entries(Object(declared) as JsonObject).flatMap(([symbol, definition]) => {
+    const loop = memberOf(definition, 'copy');
+    return loop ? [symbol, String(memberOf(loop, 'name'))] : [];
+  });
+  return new Set(names.map((name) => name.toLowerCase()));
+}
+
+async function locate(
+  { evaluator, group: home }: Expansion,
+  definition: JsonObject,
+  frame: Frame,
+  parent?: Resource,
+) {
+  const field = async (key: string, fallback?: string) => {
+    const value = memberOf(definition, key) ?? fallback;
+    if (value === undefined) throw invalid(`A resource lacks its '${key}'.`);
+    return asString(await evaluator.evaluate(value, frame));
+  };
+  let [type, name] = [await field('type'), await field('name')];
+  // Namespaces have a dot. A type without one continues that of the parent.
+  if (parent !== undefined && !/^[^/]*\./.test(type))
+    [type, name] = [`${parent.type}/${type}`, `${parent.name}/${name}`];
+  if (name.includes(UNKNOWN)) name = type.split('/').slice(1).fill(UNKNOWN).join('/');
+  const subscription = await field('subscriptionId', SUBSCRIPTION_ID);
+  if (subscription !== SUBSCRIPTION_ID && subscription !== UNKNOWN)
+    throw invalid(`The only subscription is ${SUBSCRIPTION_ID}.`);
+  const named = await field('resourceGroup', home);
+  const group = named === UNKNOWN ? home : named;
+  const scope = await field('scope', groupId(group));
+  const isRelative = !scope.startsWith('/') && scope !== UNKNOWN;
+  const scopeId = isRelative
+    ? `${groupId(group)}/providers/${scope}`
+    : scope === UNKNOWN
+      ? groupId(group)
+      : scope;
+  return { id: resourceIdOf(scopeId, type, name), type, name, group };
+}

@@ -1,0 +1,58 @@
+/** The budget of one pass over a template and its nested ones, and the secrecy of the current value. */
+import type { Json } from '../../../base/index.ts';
+import { type Runtime, sleep } from '../../../runtime/index.ts';
+import { ProviderError } from '../http/errors.ts';
+import { invalid, measure, SECRECY, type Tracked } from './values.ts';
+
+const STEPS_MAX = 500_000;
+const STEPS_PER_TURN = 2000;
+const CHARACTERS_PER_STEP = 50;
+
+/** A pass evaluates one thing at a time. */
+export class Work {
+  /** A dry run changes nothing, and sees no secret. */
+  readonly isDry: boolean;
+  readonly #runtime: Runtime;
+  #steps = 0;
+  #turnEnd = STEPS_PER_TURN;
+  #secrecy: number = SECRECY.none;
+
+  constructor(runtime: Runtime, isDry: boolean) {
+    this.#runtime = runtime;
+    this.isDry = isDry;
+  }
+
+  /** Charges a step that reads so many characters, and lets other requests run now and then. */
+  async step(characters = 0): Promise<void> {
+    this.#steps += 1 + characters / CHARACTERS_PER_STEP;
+    if (this.#steps > STEPS_MAX) throw invalid(`The template needs over ${STEPS_MAX} steps to evaluate.`);
+    if (this.#steps < this.#turnEnd) return;
+    this.#turnEnd = this.#steps + STEPS_PER_TURN;
+    await sleep(this.#runtime, 0);
+  }
+
+  /** Notes that the value being computed depends on a secret. */
+  raise(secrecy: number): void {
+    this.#secrecy = Math.max(this.#secrecy, secrecy);
+  }
+
+  /** Computes a value apart from the current one. An error that may quote a secret loses its message. */
+  async track(compute: () => Promise<Json>): Promise<Tracked> {
+    const outer = this.#secrecy;
+    this.#secrecy = SECRECY.none;
+    try {
+      const value = await compute();
+      return { value, secrecy: Math.max(this.#secrecy, measure(value).secrecy) };
+    } catch (cause) {
+      if (this.#secrecy === SECRECY.none) throw cause;
+      const { status, body } = ProviderError.from(cause);
+      throw new ProviderError(
+        status,
+        String(body.code),
+        'The message is withheld: it may quote a secure value.',
+      );
+    } finally {
+      this.#secrecy = outer;
+    }
+  }
+}
