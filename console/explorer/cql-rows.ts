@@ -3,9 +3,9 @@ import { type Scope, STALE_MESSAGE } from '../api/items.ts';
 import { type Item, parseItem, parseJson, pretty } from '../api/json.ts';
 import { type Page, runStatement } from '../api/sql.ts';
 import { cqlName } from './catalog-actions.ts';
-import { clausesOf, type ItemSource } from './item-source.ts';
+import { clausesOf, conditionOf, type ItemSource } from './item-source.ts';
 
-const cqlText = (text: string) => `'${text.replaceAll("'", "''")}'`;
+export const cqlText = (text: string) => `'${text.replaceAll("'", "''")}'`;
 const jsonText = (value: unknown) => cqlText(JSON.stringify(value ?? null));
 
 /** In CQL's JSON, a name that needs quotes keeps them. */
@@ -86,7 +86,9 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
     },
     list: (filter, continuation) => select(scope.reader, clausesOf(filter), continuation),
     async count(filter) {
-      const text = `SELECT COUNT(*) FROM ${table} ${clausesOf(filter)} ALLOW FILTERING`;
+      const condition = conditionOf(filter);
+      if (condition === undefined) return undefined;
+      const text = `SELECT COUNT(*) FROM ${table} ${condition} ALLOW FILTERING`;
       return Number((await run(scope.reader, scope, text)).rows[0]?.count);
     },
     read: async (region, { key }) => find(region, rowOf(parseJson(key))),

@@ -1,3 +1,4 @@
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Scope } from '../api/items.ts';
 import { chooseRegions } from '../api/sql.ts';
 import { API_NAMES, type Api, type Container, type Overview, type Topology } from '../api/types.ts';
@@ -8,11 +9,20 @@ import { route, setParams, useStore } from '../ui/state.ts';
 import { askToCreateContainer, askToDeleteDatabase, TABLE_DATABASE } from './catalog-actions.ts';
 import { ContainerTree } from './container-tree.tsx';
 import { ItemsTab } from './items-tab.tsx';
+import { IndexesTab, SchemaTab } from './mongo-tabs.tsx';
 import { useSource } from './open-source.ts';
 import { ScriptsTab } from './scripts-tab.tsx';
 import { SettingsTab, Throughput } from './settings-tab.tsx';
 
 const TABS = { items: 'Items', query: 'Query', scripts: 'Scripts', settings: 'Settings' };
+const MONGO_TABS = {
+  items: 'Items',
+  query: 'Query',
+  indexes: 'Indexes',
+  schema: 'Schema',
+  scripts: 'Scripts',
+  settings: 'Settings',
+};
 
 /** Table clients also see a container that the SQL API created in their layout. */
 function apiOf({ api, database, partitionKey }: Container): Api {
@@ -23,6 +33,9 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
   const { database = '', container, region } = useStore(route).params;
   const regions = chooseRegions(topology, region);
   const found = overview.containers.find((one) => one.database === database && one.container === container);
+  // A narrow page folds the list of containers once one is open.
+  const [isUnfolded, setUnfolded] = useState(false);
+  useLayoutEffect(() => setUnfolded(false), [database, container]);
   const content = () => {
     if (found)
       return (
@@ -50,7 +63,7 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
           <div class="card">
             <Empty
               title={database ? `${container ?? database} was not found` : 'No container selected'}
-              text="Choose a container on the left, or create one."
+              text="Choose a container from the list, or create one."
             />
           </div>
         )}
@@ -58,9 +71,21 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
     );
   };
   return (
-    <div class="split">
-      <div class="card stack">
-        <Button onClick={() => askToCreateContainer(regions.writer, database)}>New container</Button>
+    <div class="split explorer">
+      <div class={found && !isUnfolded ? 'card stack folded' : 'card stack'}>
+        <div class="row tree-bar">
+          {found && (
+            <button
+              type="button"
+              class="tree-toggle"
+              aria-expanded={isUnfolded}
+              onClick={() => setUnfolded(!isUnfolded)}
+            >
+              {isUnfolded ? 'Hide containers' : 'Show containers'}
+            </button>
+          )}
+          <Button onClick={() => askToCreateContainer(regions.writer, database)}>New container</Button>
+        </div>
         <ContainerTree overview={overview} />
       </div>
       <div class="stack">{content()}</div>
@@ -69,7 +94,9 @@ export function ExplorerPage({ topology, overview }: { topology: Topology; overv
 }
 
 function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) {
-  const { tab = 'items', elements } = useStore(route).params;
+  const { tab: wanted = '', elements } = useStore(route).params;
+  const tabs = scope.api === 'mongo' ? MONGO_TABS : TABS;
+  const tab = Object.hasOwn(tabs, wanted) ? wanted : 'items';
   const source = useSource(scope, elements === 'edges');
   return (
     <>
@@ -87,15 +114,17 @@ function ContainerView({ scope, regions }: { scope: Scope; regions: string[] }) 
       <Tabs
         label="Container"
         value={tab}
-        options={Object.entries(TABS)}
+        options={Object.entries(tabs)}
         onChange={(name) => setParams({ tab: name })}
       />
       {tab === 'items' && (
         <Loaded from={source}>{(items) => <ItemsTab source={items} regions={regions} />}</Loaded>
       )}
       <div class="stack" hidden={tab !== 'query'}>
-        <QueryTab scope={scope} />
+        <QueryTab scope={scope} source={source.data} isShown={tab === 'query'} />
       </div>
+      {tab === 'indexes' && <IndexesTab scope={scope} />}
+      {tab === 'schema' && <SchemaTab scope={scope} />}
       {tab === 'scripts' && <ScriptsTab scope={scope} />}
       {tab === 'settings' && <SettingsTab scope={scope} />}
     </>

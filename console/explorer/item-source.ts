@@ -17,8 +17,10 @@ export interface ItemSource {
   keyText: string;
   addressOf(item: Item): ItemAddress;
   list(filter: string, continuation?: string, size?: number): Promise<Page<Item>>;
-  /** Missing if the API cannot count. */
-  count?(filter: string): Promise<number>;
+  /** Frees what the server holds for a list that the console stops reading. */
+  release?(continuation: string): void;
+  /** Undefined if only reading all pages gives the count. */
+  count?(filter: string): Promise<number | undefined>;
   /** Null if the region does not have the item. */
   read(region: string, address: ItemAddress): Promise<Item | null>;
   /** Replaces `base` if it is still current; without a base, creates the item. */
@@ -39,6 +41,13 @@ const LOCAL_READ = { 'x-ms-consistency-level': 'Eventual' };
 /** The user may leave out the word WHERE. */
 export function clausesOf(filter: string): string {
   return /^\s*(where\b|order\s+by\b|$)/i.test(filter) ? filter : `WHERE ${filter}`;
+}
+
+/** The WHERE clause alone, for a count. Undefined if the filter also limits the number of items. */
+export function conditionOf(filter: string): string | undefined {
+  const code = filter.replace(/'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"/g, (text) => ' '.repeat(text.length));
+  if (/\blimit\s+\d/i.test(code)) return undefined;
+  return clausesOf(filter.slice(0, /\border\s+by\b/i.exec(code)?.index));
 }
 
 /** The first texts whose weights add up to `weightMax` or less; always at least one. */
@@ -78,10 +87,10 @@ export function sqlItems(scope: Scope): ItemSource {
     addressOf: (item) => ({ id: String(item.id), key: keyOf(scope, item) }),
     list: (filter, continuation, size) => query(`SELECT * FROM c ${clausesOf(filter)}`, continuation, size),
     async count(filter) {
-      const { rows } = await query<number>(
-        `SELECT VALUE COUNT(1) FROM (SELECT VALUE 1 FROM c ${clausesOf(filter)})`,
-      );
-      return rows[0] ?? 0;
+      const condition = conditionOf(filter);
+      return condition === undefined
+        ? undefined
+        : (await query<number>(`SELECT VALUE COUNT(1) FROM c ${condition}`)).rows[0];
     },
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
     save: (text, base) => saveItem(scope.writer, scope, parseItem(text), base),

@@ -37,6 +37,10 @@ export async function runCommand(
   return { ...page, rows };
 }
 
+export async function listIndexes(scope: Scope): Promise<Item[]> {
+  return (await runCommand(scope.reader, scope, { listIndexes: scope.container })).rows;
+}
+
 /** A filter as Extended JSON. */
 export function filterOf(text: string): string {
   const json = toExtendedJson(text.trim() === '' ? '{}' : text);
@@ -96,6 +100,14 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
       key: JSON.stringify(keyIn(jsonOf(item))),
     }),
     list: async (filter, continuation, size) => find(scope.reader, filterOf(filter), continuation, size),
+    release(continuation) {
+      const command = {
+        killCursors: scope.container,
+        cursors: [{ $numberLong: continuation.split(':')[0] }],
+      };
+      // If this fails, the cursor ends at its idle timeout.
+      runCommand(scope.reader, scope, command).catch(() => undefined);
+    },
     count: async (filter) =>
       Number(
         (await runCommand(scope.reader, scope, `{"count":${name},"query":${filterOf(filter)}}`)).rows[0]?.n,

@@ -8,6 +8,7 @@ import { formatNumber } from '../ui/format.ts';
 import { Button, Card, Loaded } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import { askToDeleteContainer } from './catalog-actions.ts';
+import { TimeToLive } from './time-to-live.tsx';
 import { askToDiscard, useUnsaved } from './unsaved.ts';
 
 interface Offer extends Item {
@@ -18,12 +19,25 @@ interface Offer extends Item {
 export function SettingsTab({ scope }: { scope: Scope }) {
   const [reloads, setReloads] = useState(0);
   const definition = useLoad(() => sql(scope.reader, 'GET', pathOf(scope)), [reloads]);
+  const policies = (
+    <Loaded from={definition}>
+      {({ body }) => <Policies scope={scope} definition={body} onReload={() => setReloads(reloads + 1)} />}
+    </Loaded>
+  );
   return (
     <>
-      <Throughput region={scope.writer} path={pathOf(scope)} />
-      <Loaded from={definition}>
-        {({ body }) => <Policies scope={scope} definition={body} onReload={() => setReloads(reloads + 1)} />}
-      </Loaded>
+      <div class="panes">
+        <Throughput region={scope.writer} path={pathOf(scope)} />
+        <TimeToLive scope={scope} />
+      </div>
+      {scope.api === 'sql' || scope.api === 'gremlin' ? (
+        policies
+      ) : (
+        <details class="stored-policies">
+          <summary>Advanced: the policies of the stored form</summary>
+          {policies}
+        </details>
+      )}
       <Card
         title="Delete this container"
         actions={
@@ -39,13 +53,16 @@ export function SettingsTab({ scope }: { scope: Scope }) {
 }
 
 function Policies({ scope, definition, onReload }: { scope: Scope; definition: Item; onReload: () => void }) {
-  const [base] = useState(definition);
+  // Until the first edit the text follows the server. From then on, the ETag check uses the edited version.
+  const [draft, setDraft] = useState<{ base: Item; text: string }>();
+  const base = draft?.base ?? definition;
   const { id, partitionKey, ...rest } = base;
   const savedText = pretty(
     Object.fromEntries(Object.entries(rest).filter(([name]) => !name.startsWith('_'))),
   );
-  const [text, setText] = useState(savedText);
-  useUnsaved(text !== savedText);
+  const text = draft?.text ?? savedText;
+  const setText = (value: string) => setDraft(value === savedText ? undefined : { base, text: value });
+  useUnsaved(draft !== undefined);
   const save = () =>
     ask({
       title: 'Save the policies?',
@@ -62,17 +79,14 @@ function Policies({ scope, definition, onReload }: { scope: Scope; definition: I
       title="Policies"
       actions={
         <>
-          <Button onClick={() => (text === savedText ? onReload() : askToDiscard(onReload))}>Reload</Button>
+          <Button onClick={() => (draft ? askToDiscard(onReload) : onReload())}>Reload</Button>
           <Button kind="primary" onClick={save}>
             Save policies
           </Button>
         </>
       }
     >
-      <p class="muted">
-        Indexing, time to live (<code>defaultTtl</code>, in seconds) and more. Conflict resolution and unique
-        keys are fixed.
-      </p>
+      <p class="muted">Indexing and more. Conflict resolution and unique keys are fixed.</p>
       <Editor label="Policies" language="json" value={text} onChange={setText} onSubmit={save} />
     </Card>
   );

@@ -17,6 +17,7 @@ export function askToDiscard(proceed: () => void): void {
     text: 'They are not saved.',
     action: 'Discard',
     isDestructive: true,
+    isSilent: true,
     run: async () => proceed(),
   });
 }

@@ -1,4 +1,8 @@
+import { runCommand } from '../explorer/mongo-documents.ts';
 import { formatCount, formatMs } from '../ui/format.ts';
+import { Loaded } from '../ui/parts.tsx';
+import { useLoad } from '../ui/state.ts';
+import { readCommandOf, type Statement } from './statements.ts';
 
 interface PlanNode {
   operator: string;
@@ -66,4 +70,55 @@ function Access({ node: { operator, path, values, read, terms, further } }: { no
       )}
     </li>
   );
+}
+
+interface Stage {
+  stage: string;
+  indexName?: string;
+  filter?: object;
+  inputStage?: Stage;
+  inputStages?: Stage[];
+}
+
+interface MongoExplanation {
+  queryPlanner: { winningPlan: Stage };
+  executionStats: { nReturned: number; totalDocsExamined: number; executionTimeMillis: number };
+  /** Of a pipeline: the read, and the stages after it. */
+  stages?: object[];
+}
+
+/** Runs the read part of a filter or pipeline to its end. */
+export function MongoPlan({ statement }: { statement: Statement }) {
+  const { scope } = statement;
+  const explanation = useLoad(async () => {
+    const command = `{"explain":${readCommandOf(statement)},"verbosity":"executionStats"}`;
+    return (await runCommand(scope.reader, scope, command)).rows[0] as unknown as MongoExplanation;
+  }, [statement.text]);
+  return (
+    <Loaded from={explanation}>
+      {({ queryPlanner: { winningPlan }, executionStats: stats, stages = [] }) => (
+        <>
+          <p class="muted">
+            Examined {formatCount(stats.totalDocsExamined, 'document')} to find{' '}
+            {stats.nReturned.toLocaleString('en')} in {formatMs(stats.executionTimeMillis)}.
+          </p>
+          <ul class="plan">
+            <Access
+              node={stages
+                .slice(1)
+                .reduce<PlanNode>(
+                  (below, stage) => ({ operator: Object.keys(stage).join(), terms: [below] }),
+                  nodeOf(winningPlan),
+                )}
+            />
+          </ul>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function nodeOf({ stage, indexName, filter, inputStage, inputStages }: Stage): PlanNode {
+  const terms = (inputStage ? [inputStage] : inputStages)?.map(nodeOf);
+  return { operator: stage, path: indexName, values: JSON.stringify(filter), terms };
 }

@@ -1,30 +1,51 @@
 import { useMemo, useState } from 'preact/hooks';
-import { fieldsOf, jsonOf } from '../api/json.ts';
+import { fieldsOf, type Item, isItem, jsonOf } from '../api/json.ts';
 import { indent } from '../api/json-text.ts';
 import type { Page } from '../api/sql.ts';
+import { COLUMNS_SHOWN, ColumnChooser, withNamesIn } from '../explorer/columns.tsx';
+import { askToDownload } from '../explorer/download.ts';
+import { Grid } from '../explorer/grid.tsx';
+import type { ItemAddress, ItemSource } from '../explorer/item-source.ts';
 import { formatCount, formatNumber } from '../ui/format.ts';
-import { Button, Empty, Scroll, Table, Tabs } from '../ui/parts.tsx';
+import { Button, Card, Empty, Scroll, Tabs } from '../ui/parts.tsx';
+import { setParams } from '../ui/state.ts';
 import { elementsIn, Graph } from './graph.tsx';
-import { Plan } from './plan.tsx';
+import { MongoPlan, Plan } from './plan.tsx';
+import { fetchPage } from './statements.ts';
 import type { Result } from './use-query.ts';
 
-const COLUMNS_MAX = 40;
-const CELL_LENGTH_MAX = 120;
-
-export function Results({
-  result: { scope, language, pages },
-  onMore,
-}: {
+interface Props {
   result: Result;
-  onMore: () => Promise<void>;
-}) {
+  source?: ItemSource;
+}
+
+/** A read runs again from its start, on a cursor of its own. A statement that writes must not run twice. */
+function download(result: Result): void {
+  askToDownload(`${result.scope.container}-results`, 'The rows of all pages.', async (continuation) => {
+    if (!result.mayWrite) return fetchPage(result, continuation);
+    return { charge: 0, rows: result.pages.flatMap(({ rows }) => rows) };
+  });
+}
+
+/** Unlike the table and a download, the JSON of a SQL item has its system properties. */
+function textOf({ language }: Result, row: unknown): string {
+  return language === 'sql' ? JSON.stringify(row) : jsonOf(row);
+}
+
+export function Results({ result, source, onMore }: Props & { onMore: () => Promise<void> }) {
+  const { scope, language, pages, mayWrite } = result;
   const [wanted, setWanted] = useState(0);
   const [chosen, setView] = useState('');
+  const [columns, setColumns] = useState<string[] | null>(null);
   const index = Math.min(wanted, pages.length - 1);
   const { rows, charge, continuation, headers } = pages[index] as Page;
   const elements = useMemo(() => (language === 'gremlin' ? elementsIn(rows) : []), [rows]);
+  const records = useMemo(() => rows.map(fieldsOf), [rows]);
+  const names = useMemo(() => withNamesIn([], records), [rows]);
+  const shown = columns ?? (names.length > 0 ? names.slice(0, COLUMNS_SHOWN) : ['value']);
   const plan = headers?.get('x-orrery-explain');
-  const views = [...(elements.length > 0 ? ['Graph'] : []), 'Table', 'JSON', ...(plan ? ['Plan'] : [])];
+  const hasPlan = plan || (language === 'mongo' && !mayWrite);
+  const views = [...(elements.length > 0 ? ['Graph'] : []), 'Table', 'JSON', ...(hasPlan ? ['Plan'] : [])];
   const view = views.includes(chosen) ? chosen : (views[0] ?? '');
   const next = async () => {
     if (index === pages.length - 1) await onMore();
@@ -33,46 +54,93 @@ export function Results({
   return (
     <section class="card stack" aria-label="Results">
       <div class="row">
-        <div class="grow">
-          <Tabs label="View" value={view} options={views} onChange={setView} />
-        </div>
+        <Tabs label="View" value={view} options={views} onChange={setView} />
+        <span class="grow" />
         <span class="muted" role="status">
           Page {index + 1} · {formatCount(rows.length, 'row')} · {formatNumber(charge, 'RU', 2)} ·{' '}
-          {scope.reader}
+          {mayWrite ? scope.writer : scope.reader}
         </span>
-        <Button disabled={index === 0} onClick={() => setWanted(index - 1)}>
-          Previous
-        </Button>
-        <Button disabled={!continuation} onClick={next}>
-          Next
-        </Button>
+        <div class="row">
+          {(index > 0 || continuation) && (
+            <>
+              <Button disabled={index === 0} onClick={() => setWanted(index - 1)}>
+                Previous
+              </Button>
+              <Button disabled={!continuation} onClick={next}>
+                Next
+              </Button>
+            </>
+          )}
+          <Button onClick={() => download(result)}>Download</Button>
+          {view === 'Table' && names.length > 1 && (
+            <ColumnChooser names={names} shown={shown} onChange={setColumns} />
+          )}
+        </div>
       </div>
       {view === 'Graph' && <Graph scope={scope} elements={elements} />}
-      {view === 'Table' && <Rows rows={rows} />}
+      {view === 'Table' && <Rows key={index} {...{ result, source, rows, records }} columns={shown} />}
       {view === 'JSON' && (
         <Scroll>
-          <pre>{indent(`[${rows.map(jsonOf).join()}]`)}</pre>
+          <pre>{indent(`[${rows.map((row) => textOf(result, row)).join()}]`)}</pre>
         </Scroll>
       )}
-      {view === 'Plan' && plan && <Plan explanation={JSON.parse(decodeURIComponent(plan))} />}
+      {view === 'Plan' &&
+        (plan ? (
+          <Plan explanation={JSON.parse(decodeURIComponent(plan))} />
+        ) : (
+          <MongoPlan statement={result} />
+        ))}
     </section>
   );
 }
 
-function cellOf(value: unknown): string {
-  const text = typeof value === 'string' ? value : (JSON.stringify(value) ?? '');
-  return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX)}…` : text;
+/** Where the Items tab has the row, if the row has an item's key. */
+function addressOf({ result: { language, scope }, source }: Props, row: unknown): ItemAddress | undefined {
+  const hasKey = isItem(row) && source?.keyFields.every((name) => name in row);
+  return hasKey && language === scope.api && language !== 'gremlin' ? source?.addressOf(row) : undefined;
 }
 
-function Rows({ rows }: { rows: unknown[] }) {
+function Rows({
+  rows,
+  records,
+  columns,
+  ...props
+}: Props & { rows: unknown[]; records: Item[]; columns: string[] }) {
+  const [current, setCurrent] = useState(-1);
   if (rows.length === 0) return <Empty title="The statement returned no rows" />;
-  const records = rows.map((row) => new Map(Object.entries(fieldsOf(row))));
-  const names = [...new Set(records.flatMap((record) => [...record.keys()]))];
-  const head = names.slice(0, COLUMNS_MAX);
-  return (
+  const address = addressOf(props, rows[current]);
+  const actions = (
     <>
-      <Table head={head} rows={records.map((record) => head.map((name) => cellOf(record.get(name))))} />
-      {names.length > head.length && <p class="muted">The JSON view has all {names.length} properties.</p>}
+      {address && (
+        <Button kind="quiet" onClick={() => setParams({ ...address, tab: 'items', view: undefined })}>
+          Edit the item
+        </Button>
+      )}
+      <Button kind="quiet" onClick={() => setCurrent(-1)}>
+        Close
+      </Button>
     </>
+  );
+  return (
+    <div class={current < 0 ? 'browser results' : 'browser results has-detail'}>
+      <Grid
+        label="Rows"
+        {...{ columns, current }}
+        rows={records}
+        onOpen={setCurrent}
+        opener={(index, text) => (
+          <button type="button" onClick={() => setCurrent(index)}>
+            {text}
+          </button>
+        )}
+      />
+      {current >= 0 && (
+        <Card title={`Row ${current + 1}`} actions={actions}>
+          <Scroll>
+            <pre>{indent(textOf(props.result, rows[current]))}</pre>
+          </Scroll>
+        </Card>
+      )}
+    </div>
   );
 }

@@ -18,6 +18,7 @@ function askToWrite({ scope, text }: Statement, run: () => void): void {
     text: `It can change or delete data of ${scope.database} in every region, and cannot be undone: ${quoted}`,
     action: `Run in ${scope.writer}`,
     isDestructive: true,
+    isSilent: true,
     run: async () => run(),
   });
 }

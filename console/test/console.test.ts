@@ -220,8 +220,7 @@ test('a container is created, filled, paged, downloaded, configured and deleted'
   await see('No items yet');
   const items = Array.from({ length: 101 }, (_, n) => ({ id: `item ${n}`, pk: MARKUP, n }));
   await upload(items);
-  await click('Next');
-  await see('item 100');
+  await see('of 101 items');
   await type('Filter', 'c.n = 7');
   await click('Filter');
   const [download] = await Promise.all([page.waitForEvent('download'), act('Download')]);

@@ -1,4 +1,5 @@
 /** CodeMirror, which loads with the first editor. */
+import { autocompletion, type CompletionContext } from '@codemirror/autocomplete';
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { bracketMatching, HighlightStyle, StreamLanguage, syntaxHighlighting } from '@codemirror/language';
 import { javascript, json } from '@codemirror/legacy-modes/mode/javascript';
@@ -44,6 +45,17 @@ const THEME = EditorView.theme({
   '.cm-scroller': { font: 'var(--code)' },
   '.cm-content': { caretColor: 'var(--text)', padding: '8px 0' },
   '.cm-gutters, .cm-tooltip': { background: 'var(--page)', color: 'var(--muted)', border: 'none' },
+  '.cm-tooltip.cm-tooltip-autocomplete': {
+    background: 'var(--surface)',
+    color: 'var(--text)',
+    border: '1px solid var(--line)',
+    borderRadius: '6px',
+    boxShadow: '0 6px 24px #0003',
+    overflow: 'hidden',
+  },
+  '.cm-tooltip.cm-tooltip-autocomplete > ul': { font: 'var(--code)' },
+  '.cm-tooltip.cm-tooltip-autocomplete > ul > li': { padding: '3px 10px' },
+  '.cm-tooltip-autocomplete ul li[aria-selected]': { background: 'var(--info)', color: 'var(--surface)' },
   '.cm-lintRange-error': { backgroundColor: 'color-mix(in srgb, var(--bad) 12%, transparent)' },
 });
 
@@ -54,18 +66,35 @@ function typeOverSelection({ inputType, data }: InputEvent, view: EditorView): b
   return true;
 }
 
+export type Completion = { label: string; type: string; boost?: number };
+export type TextRange = { from: number; to: number };
+
 export interface EditorOptions {
   label: string;
   language: keyof typeof MODES;
   value: string;
-  onChange(value: string): void /** Called on Ctrl+Enter. */;
+  onChange(value: string): void;
+  /** Called on Ctrl+Enter. */
   onSubmit?(): unknown;
+  onSelect?(range: TextRange | undefined): void;
+  /** The words that can follow `before`, which is the line up to the word being typed. */
+  complete?(before: string): Completion[];
 }
 
 export interface EditorHandle {
   setText(text: string): void;
   markError(error?: { message: string; position?: number }): void;
   destroy(): void;
+}
+
+const WORD = /[\p{L}\d_$]*$/u;
+
+function completeWord({ state, pos, explicit }: CompletionContext, { complete }: EditorOptions) {
+  const line = state.sliceDoc(Math.max(state.doc.lineAt(pos).from, pos - 250), pos);
+  const word = WORD.exec(line)?.[0] ?? '';
+  const before = line.slice(0, line.length - word.length);
+  const isWanted = explicit || (word === '' ? /[^\d]\.$/.test(before) : !/^\d/.test(word));
+  return isWanted && complete ? { from: pos - word.length, options: complete(before) } : null;
 }
 
 export function mountEditor(host: HTMLElement, options: () => EditorOptions): EditorHandle {
@@ -86,16 +115,22 @@ export function mountEditor(host: HTMLElement, options: () => EditorOptions): Ed
       lineNumbers(),
       history(),
       bracketMatching(),
+      options().complete
+        ? autocompletion({ icons: false, override: [(context) => completeWord(context, options())] })
+        : [],
       StreamLanguage.define(MODES[language]),
       syntaxHighlighting(HIGHLIGHTS),
       keymap.of([{ key: 'Mod-Enter', run: submit }, ...defaultKeymap, ...historyKeymap]),
       EditorView.lineWrapping,
       EditorView.contentAttributes.of({ 'aria-label': label, tabindex: '0' }),
-      EditorView.updateListener.of(
-        ({ docChanged, state }) => docChanged && options().onChange(state.doc.toString()),
-      ),
+      EditorView.updateListener.of(({ docChanged, selectionSet, state }) => {
+        const { from, to, empty } = state.selection.main;
+        if (docChanged) options().onChange(state.doc.toString());
+        if (docChanged || selectionSet) options().onSelect?.(empty ? undefined : { from, to });
+      }),
     ],
   });
+  options().onSelect?.(undefined);
   return {
     setText(text) {
       const { doc } = view.state;

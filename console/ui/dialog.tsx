@@ -19,6 +19,10 @@ interface Question<Name extends string> {
   /** The label of the confirming button. */
   action: string;
   isDestructive?: boolean;
+  /** The fields stand in two columns. */
+  isWide?: boolean;
+  /** The page itself shows the outcome, so no notice reports it. */
+  isSilent?: boolean;
   initial?: Record<Name, string>;
   fields?(values: Record<Name, string>): (Field<NoInfer<Name>> | false)[];
   run(values: Record<Name, string>, report: Report): Promise<unknown>;
@@ -32,7 +36,7 @@ export function ask<Name extends string>(question: Question<Name>): void {
 }
 
 /** Asks before a deletion. */
-export function askToDelete(what: string, text: string, run: () => Promise<unknown>): void {
+export function askToDelete(what: string, text: string, run: Question<never>['run']): void {
   ask({ title: `Delete ${what}?`, text, action: 'Delete', isDestructive: true, run });
 }
 
@@ -63,11 +67,16 @@ function Form({ question }: { question: Question<string> }) {
   const onClose = () => {
     const work = running.current;
     // The outcome is reported even if the user did not wait for it.
-    if (work !== undefined) void perform(question.title.replace(/\?$/, ''), () => work);
+    if (work !== undefined && !question.isSilent) void perform(question.title.replace(/\?$/, ''), () => work);
     if (current.value === question) current.set(undefined);
   };
   return (
-    <dialog ref={dialog} class="card" aria-labelledby="question" onClose={onClose}>
+    <dialog
+      ref={dialog}
+      class={question.isWide ? 'card wide-form' : 'card'}
+      aria-labelledby="question"
+      onClose={onClose}
+    >
       <form class="stack" onSubmit={(event) => void submit(event)}>
         <h2 id="question">{question.title}</h2>
         {question.text && <p class="muted">{question.text}</p>}
