@@ -271,10 +271,18 @@ function entryOf(source) {
   }
   // Where a statement begins: comments speak of functions too.
   var named = /(?:^|[;}]|\\*\\/)\\s*(?:async\\s+)?function\\s*\\*?\\s*([A-Za-z_$][\\w$]*)/m.exec(source);
-  if (named) {
-    // Strict text keeps its declarations to itself, so it has to hand the function out.
-    var declared = evaluate(source + '\\n;' + named[1]);
-    if (typeof declared === 'function') return declared;
+  // Strict text keeps its declarations to itself, so it has to hand the function out.
+  var forms = named ? [source + '\\n;' + named[1]] : [];
+  // An anonymous function, followed by a semicolon or by functions that it calls.
+  forms.push('var __main = ' + source + '\\n;__main');
+  for (var place = 0; place < forms.length; place++) {
+    try {
+      var declared = evaluate(forms[place]);
+      if (typeof declared === 'function') return declared;
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+      if (named && place === 0) first = error;
+    }
   }
   throw first || new SyntaxError('The body of a script must be a function.');
 }

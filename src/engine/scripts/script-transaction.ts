@@ -398,10 +398,13 @@ export function trimSlashes(link: string): string {
 }
 
 function conditionsIn({ etag, indexAction }: JsonObject): Preconditions & IndexingChoice {
+  const action = typeof indexAction === 'string' ? indexAction.toLowerCase() : indexAction;
+  if (action && action !== 'default' && action !== 'include' && action !== 'exclude')
+    throw new DatabaseError('BadRequest', "The option 'indexAction' is default, include or exclude.");
   return {
     ...(typeof etag === 'string' && etag !== '' ? { ifMatch: etag } : {}),
-    ...(indexAction === 'include' ? { indexing: 'Include' } : {}),
-    ...(indexAction === 'exclude' ? { indexing: 'Exclude' } : {}),
+    ...(action === 'include' ? { indexing: 'Include' } : {}),
+    ...(action === 'exclude' ? { indexing: 'Exclude' } : {}),
   };
 }
 
@@ -411,8 +414,10 @@ function jsonOf({ body }: StoredPut): JsonObject {
 }
 
 function pageSizeOf(asked: Json | undefined): number {
-  const isCount = typeof asked === 'number' && Number.isSafeInteger(asked) && asked > 0;
-  return isCount ? Math.min(asked, PAGE_SIZE_MAX) : PAGE_SIZE;
+  const count =
+    typeof asked === 'string' || typeof asked === 'number' || !asked ? Number(asked ?? 0) : Number.NaN;
+  if (Number.isNaN(count)) throw new DatabaseError('BadRequest', "The option 'pageSize' must be a number.");
+  return count >= 1 ? Math.min(Math.floor(count), PAGE_SIZE_MAX) : PAGE_SIZE;
 }
 
 function specOf(query: Json | undefined): { text: string; parameters: { name: string; value: Json }[] } {

@@ -16,7 +16,7 @@ import {
   objectBody,
   partitionKeyOf,
 } from '../http/request-headers.ts';
-import { dataHeaders, emptyResponse, METADATA_CHARGE, resourceResponse } from '../http/response.ts';
+import { dataHeaders, emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
@@ -56,12 +56,12 @@ export function handleScripts(exchange: Exchange): Reply {
   if (!isSet(request, 'x-ms-documentdb-is-upsert')) {
     return scripts
       .create(path, body)
-      .then((script) => resourceResponse(exchange, 201, script, quotaHeaders(exchange)));
+      .then((script) => resourceResponse(exchange, 201, script, scriptHeaders(exchange)));
   }
   return scripts
     .upsert(path, body, headerOf(request, 'if-match'))
     .then(({ isNew, script }) =>
-      resourceResponse(exchange, isNew ? 201 : 200, script, quotaHeaders(exchange)),
+      resourceResponse(exchange, isNew ? 201 : 200, script, scriptHeaders(exchange)),
     );
 }
 
@@ -72,11 +72,11 @@ export function handleScript(exchange: Exchange): Reply {
   switch (request.method) {
     case 'GET':
     case 'HEAD':
-      return readResponse(exchange, scripts.read(path, route.id), quotaHeaders(exchange));
+      return readResponse(exchange, scripts.read(path, route.id), scriptHeaders(exchange));
     case 'PUT':
       return scripts
         .replace(path, route.id, objectBody(request), headerOf(request, 'if-match'))
-        .then((script) => resourceResponse(exchange, 200, script, quotaHeaders(exchange)));
+        .then((script) => resourceResponse(exchange, 200, script, scriptHeaders(exchange)));
     case 'DELETE':
       return scripts
         .delete(path, route.id, headerOf(request, 'if-match'))
@@ -89,9 +89,12 @@ export function handleScript(exchange: Exchange): Reply {
   }
 }
 
-function quotaHeaders(exchange: Exchange): string[] {
+function scriptHeaders(exchange: Exchange): string[] {
   const path = scriptPath(exchange);
-  return scriptQuotaHeaders(path.kind, exchange.service.engine.scripts.list(path).length);
+  const { scripts, resources } = exchange.service.engine;
+  const owner = `dbs/${resources.readDatabase(path.database).id}/colls/${resources.readContainer(path).id}`;
+  const quota = scriptQuotaHeaders(path.kind, scripts.list(path).length);
+  return [...quota, 'x-ms-alt-content-path', pathText(owner)];
 }
 
 function execute(exchange: Exchange): Reply {

@@ -104,3 +104,9 @@ test('--strict refuses an empty list of spatial types, and a scalar as the argum
   expect(await statuses(sqlClient(deployment, { settings: { strict: true } }))).toEqual([400, 400, 200]);
   expect(await statuses(client)).toEqual([201, 200, 200]);
 });
+
+test('a script names its container, from which clients make its link', async () => {
+  const created = await client.send('POST /dbs/d/colls/c/udfs', { id: 'f', body: 'function () {}' });
+  for (const { headers } of [created, await client.send('GET /dbs/d/colls/c/udfs/f')])
+    expect(headers['x-ms-alt-content-path']).toBe('dbs/d/colls/c');
+});

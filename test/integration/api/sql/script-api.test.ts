@@ -1,7 +1,7 @@
 // The server-side JavaScript API, as scripts written for the hosted service use it.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
-import { DOCS, sqlClient } from '../../../kit/sql-client.ts';
+import { DOCS, KEY_P, sqlClient } from '../../../kit/sql-client.ts';
 
 const LONG = '638676324052177511';
 let deployment: EngineDeployment;
@@ -50,6 +50,28 @@ function partition() {
     read: (id) => client.send(`GET ${DOCS}/${id}`, '', key),
   };
 }
+
+test.each([
+  'function (a) { __.response.setBody(a + 1); };',
+  '// Adds one.\nfunction (a) { __.response.setBody(next(a)); }\nfunction next(a) { return a + 1; }',
+  '(a) => { __.response.setBody(a + 1); }; // Adds one.',
+])('a body may go on after an anonymous function: %j', async (body) => {
+  const id = `s${count++}`;
+  await client.send('POST /dbs/d/colls/c/sprocs', { id, body });
+  expect((await client.send(`POST /dbs/d/colls/c/sprocs/${id}`, [1], KEY_P)).json).toBe(2);
+});
+
+test('options are understood or refused, never ignored', async () => {
+  const { put, value } = partition();
+  await Promise.all([put({ id: 'a' }), put({ id: 'b' })]);
+  const read = '__.readDocuments(S, { pageSize: given }, (e, rows) => say(e ? e.number : rows.length));';
+  const sizes = ['1', 1.5, -1, 0, null, 'many'];
+  for (const [at, rows] of [1, 1, 2, 2, 2, 400].entries()) expect(await value(read, sizes[at])).toBe(rows);
+  const write = `__.createDocument(S, { pk }, { indexAction: given }, (e) =>
+    e ? say(e.number) : __.queryDocuments(S, 'SELECT * FROM c', (e, rows) => say(rows.length)));`;
+  const actions = ['Exclude', 'default', 'never'];
+  for (const [at, rows] of [2, 3, 400].entries()) expect(await value(write, actions[at])).toBe(rows);
+});
 
 describe('errors', () => {
   test.each(['new Error(409, "taken")', 'Error(ErrorCodes.Conflict, "taken")'])(
