@@ -33,8 +33,8 @@ export interface ContainerPlan {
 type Outcome = 'caught-up' | 'behind' | 'gone';
 
 const PAGE_ITEMS = 1000;
-/** After so many pages a range makes way for others. */
-const TURN_PAGES = 50;
+/** After so long a range makes way for others, so that a throttled container does not hold up the rest. */
+const TURN_MS = 5000;
 const REFUSED_MAX = 1000;
 
 export class ContainerCopy {
@@ -95,7 +95,7 @@ export class ContainerCopy {
     let { etag } = position;
     let written = Promise.resolve();
     try {
-      for (let count = 0; count < TURN_PAGES; count++) {
+      for (const startMs = performance.now(); performance.now() - startMs < TURN_MS; ) {
         const page = await this.#readPage(position, range, etag);
         if (page.status === 410) return 'gone';
         const next = page.headers.etag ?? etag;

@@ -11,8 +11,8 @@ export interface ItemWrite extends Write {
 }
 
 interface Member {
-  readonly name: string;
   readonly from: number;
+  readonly nameTo: number;
   readonly valueFrom: number;
   readonly to: number;
 }
@@ -29,11 +29,14 @@ export class PageReader {
   readonly #definition: PartitionKeyDefinition;
   readonly #keyOf: ReturnType<typeof keyReader>;
   readonly #parsedNames: ReadonlySet<string>;
+  /** The first bytes of the names that matter, however they are escaped. Other names are not decoded. */
+  readonly #initials: ReadonlySet<number | undefined>;
 
   constructor(definition: PartitionKeyDefinition) {
     this.#definition = definition;
     this.#keyOf = keyReader(definition);
     this.#parsedNames = new Set(['id', ...keyNamesOf(definition.paths)]);
+    this.#initials = new Set(['_', '\\', ...this.#parsedNames].map((name) => Buffer.from(name)[0]));
   }
 
   /** The items of a page. Their bodies are views of `page`, which this overwrites. */
@@ -61,7 +64,8 @@ export class PageReader {
     let lsn: number | undefined;
     let isBehindRid = false;
     let end = start + 1;
-    for (const { name, from, valueFrom, to } of members) {
+    for (const { from, nameTo, valueFrom, to } of members) {
+      const name = this.#initials.has(bytes[from + 1]) ? String(valueIn(bytes, from, nameTo)) : '';
       isBehindRid ||= name === '_rid';
       if (isBehindRid && name === '_lsn') lsn = Number(valueIn(bytes, valueFrom, to));
       if (SYSTEM_NAMES.has(name) || (isBehindRid && FEED_NAMES.has(name))) continue;
@@ -86,8 +90,9 @@ export class PageReader {
 /** Where the array of items opens. */
 function startOfDocuments(page: Buffer): number {
   for (let at = behindSpace(page, behindSpace(page, 0) + 1); page[at] === QUOTE; ) {
-    const { name, valueFrom } = nameAt(page, at);
-    if (name === 'Documents') return valueFrom;
+    const nameTo = endOfString(page, at);
+    const valueFrom = valueBehind(page, nameTo);
+    if (valueIn(page, at, nameTo) === 'Documents') return valueFrom;
     at = nextElement(page, endOfValue(page, valueFrom));
   }
   throw new SyntaxError('a page of the change feed has no Documents');
@@ -96,20 +101,18 @@ function startOfDocuments(page: Buffer): number {
 function membersAt(bytes: Buffer, start: number): Member[] {
   const members: Member[] = [];
   for (let from = behindSpace(bytes, start + 1); bytes[from] === QUOTE; ) {
-    const { name, valueFrom } = nameAt(bytes, from);
+    const nameTo = endOfString(bytes, from);
+    const valueFrom = valueBehind(bytes, nameTo);
     const to = endOfValue(bytes, valueFrom);
-    members.push({ name, from, valueFrom, to });
+    members.push({ from, nameTo, valueFrom, to });
     from = nextElement(bytes, to);
   }
   return members;
 }
 
-function nameAt(bytes: Buffer, from: number): { readonly name: string; readonly valueFrom: number } {
-  const to = endOfString(bytes, from);
-  return {
-    name: String(valueIn(bytes, from, to)),
-    valueFrom: behindSpace(bytes, behindSpace(bytes, to) + 1),
-  };
+/** Where the value starts whose name ends at `nameTo`. */
+function valueBehind(bytes: Buffer, nameTo: number): number {
+  return behindSpace(bytes, behindSpace(bytes, nameTo) + 1);
 }
 
 /** The start of the element or member after the one that ends at `from`, or else the closing bracket. */

@@ -25,7 +25,8 @@ export interface ContainerState {
 }
 
 const FORMAT = 'orrery-copy-1';
-const SAVE_DELAY_MS = 250;
+/** A save blocks the process for a sync. */
+const SAVE_DELAY_MS = 1000;
 
 export class StateFile {
   readonly path: string;

@@ -230,9 +230,19 @@ function positionOf(definition: PartitionKeyDefinition, key: PartitionKey): stri
 }
 
 function bulkBody(batch: readonly Write[], operationType: string): Buffer {
-  const parts = batch.flatMap(({ identity, body }, at) => [
-    Buffer.from(`${at === 0 ? '[' : '},'}{"operationType":"${operationType}",${identity},"resourceBody":`),
-    body,
-  ]);
-  return Buffer.concat([...parts, Buffer.from('}]')]);
+  const heads = batch.map(
+    ({ identity }, at) =>
+      `${at === 0 ? '[' : '},'}{"operationType":"${operationType}",${identity},"resourceBody":`,
+  );
+  const length = batch.reduce((sum, { body }) => sum + body.length, Buffer.byteLength(heads.join('')) + 2);
+  const bytes = Buffer.allocUnsafe(length);
+  let end = 0;
+  for (const [at, { body }] of batch.entries()) {
+    end += bytes.write(heads[at] as string, end);
+    bytes.set(body, end);
+    end += body.length;
+  }
+  end += bytes.write('}]', end);
+  assert(end === length, 'a bulk request fills its buffer');
+  return bytes;
 }
