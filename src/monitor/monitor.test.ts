@@ -80,6 +80,12 @@ test('the staleness curve follows the link, and falls during a cut', async () =>
   await write(60);
   await world.run(15_000);
   expect(at(200)).toBeLessThan(0.4);
+  const { account, regions } = slaReport(monitor, HOUR_MS);
+  expect(regions[0].summary.replicationLagMs).toBeLessThan(1000);
+  expect(regions[1].summary.replicationLagMs).toBeGreaterThan(5000);
+  expect(Math.max(...account.points.map((point) => point.replicationLagMs))).toBe(
+    regions[1].summary.replicationLagMs,
+  );
 });
 
 test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {
@@ -154,4 +160,20 @@ test.each([
   expect(() => parseAlertRule('r', { conditions: [DOWN], ...fault })).toThrow(
     expect.objectContaining({ code: 'BadRequest' }),
   );
+});
+
+test('the events name an outage and a new consistency level once, and outlive the monitor', async () => {
+  const { world, start, monitor } = await open();
+  world.crash('B');
+  await world.run(30_000);
+  await world.start('B');
+  await world.run(20_000);
+  const consistency = { ...world.directory.state.consistency, level: 'Eventual' };
+  await world.until(world.directory.execute({ kind: 'changeConsistency', consistency }));
+  await world.until(monitor.close());
+  expect((await start()).events.map(({ message }) => message)).toEqual([
+    'The consistency level changed from Session to Eventual.',
+    'B answers again.',
+    'B does not answer.',
+  ]);
 });

@@ -1,8 +1,9 @@
-import { type AccountState, type Directory, isRateLimited } from '../account/index.ts';
+import { type AccountState, type Directory, isRateLimited, servingRegions } from '../account/index.ts';
 import { type Logger, SerialQueue, type Settings } from '../base/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import { type Cancel, type Disk, type PostWebhook, postWebhook, type Runtime } from '../runtime/index.ts';
 import { Alerts } from './alerts.ts';
+import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import { Files } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
@@ -18,7 +19,7 @@ export interface MonitorOptions {
   readonly post?: PostWebhook;
   readonly deployment: {
     readonly regions: readonly string[];
-    readonly directory: Pick<Directory, 'state'>;
+    readonly directory: Pick<Directory, 'state' | 'onChange'>;
     /** Undefined if the region is down. */
     metrics(region: string): Promise<RegionReading | undefined>;
     takeUnserved(region: string): Promise<readonly UnservedCounts[]>;
@@ -38,6 +39,7 @@ export class Monitor {
   readonly alerts: Alerts;
   readonly #options: MonitorOptions;
   readonly #files: Files;
+  readonly #events: Events;
   readonly #turns = new SerialQueue();
   readonly #openedMs: number;
   readonly #readings = new Map<string, RegionReading>();
@@ -46,6 +48,7 @@ export class Monitor {
   /** A sample that has not begun yet, which concurrent callers share. */
   #queued: Promise<void> | undefined;
   #cancel: Cancel | undefined;
+  #unsubscribe: Cancel | undefined;
   #ticks = 0;
   #isClosed = false;
 
@@ -55,6 +58,7 @@ export class Monitor {
     this.#openedMs = options.runtime.nowMs();
     this.#sampledState = this.state;
     this.history = new History(options.runtime);
+    this.#events = new Events(options.runtime);
     const shared = { account: this.state.id, files: this.#files, history: this.history };
     this.alerts = new Alerts({ post: postWebhook, ...options, ...shared });
   }
@@ -71,6 +75,15 @@ export class Monitor {
     return slowThresholdMs(this.#options.settings);
   }
 
+  /** The latest events of the account and its alerts, newest first. */
+  get events(): AccountEvent[] {
+    const alerts = this.alerts.events.map(({ time, rule, state }): AccountEvent => {
+      const message = `The alert ${rule} ${state === 'firing' ? 'fired' : 'was resolved'}.`;
+      return { time: Math.floor(time), kind: 'alert', message };
+    });
+    return [...alerts, ...this.#events.list].sort((a, b) => b.time - a.time).slice(0, EVENTS_MAX);
+  }
+
   /** The last reading of each region, in failover order. */
   get readings(): RegionReading[] {
     return this.state.regions.flatMap(({ name }) => this.#readings.get(name) ?? []);
@@ -84,6 +97,9 @@ export class Monitor {
   async open(): Promise<void> {
     await this.history.load(this.#files);
     await this.alerts.load();
+    await this.#events.load(this.#files);
+    const { directory } = this.#options.deployment;
+    this.#unsubscribe = directory.onChange((state, previous) => this.#events.noteChange(previous, state));
     this.#schedule();
   }
 
@@ -100,9 +116,11 @@ export class Monitor {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#cancel?.();
+    this.#unsubscribe?.();
     await this.#inBackground(async () => {
       await this.#sample(false);
       await this.history.save(this.#files);
+      await this.#events.save(this.#files);
     });
     await this.alerts.close();
   }
@@ -121,6 +139,7 @@ export class Monitor {
   async #tick(): Promise<void> {
     await this.#sample(true);
     await this.alerts.evaluate();
+    await this.#events.save(this.#files);
     if (this.#ticks++ % (MINUTE_MS / SAMPLE_MS) === 0) await this.history.save(this.#files);
   }
 
@@ -139,7 +158,14 @@ export class Monitor {
     );
     const readings = answers.flatMap(([, reading]) => reading ?? []);
     const sampler = new Sampler(this.state);
-    if (isHealthCheck) sampler.addHealth(readings);
+    if (isHealthCheck) {
+      sampler.addHealth(readings);
+      for (const { name } of servingRegions(this.state))
+        this.#events.noteHealth(
+          name,
+          readings.some(({ region }) => region === name),
+        );
+    }
     for (const reading of readings) {
       sampler.addRegion(reading, this.#baselineOf(reading));
       this.#readings.set(reading.region, reading);

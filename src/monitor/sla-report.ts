@@ -9,6 +9,7 @@ import {
   MINUTE_MS,
   pointTimes,
   SAMPLE_MS,
+  type Series,
   type TimeSpan,
 } from './history.ts';
 import type { Monitor } from './monitor.ts';
@@ -46,12 +47,20 @@ export function slaReport(monitor: Monitor, lengthMs: number) {
   const containers = containerUsages(monitor);
   const peaks = byPartition(history, 'MaxRUsPerSecond', lengthMs);
   const throttled = byPartition(history, 'PartitionThrottledRequests', lengthMs);
+  const lags = history.query('ReplicationLag', { ...span, splitBy: ['TargetRegion'] });
+  const figuresIn = (region: string) =>
+    figuresOf(
+      history,
+      span,
+      region,
+      lags.filter(({ labels }) => region === '*' || labels[0] === region),
+    );
   return {
     rateLimit: monitor.isRateLimited,
     stepSeconds: span.stepMs / 1000,
     targets: targetsOf(state),
-    account: figuresOf(history, span, '*'),
-    regions: state.regions.map(({ name }) => ({ region: name, ...figuresOf(history, span, name) })),
+    account: figuresIn('*'),
+    regions: state.regions.map(({ name }) => ({ region: name, ...figuresIn(name) })),
     staleness: stalenessOf(monitor, span),
     partitions: containers.flatMap(({ place, ranges }) =>
       ranges.map(({ id, ...usage }) => {
@@ -103,7 +112,8 @@ function targetsOf(state: AccountState) {
   };
 }
 
-function figuresOf(history: History, span: Required<TimeSpan>, region: string) {
+/** `lags` has the `ReplicationLag` of each region that the figures cover. */
+function figuresOf(history: History, span: Required<TimeSpan>, region: string, lags: readonly Series[]) {
   const summary: Record<string, number | null> = {};
   const points = pointTimes(span).map((time): typeof summary & { time: number } => ({ time }));
   for (const [name, { metric, only, as }] of Object.entries(FIGURES)) {
@@ -111,6 +121,12 @@ function figuresOf(history: History, span: Required<TimeSpan>, region: string) {
     summary[name] = aggregate(metric, series?.whole, as);
     for (const point of points) point[name] = aggregate(metric, series?.points.get(point.time), as);
   }
+  const worstLag = (pick: (series: Series) => Summary | undefined) => {
+    const values = lags.flatMap((series) => aggregate('ReplicationLag', pick(series)) ?? []);
+    return values.length === 0 ? null : Math.max(...values);
+  };
+  summary.replicationLagMs = worstLag(({ whole }) => whole);
+  for (const point of points) point.replicationLagMs = worstLag((series) => series.points.get(point.time));
   return { summary, points };
 }
 

@@ -9,7 +9,7 @@ import type { BackupRequest, StorageStatus } from './storage-protocol.ts';
 /** Management operations on a deployment, however its regions are hosted. Callers validate region names. */
 export interface Deployment {
   readonly regions: readonly string[];
-  readonly directory: Pick<Directory, 'state' | 'execute'>;
+  readonly directory: Pick<Directory, 'state' | 'execute' | 'onChange'>;
   readonly faults: Faults;
   readonly changes: RegionChanges;
   /** The same operations on one shard. Absent or empty where shards cannot fail over alone. */

@@ -33,6 +33,7 @@ import { metricsText } from './metrics-text.ts';
 import {
   deleteAlert,
   listAlerts,
+  listEvents,
   listSlow,
   type MonitorCall,
   putAlert,
@@ -101,6 +102,7 @@ export const ROUTES: readonly Route[] = [
   { method: 'GET', pattern: /^\/metrics$/, isFault: false, run: metrics },
   monitored('GET', /^\/slas$/, showSlas),
   monitored('GET', /^\/slow$/, listSlow),
+  monitored('GET', /^\/events$/, listEvents),
   monitored('GET', /^\/alerts$/, listAlerts),
   monitored('GET', /^\/alerts\/([^/]+)$/, showAlert),
   monitored('PUT', /^\/alerts\/([^/]+)$/, putAlert),
@@ -183,8 +185,11 @@ async function forwardSql(
   return webConsole.sql(region, regionalRequest(request));
 }
 
-async function showTopology({ deployment, allowFaults }: ManagementOptions): Promise<HttpResponse> {
-  return json(200, await topologyBody(deployment, allowFaults));
+async function showTopology({ deployment, allowFaults, monitor }: ManagementOptions): Promise<HttpResponse> {
+  const firingAlerts = monitor?.alerts.rules
+    .filter(({ state }) => state === 'firing')
+    .map(({ name }) => name);
+  return json(200, { ...(await topologyBody(deployment, allowFaults)), firingAlerts: firingAlerts ?? [] });
 }
 
 async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {

@@ -1,4 +1,4 @@
-/** `/slas`, `/slow` and `/alerts`. */
+/** `/slas`, `/slow`, `/events` and `/alerts`. */
 
 import type { Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -43,6 +43,10 @@ export async function listSlow({ deployment, monitor, query }: MonitorCall): Pro
   );
   const operations = (await Promise.all(lists)).flat().sort((a, b) => b.time - a.time);
   return { thresholdMs: monitor.slowThresholdMs, operations: operations.slice(0, limit) };
+}
+
+export async function listEvents({ monitor }: MonitorCall): Promise<object> {
+  return { events: monitor.events };
 }
 
 export async function listAlerts({ monitor }: MonitorCall): Promise<object> {

@@ -1,0 +1,119 @@
+/** What happened to an account, in sentences for its operator. */
+import { type AccountState, rangesOf, userContainers } from '../account/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+import type { Files } from './files.ts';
+import { namesOf } from './sampler.ts';
+
+export interface AccountEvent {
+  /** Unix milliseconds. */
+  readonly time: number;
+  readonly kind: 'failover' | 'region' | 'split' | 'merge' | 'setting' | 'alert';
+  readonly message: string;
+}
+
+type Happening = Omit<AccountEvent, 'time'>;
+
+export const EVENTS_MAX = 500;
+const FILE = 'events';
+const PHASES = { joining: 'is joining', leaving: 'is leaving', offline: 'is offline', online: 'is online' };
+
+/** The latest events of an account, except those of its alerts. */
+export class Events {
+  readonly #runtime: Pick<Runtime, 'nowMs'>;
+  readonly #silent = new Set<string>();
+  #events: readonly AccountEvent[] = [];
+  #saved = this.#events;
+
+  constructor(runtime: Pick<Runtime, 'nowMs'>) {
+    this.#runtime = runtime;
+  }
+
+  /** Newest first. */
+  get list(): readonly AccountEvent[] {
+    return this.#events;
+  }
+
+  noteChange(before: AccountState, after: AccountState): void {
+    this.#add([
+      ...failovers(before, after),
+      ...regionChanges(before, after),
+      ...rangeChanges(before, after),
+      ...settingChanges(before, after),
+    ]);
+  }
+
+  /** Takes the outcome of a health check of a serving region. */
+  noteHealth(region: string, isUp: boolean): void {
+    if (isUp !== this.#silent.has(region)) return;
+    if (isUp) this.#silent.delete(region);
+    else this.#silent.add(region);
+    this.#add([{ kind: 'region', message: `${region} ${isUp ? 'answers again' : 'does not answer'}.` }]);
+  }
+
+  async load(files: Files): Promise<void> {
+    if ((await files.list()).includes(FILE)) this.#events = (await files.read<AccountEvent[]>(FILE)) ?? [];
+    this.#saved = this.#events;
+  }
+
+  async save(files: Files): Promise<void> {
+    const events = this.#events;
+    if (events !== this.#saved) await files.write(FILE, events);
+    this.#saved = events;
+  }
+
+  #add(happenings: readonly Happening[]): void {
+    if (happenings.length === 0) return;
+    const time = Math.floor(this.#runtime.nowMs());
+    this.#events = [...happenings.map((one) => ({ time, ...one })), ...this.#events].slice(0, EVENTS_MAX);
+  }
+}
+
+function failovers(before: AccountState, after: AccountState): Happening[] {
+  const forced = (after.failovers ?? []).filter(({ id }) => !before.failovers?.some((old) => old.id === id));
+  const messages = forced.map(({ region, successor, shard }) => {
+    const scope = shard === undefined ? '' : ` of shard ${shard}`;
+    return `Forced failover${scope} from ${region} to ${successor}.`;
+  });
+  const [from, to] = [before.regions[0]?.name, after.regions[0]?.name];
+  if (from !== to && forced.length === 0) {
+    const role = after.multipleWriteRegions ? 'first region' : 'write region';
+    messages.push(`The ${role} changed from ${from} to ${to}.`);
+  }
+  return messages.map((message) => ({ kind: 'failover', message }));
+}
+
+function regionChanges(before: AccountState, after: AccountState): Happening[] {
+  const phasesOf = ({ regions }: AccountState) =>
+    new Map(regions.map(({ name, phase }) => [name, PHASES[phase ?? 'online']]));
+  const [old, now] = [phasesOf(before), phasesOf(after)];
+  return [...new Set([...old.keys(), ...now.keys()])]
+    .filter((name) => old.get(name) !== now.get(name))
+    .map((name) => ({ kind: 'region', message: `${name} ${now.get(name) ?? 'was removed'}.` }));
+}
+
+function rangeChanges(before: AccountState, after: AccountState): Happening[] {
+  if (before.containers === after.containers) return [];
+  return userContainers(after).flatMap((container): Happening[] => {
+    const earlier = before.containers[container.rid];
+    if (earlier === undefined || earlier === container) return [];
+    const [old = [], now = []] = [earlier, container].map((one) => rangesOf(one).map(({ id }) => id));
+    const [gone, added] = [old.filter((id) => !now.includes(id)), now.filter((id) => !old.includes(id))];
+    if (gone.length === 0) return [];
+    const kind = added.length > gone.length ? 'split' : 'merge';
+    const ranges = (ids: string[]) => `${ids.length === 1 ? 'range' : 'ranges'} ${ids.join(', ')}`;
+    const name = namesOf(after, container.rid)?.join('/');
+    const verb = kind === 'split' ? 'split' : 'merged';
+    return [{ kind, message: `${name} ${verb} ${ranges(gone)} into ${ranges(added)}.` }];
+  });
+}
+
+function settingChanges(before: AccountState, after: AccountState): Happening[] {
+  const messages: string[] = [];
+  if (before.consistency.level !== after.consistency.level)
+    messages.push(
+      `The consistency level changed from ${before.consistency.level} to ${after.consistency.level}.`,
+    );
+  if (before.multipleWriteRegions !== after.multipleWriteRegions)
+    messages.push(after.multipleWriteRegions ? 'All regions accept writes.' : 'One region accepts writes.');
+  return messages.map((message) => ({ kind: 'setting', message }));
+}
