@@ -1,6 +1,8 @@
 /** The console's frame: navigation, theme and sign-in. */
+
 import { render } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
+import { AdminPage } from './admin/admin-page.tsx';
 import { manage, signIn } from './api/http.ts';
 import type { Overview, Topology } from './api/types.ts';
 import { ConflictsPage } from './conflicts/conflicts-page.tsx';
@@ -9,10 +11,12 @@ import { startTour, Tour } from './connect/tour.tsx';
 import { ExplorerPage } from './explorer/explorer-page.tsx';
 import { MapPage } from './map/map-page.tsx';
 import { MetricsPage } from './metrics/metrics-page.tsx';
+import { OperationsPage } from './operations/operations-page.tsx';
 import { AccountPicker } from './ui/account-picker.tsx';
 import { Dialog } from './ui/dialog.tsx';
 import { Badge, Button, Empty, Heading, Loaded, Problem } from './ui/parts.tsx';
 import { href, refresh, route, useLoad, useStore } from './ui/state.ts';
+import { Health, Trouble } from './ui/status.tsx';
 import { Tasks } from './ui/tasks.tsx';
 import { theme, toggleTheme } from './ui/theme.ts';
 
@@ -22,6 +26,8 @@ const PAGES = [
   { name: 'data', title: 'Data', View: ExplorerPage },
   { name: 'conflicts', title: 'Conflicts', View: ConflictsPage },
   { name: 'metrics', title: 'Metrics', View: MetricsPage },
+  { name: 'operations', title: 'Operations', View: OperationsPage },
+  { name: 'admin', title: 'Admin', View: AdminPage },
   { name: 'connect', title: 'Connect', View: ConnectPage },
 ];
 
@@ -73,6 +79,7 @@ function Console() {
         </Button>
       </header>
       <main class="stack">
+        {account.data && !account.error && <Trouble topology={account.data.topology} />}
         {crash ? (
           <Problem error={crash} />
         ) : (
@@ -89,15 +96,6 @@ function Console() {
       <Dialog />
       <Tasks />
     </>
-  );
-}
-
-function Health({ topology: { regions } }: { topology: Topology }) {
-  const online = regions.filter(({ isRunning, status }) => isRunning && status === 'online').length;
-  return (
-    <Badge tone={online === regions.length ? 'good' : 'warn'}>
-      {online} of {regions.length} online
-    </Badge>
   );
 }
 

@@ -19,7 +19,12 @@ export async function resourceId(): Promise<string | undefined> {
 export async function provider<T>(method: string, path: string, body?: unknown): Promise<T> {
   const id = await resourceId();
   if (id === undefined) throw new Error('This deployment has no resource-provider API.');
-  const reply = await send<T>(method, `${id}${path}?${API_VERSION}`, body).catch(askForSignIn);
+  return providerAt(method, id + path, body);
+}
+
+/** The same for any resource id. */
+export async function providerAt<T>(method: string, id: string, body?: unknown): Promise<T> {
+  const reply = await send<T>(method, `${id}?${API_VERSION}`, body).catch(askForSignIn);
   const operation = reply.headers.get('azure-asyncoperation');
   if (operation !== null) await awaitOperation(new URL(operation));
   return reply.body;

@@ -47,6 +47,8 @@ export interface Topology {
   regions: Region[];
   /** Null if the server does not allow fault injection. */
   faults: Fault[] | null;
+  /** The names of the rules that fire. An older coordinator omits it. */
+  firingAlerts?: string[];
 }
 
 export interface ContainerName {

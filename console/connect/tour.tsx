@@ -2,7 +2,7 @@
 import { manage, sleep, tolerate } from '../api/http.ts';
 import { keyOf, readItem, saveItem, upsertItem } from '../api/items.ts';
 import { pathOf, readPage } from '../api/sql.ts';
-import type { Topology } from '../api/types.ts';
+import type { Fault, Topology } from '../api/types.ts';
 import { createContainer } from '../explorer/catalog-actions.ts';
 import { Button } from '../ui/parts.tsx';
 import { navigate, Store, useStore } from '../ui/state.ts';
@@ -12,13 +12,29 @@ export const TOUR_CONTAINER = { database: 'orrery-tour', container: 'seats' };
 const SEATS = { ...TOUR_CONTAINER, partitionKey: ['/id'] };
 const WAIT_MS = 30_000;
 
+/** Each account's console has a tour of its own, which a reload of the tab resumes. */
+const STORAGE_KEY = `orrery-tour ${location.pathname.replace(/index\.html$/, '')}`;
+const resumed: { step?: number; seatId?: string; faultId?: string } = JSON.parse(
+  sessionStorage.getItem(STORAGE_KEY) ?? '{}',
+);
+
 /** Undefined while no tour is under way. */
-export const tourStep = new Store<number | undefined>(undefined);
-let seat = { id: '', status: 'free' };
-let faultId: string | undefined;
+export const tourStep = new Store(resumed.step);
+let seat = { id: resumed.seatId ?? '', status: 'free' };
+let { faultId } = resumed;
+tourStep.listeners.add(() =>
+  sessionStorage.setItem(STORAGE_KEY, JSON.stringify({ step: tourStep.value, seatId: seat.id, faultId })),
+);
 
 export function startTour(): void {
   tourStep.set(tourStep.value ?? 0);
+}
+
+/** Isolates the region, unless that fault exists. */
+async function isolate(region: string): Promise<void> {
+  const faults = await manage<Fault[]>('GET', 'faults');
+  const known = faults.find((fault) => fault.kind === 'isolate' && fault.region === region);
+  faultId = (known ?? (await manage<Fault>('POST', 'faults', { kind: 'isolate', region }))).id;
 }
 
 async function heal(): Promise<void> {
@@ -70,7 +86,7 @@ function stepsFor(near: string, far: string) {
       text: `Now cut ${far} off from the other regions. This is a real fault, for all containers.`,
       action: 'Split the network',
       async run() {
-        faultId = (await manage<{ id: string }>('POST', 'faults', { kind: 'isolate', region: far })).id;
+        await isolate(far);
         navigate('map');
       },
     },
@@ -79,6 +95,8 @@ function stepsFor(near: string, far: string) {
       text: 'Both sides still accept writes, and neither hears of the other.',
       action: 'Book on both sides',
       async run() {
+        // The user may have healed the fault meanwhile.
+        await isolate(far);
         await upsertItem(near, SEATS, { ...seat, status: 'booked', soldIn: near, price: 120 });
         await upsertItem(far, SEATS, { ...seat, status: 'booked', soldIn: far, price: 135 });
         showSeat();

@@ -26,12 +26,45 @@ export function project(latitude: number, longitude: number): Point {
   return { x, y };
 }
 
-/** Pushes close regions apart. Regions without coordinates line up along the bottom. */
-export function placeRegions(regions: Region[], radius: number): Map<string, Point> {
-  const nodes = regions.map(({ name, coordinates }, index) => {
-    const spare = { x: (WIDTH * (index + 1)) / (regions.length + 1), y: HEIGHT - 42 };
-    return { name, ...(coordinates ? project(...coordinates) : spare) };
-  });
+/** Where each region lies in the world. Regions without coordinates line up along the bottom. */
+export function locateRegions(regions: Region[]): Map<string, Point> {
+  return new Map(
+    regions.map(({ name, coordinates }, index) => {
+      const spare = { x: (WIDTH * (index + 1)) / (regions.length + 1), y: HEIGHT - 42 };
+      return [name, coordinates ? project(...coordinates) : spare];
+    }),
+  );
+}
+
+export interface Box extends Point {
+  width: number;
+  height: number;
+}
+
+/** The box at the nearest place on the map where it covers none of `taken`; where it is if there is none. */
+export function placeBox(box: Box, taken: Box[]): Box {
+  const { width, height } = box;
+  const isFree = ({ x, y }: Point) =>
+    Math.abs(x - WIDTH / 2) <= (WIDTH - width) / 2 &&
+    Math.abs(y - HEIGHT / 2) <= (HEIGHT - height) / 2 &&
+    taken.every(
+      (other) =>
+        Math.abs(other.x - x) >= (other.width + width) / 2 ||
+        Math.abs(other.y - y) >= (other.height + height) / 2,
+    );
+  for (let radius = height / 2; radius < WIDTH / 2; radius += height / 3) {
+    for (let step = 0; step < 24; step++) {
+      const angle = (step * Math.PI) / 12;
+      const point = { x: box.x + 1.5 * radius * Math.sin(angle), y: box.y + radius * Math.cos(angle) };
+      if (isFree(point)) return { ...box, ...point };
+    }
+  }
+  return box;
+}
+
+/** Pushes close points apart. */
+export function spread(points: Map<string, Point>, radius: number): Map<string, Point> {
+  const nodes = [...points].map(([name, point]) => ({ name, ...point }));
   forceSimulation<Point>(nodes)
     .force(
       'x',
@@ -47,8 +80,8 @@ export function placeRegions(regions: Region[], radius: number): Map<string, Poi
   return new Map(nodes.map((node) => [node.name, node]));
 }
 
-/** A curve that bows northwards, and a point on it for a label that keeps clear of `taken`. */
-export function arc(from: Point, to: Point, taken: Point[]): { path: string; label: Point } {
+/** A curve that bows northwards, and a point on it for a label that keeps clear of `taken`; `unit` is a pixel. */
+export function arc(from: Point, to: Point, taken: Point[], unit: number): { path: string; label: Point } {
   const [a, b] = from.x < to.x ? [from, to] : [to, from];
   const bow = Math.max(0.17, 56 / Math.hypot(b.x - a.x, b.y - a.y));
   const control = {
@@ -61,7 +94,7 @@ export function arc(from: Point, to: Point, taken: Point[]): { path: string; lab
     return { x: along('x'), y: along('y') };
   };
   const isFree = ({ x, y }: Point) =>
-    taken.every((other) => Math.abs(other.x - x) > 65 || Math.abs(other.y - y) > 24);
+    taken.every((other) => Math.abs(other.x - x) > 65 * unit || Math.abs(other.y - y) > 24 * unit);
   return {
     path: `M${a.x},${a.y} Q${control.x},${control.y} ${b.x},${b.y}`,
     label: [0.5, 0.6, 0.4, 0.7, 0.3, 0.8, 0.2].map(at).find(isFree) ?? at(0.5),

@@ -22,11 +22,22 @@ export interface Link {
 const LAGGING_MS = 1000;
 const PHASES = { joining: 'Joining', leaving: 'Leaving', offline: 'Offline' };
 
-export function regionHealth({ status, isRunning, peers }: Region): Health {
+export function regionHealth(
+  { name, status, isRunning, peers }: Region,
+  { regions, faults }: Topology,
+): Health {
+  const hasFault = (kind: string) => faults?.some((fault) => fault.kind === kind && fault.region === name);
   if (status !== 'online') return { tone: status === 'offline' ? 'bad' : 'warn', text: PHASES[status] };
+  if (hasFault('pause')) return { tone: 'warn', text: 'Paused' };
   if (!isRunning) return { tone: 'bad', text: 'Down' };
-  const isIsolated = peers.length > 0 && !peers.some(({ isConnected }) => isConnected);
-  return isIsolated ? { tone: 'warn', text: 'Isolated' } : { tone: 'good', text: 'Healthy' };
+  // A region whose peers are all down, or cut off themselves, is not the one in trouble.
+  const isReachable = (other: Region) =>
+    other.name !== name && other.isRunning && !faults?.some(({ region }) => region === other.name);
+  const isAlone =
+    peers.length > 0 && !peers.some(({ isConnected }) => isConnected) && regions.some(isReachable);
+  return hasFault('isolate') || isAlone
+    ? { tone: 'warn', text: 'Isolated' }
+    : { tone: 'good', text: 'Healthy' };
 }
 
 export function roleOf({ role }: Region): string {
@@ -52,13 +63,14 @@ function linkBetween(one: Region, other: Region, all: Fault[]): Link {
   );
   const lagMs = peers.length === 0 ? undefined : Math.max(...peers.map(({ lag }) => lag.ms));
   const roundTripMs = peers[0]?.roundTripMs ?? peers[1]?.roundTripMs ?? undefined;
+  const health = linkHealth(faults, lagMs);
   return {
     name: `${one.name} – ${other.name}`,
     from: one.name,
     to: other.name,
-    health: linkHealth(faults, lagMs),
-    lagMs,
-    roundTripMs,
+    health,
+    // The ends of a cut link take a while to notice, and report their last figures until then.
+    ...(health.tone !== 'bad' && { lagMs, roundTripMs }),
     faults,
   };
 }

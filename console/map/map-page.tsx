@@ -1,16 +1,14 @@
-import { manage } from '../api/http.ts';
 import { provider } from '../api/provider.ts';
 import type { Overview, Place, Topology } from '../api/types.ts';
 import { Welcome } from '../connect/welcome.tsx';
 import { formatMs } from '../ui/format.ts';
 import { Badge, Button, Card, Heading, Select, Table } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
-import { perform } from '../ui/tasks.tsx';
 import { AccountSettings } from './account-settings.tsx';
 import { askToAddRegion, LinkActions, Priority, placeLabel, RegionActions } from './actions.tsx';
 import { ClusterNodes } from './cluster-nodes.tsx';
 import { type Health, type Link, linksOf, regionHealth, roleOf } from './health.ts';
-import { WorldMap } from './world-map.tsx';
+import { LABELS_MAX, WorldMap } from './world-map.tsx';
 
 /** Beyond this many regions, the page shows one region's links and those with faults. */
 const FULL_MESH_MAX = 5;
@@ -19,7 +17,7 @@ const badge = ({ tone, text }: Health) => <Badge tone={tone}>{text}</Badge>;
 
 export function MapPage({ topology, overview }: { topology: Topology; overview: Overview }) {
   const { select = '' } = useStore(route).params;
-  const { regions, faults, account } = topology;
+  const { regions, account } = topology;
   const names = regions.map(({ name }) => name);
   const known = useLoad(() => provider<{ value: Place[] }>('GET', '/availableLocations'), []);
   const places = known.data?.value.filter(({ name }) => !names.includes(name)) ?? [];
@@ -36,11 +34,6 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
         title="Global distribution"
         text="Every region holds all data. Select a region or a link to change it, or to break it."
       >
-        {Boolean(faults?.length) && (
-          <Button onClick={() => perform('Heal all faults', () => manage('DELETE', 'faults'))}>
-            Heal all faults
-          </Button>
-        )}
         <Button kind="primary" onClick={() => askToAddRegion(places)}>
           Add region
         </Button>
@@ -49,7 +42,7 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
         <div class="row selection">
           <Selection topology={topology} links={links} places={places} selected={select} />
         </div>
-        <WorldMap regions={regions} links={links} places={places} selected={select} />
+        <WorldMap topology={topology} links={links} places={places} selected={select} />
       </section>
       <AccountSettings account={account} />
       <Card title="Regions">
@@ -57,7 +50,7 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
           head={['Region', 'Health', 'Role', 'Failover priority', 'Actions']}
           rows={regions.map((region) => [
             <strong>{region.name}</strong>,
-            badge(regionHealth(region)),
+            badge(regionHealth(region, topology)),
             roleOf(region),
             <Priority name={region.name} topology={topology} />,
             <RegionActions region={region} topology={topology} />,
@@ -108,11 +101,12 @@ function Selection({ topology, links, places, selected }: SelectionProps) {
   const region = topology.regions.find(isSelected);
   const link = links.find(isSelected);
   const place = places.find(isSelected);
+  const isCrowded = topology.regions.length > LABELS_MAX;
   if (region)
     return (
       <>
         <h2>{selected}</h2>
-        {badge(regionHealth(region))}
+        {badge(regionHealth(region, topology))}
         <RegionActions region={region} topology={topology} />
       </>
     );
@@ -135,7 +129,8 @@ function Selection({ topology, links, places, selected }: SelectionProps) {
     );
   return (
     <small class="row muted legend">
-      <i class="marker good readWrite">W</i>Reads and writes<i class="marker good">R</i>Reads only
+      <i class="marker good readWrite">{!isCrowded && 'W'}</i>Reads and writes
+      <i class="marker good">{!isCrowded && 'R'}</i>Reads only
       <i class="place" />
       Available
       <i class="place fenced" />

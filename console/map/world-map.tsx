@@ -1,70 +1,123 @@
 import { useMemo } from 'preact/hooks';
-import type { Place, Region } from '../api/types.ts';
+import type { Place, Region, Topology } from '../api/types.ts';
 import { formatMs } from '../ui/format.ts';
+import { Button } from '../ui/parts.tsx';
 import { setParams } from '../ui/state.ts';
 import { placeLabel } from './actions.tsx';
-import { arc, HEIGHT, LAND_PATH, type Point, placeRegions, project, WIDTH } from './geometry.ts';
-import { type Link, regionHealth, roleOf } from './health.ts';
+import {
+  arc,
+  type Box,
+  HEIGHT,
+  LAND_PATH,
+  locateRegions,
+  type Point,
+  placeBox,
+  project,
+  spread,
+  WIDTH,
+} from './geometry.ts';
+import { type Health, type Link, regionHealth, roleOf } from './health.ts';
+import { isOnScreen, SCALE_MAX, toScreen, useView, type View } from './view.ts';
 
-/** Beyond this many regions or links, only those that are selected or in trouble have labels. */
-const LABELS_MAX = 8;
+/** Beyond this many regions, each is a tag with its name. Beyond this many links, most have no label. */
+export const LABELS_MAX = 8;
+/** In pixels: a tag with the gap around it, and the zoom buttons. */
+const TAG = { height: 20, padding: 16, character: 6.6 };
+const CONTROLS = { width: 50, height: 118 };
 
 interface Props {
-  regions: Region[];
+  topology: Topology;
   links: Link[];
   places: Place[];
   selected?: string;
 }
 
-export function WorldMap({ regions, links, places, selected }: Props) {
-  const isCrowded = regions.length > LABELS_MAX;
-  const points = useMemo(
-    () => placeRegions(regions, isCrowded ? 13 : 36),
-    [regions.map(({ name }) => name).join()],
-  );
-  const pointOf = (name: string) => points.get(name) ?? { x: 0, y: 0 };
-  const taken = [...points.values()].flatMap(({ x, y }) => [
-    { x, y },
-    { x, y: y + 24 },
-  ]);
-  const arcs = links.map((link) => {
-    const curve = arc(pointOf(link.from), pointOf(link.to), taken);
+interface Marker {
+  region: Region;
+  health: Health;
+  label: string;
+  point: Point;
+  /** Where the tag of a crowded map lies. */
+  tag?: Box;
+}
+
+/** The markers at their places on the screen. `unit` is the length of a pixel. */
+function layOut(topology: Topology, view: View, unit: number): Marker[] {
+  const isCrowded = topology.regions.length > LABELS_MAX;
+  const exact = new Map([...locateRegions(topology.regions)].map(([name, at]) => [name, toScreen(view, at)]));
+  const points = isCrowded ? exact : spread(exact, 36);
+  const [width, height] = [CONTROLS.width * unit, CONTROLS.height * unit];
+  const dots = [...points.values()].map((point) => ({ ...point, width: 8 * unit, height: 8 * unit }));
+  const taken: Box[] = [{ x: width / 2, y: HEIGHT - height / 2, width, height }, ...dots];
+  return topology.regions.map((region) => {
+    const health = regionHealth(region, topology);
+    const label = health.tone === 'good' ? region.name : `${region.name} · ${health.text}`;
+    const point = points.get(region.name) ?? { x: 0, y: 0 };
+    if (!isCrowded || !isOnScreen(point)) return { region, health, label, point };
+    const size = { width: (TAG.padding + TAG.character * label.length) * unit, height: TAG.height * unit };
+    const tag = placeBox({ ...point, ...size }, taken);
+    taken.push(tag);
+    return { region, health, label, point, tag };
+  });
+}
+
+function arcsOf(links: Link[], markers: Marker[], unit: number) {
+  const pointOf = (name: string) =>
+    markers.find(({ region }) => region.name === name)?.point ?? { x: 0, y: 0 };
+  const taken = markers.flatMap(({ point, tag }) => [point, tag ?? { x: point.x, y: point.y + 24 * unit }]);
+  return links.map((link) => {
+    const curve = arc(pointOf(link.from), pointOf(link.to), taken, unit);
     taken.push(curve.label);
     return { ...link, ...curve };
   });
-  const labelled = arcs.filter(
-    ({ name, faults }) => arcs.length <= LABELS_MAX || faults.length > 0 || name === selected,
-  );
-  const pin = (name: string, { x, y }: Point) => ({
-    style: { left: `${(100 * x) / WIDTH}%`, top: `${(100 * y) / HEIGHT}%` },
+}
+
+/** What puts a button at a point of the map, and lets it select `name`. */
+function pin(name: string, { x, y }: Point, selected: string | undefined, width?: number) {
+  return {
+    type: 'button' as const,
+    style: { left: `${(100 * x) / WIDTH}%`, top: `${(100 * y) / HEIGHT}%`, width: width && `${width}px` },
     'aria-pressed': name === selected,
     onClick: () => setParams({ select: name === selected ? undefined : name }),
-  });
+  };
+}
+
+export function WorldMap({ topology, links, places, selected }: Props) {
+  const { view, unit, zoom, handlers } = useView();
+  const markers = useMemo(() => layOut(topology, view, unit), [topology, view, unit]);
+  const arcs = arcsOf(links, markers, unit);
+  // The faults of an isolated region would put a label on each of its many links.
+  const labelled = arcs.filter(
+    ({ name, faults, label }) =>
+      isOnScreen(label) &&
+      (arcs.length <= LABELS_MAX || name === selected || faults.some(({ kind }) => kind !== 'isolate')),
+  );
+  const classes = ['world', view.scale > 1 && 'zoomed', markers.length > LABELS_MAX && 'crowded'];
+  const focus = locateRegions(topology.regions).get(selected ?? '');
   return (
-    <div class="world">
-      <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
-        <path class="land" d={LAND_PATH} />
-        {arcs.map(({ name, health, path }) => (
-          <path key={name} class={`link ${health.tone}`} d={path} />
-        ))}
-      </svg>
-      {places.map((place) => (
-        <button
-          key={place.name}
-          type="button"
-          tabIndex={-1}
-          class={place.deniedBy ? 'place fenced' : 'place'}
-          title={placeLabel(place)}
-          {...pin(place.name, project(place.latitude, place.longitude))}
-        />
-      ))}
+    <div class={classes.filter(Boolean).join(' ')} {...handlers}>
+      <Drawing view={view} unit={unit} arcs={arcs} markers={markers} />
+      {places.map((place) => {
+        const point = toScreen(view, project(place.latitude, place.longitude));
+        const kind = place.deniedBy ? 'place fenced' : 'place';
+        return (
+          isOnScreen(point) && (
+            <button
+              key={place.name}
+              tabIndex={-1}
+              class={kind}
+              title={placeLabel(place)}
+              {...pin(place.name, point, selected)}
+            />
+          )
+        );
+      })}
       {labelled.map(({ name, health, lagMs, label }) => (
         <button
           key={name}
-          type="button"
           class={`lag ${health.tone}`}
           title={`${name}: ${health.text}`}
-          {...pin(name, label)}
+          {...pin(name, label, selected)}
         >
           <span class="unseen">{name}: </span>
           {lagMs === undefined || health.tone === 'bad' || (health.tone === 'warn' && lagMs === 0)
@@ -72,25 +125,73 @@ export function WorldMap({ regions, links, places, selected }: Props) {
             : `lag ${formatMs(lagMs)}`}
         </button>
       ))}
-      {regions.map((region) => {
-        const { name, role } = region;
-        const { tone, text } = regionHealth(region);
-        const title = `${name}, ${roleOf(region)}, ${text}`;
-        return (
-          <button
-            key={name}
-            type="button"
-            class={`marker ${tone} ${role}`}
-            title={title}
-            {...pin(name, pointOf(name))}
-          >
-            {role === 'readWrite' ? 'W' : 'R'}
-            <span class={isCrowded && name !== selected && tone === 'good' ? 'unseen' : ''}>
-              {tone === 'good' ? name : `${name} · ${text}`}
-            </span>
-          </button>
-        );
-      })}
+      {markers.map(
+        (marker) =>
+          isOnScreen(marker.point) && (
+            <RegionButton key={marker.region.name} marker={marker} unit={unit} selected={selected} />
+          ),
+      )}
+      <div class="zoom">
+        <Button label="Zoom in" disabled={view.scale === SCALE_MAX} onClick={() => zoom(2, focus)}>
+          +
+        </Button>
+        <Button label="Zoom out" disabled={view.scale === 1} onClick={() => zoom(1 / 2)}>
+          −
+        </Button>
+        <Button label="Show the whole world" disabled={view.scale === 1} onClick={() => zoom(0)}>
+          ↺
+        </Button>
+      </div>
     </div>
+  );
+}
+
+function Drawing({
+  view,
+  unit,
+  arcs,
+  markers,
+}: {
+  view: View;
+  unit: number;
+  arcs: ReturnType<typeof arcsOf>;
+  markers: Marker[];
+}) {
+  return (
+    <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
+      <path class="land" d={LAND_PATH} transform={`scale(${view.scale}) translate(${-view.x} ${-view.y})`} />
+      {arcs.map(({ name, health, path }) => (
+        <path key={name} class={`link ${health.tone}`} d={path} />
+      ))}
+      {markers.map(
+        ({ region, health, point, tag }) =>
+          tag && (
+            <g key={region.name} class={`leader ${health.tone}`}>
+              <line x1={point.x} y1={point.y} x2={tag.x} y2={tag.y} />
+              <circle cx={point.x} cy={point.y} r={3 * unit} />
+            </g>
+          ),
+      )}
+    </svg>
+  );
+}
+
+function RegionButton({ marker, unit, selected }: { marker: Marker; unit: number; selected?: string }) {
+  const { region, health, label, point, tag } = marker;
+  const { name, role } = region;
+  const title = `${name}, ${roleOf(region)}, ${health.text}`;
+  return tag ? (
+    <button
+      class={`tag ${health.tone} ${role}`}
+      title={title}
+      {...pin(name, tag, selected, tag.width / unit - 2)}
+    >
+      {label}
+    </button>
+  ) : (
+    <button class={`marker ${health.tone} ${role}`} title={title} {...pin(name, point, selected)}>
+      {role === 'readWrite' ? 'W' : 'R'}
+      <span>{label}</span>
+    </button>
   );
 }

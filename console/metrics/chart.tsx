@@ -7,8 +7,11 @@ import { theme } from '../ui/theme.ts';
 
 export interface Line {
   label: string;
-  values: (number | null)[] /** Drawn dashed. */;
-  isPromise?: boolean;
+  values: (number | null)[];
+  /** Drawn dashed. */
+  isTarget?: boolean;
+  /** Drawn filled, and without its points. */
+  isArea?: boolean;
 }
 
 interface Props {
@@ -59,12 +62,13 @@ function optionsOf(host: HTMLElement, { lines, unit, isDelay }: Props): Plot.Opt
     series: [
       { label: isDelay ? 'After' : 'Time', value: (_plot, ms) => (ms === null ? '' : formatX(ms)) },
       ...lines.map(
-        ({ label, isPromise }, index): Plot.Series => ({
+        ({ label, isTarget, isArea }, index): Plot.Series => ({
           label,
           value: (_plot, value) => (value === null ? '' : formatY(value)),
-          ...(isPromise
+          ...(isTarget
             ? { stroke: colour('bad'), dash: [6, 5], points: { show: false } }
             : { stroke: colour(COLOURS[index % COLOURS.length]), width: 2, points: { show: true, size: 4 } }),
+          ...(isArea && { fill: `${colour()}22`, points: { show: false } }),
         }),
       ),
     ],

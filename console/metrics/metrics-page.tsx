@@ -1,49 +1,21 @@
-import { useState } from 'preact/hooks';
 import { manage } from '../api/http.ts';
-import type { ContainerName, Topology } from '../api/types.ts';
-import { formatBytes, formatMs, formatNumber } from '../ui/format.ts';
+import type { Topology } from '../api/types.ts';
+import { formatBytes, formatNumber } from '../ui/format.ts';
 import { Badge, Card, Empty, Heading, Loaded, Select, Table } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
-import { Alerts } from './alerts.tsx';
 import { Chart } from './chart.tsx';
-
-type Figures = Record<string, number | null>;
-
-interface History {
-  summary: Figures;
-  points: (Figures & { time: number })[];
-}
-
-/** `GET /slas`. */
-interface Slas {
-  targets: Record<string, number>;
-  account: History;
-  regions: (History & { region: string })[];
-  staleness: {
-    source: string;
-    target: string;
-    p50Ms: number;
-    p99Ms: number;
-    curve: { ms: number; probability: number }[];
-  }[];
-  partitions: (ContainerName & {
-    region: string;
-    range: string;
-    provisioned: number;
-    peak: number;
-    throttled: number;
-  })[];
-  storage: (ContainerName & { region: string; bytes: number; items: number })[];
-}
+import type { Figures, History, Slas } from './slas.ts';
+import { Staleness } from './staleness.tsx';
+import { Traffic } from './traffic.tsx';
 
 interface Pane {
   title: string;
   unit: string;
-  series: [label: string, figure: string, target: string][];
+  series: [label: string, figure: string, target?: string][];
   /** Events that the series do not show. */
   notes?: (summary: Figures) => string[];
-  /** Whether a note means that the series miss a part of the period. */
-  notesAreGaps?: boolean;
+  /** The verdict in place of "Met" while there is a note. */
+  caveat?: string;
 }
 
 const POLL_MS = 10_000;
@@ -54,7 +26,7 @@ const noteOn = (label: string, count?: number | null): string[] =>
 const PANES: Pane[] = [
   {
     title: 'Availability',
-    notesAreGaps: true,
+    caveat: 'Incomplete',
     unit: '%',
     series: [
       ['Reads', 'readAvailability', 'readAvailability'],
@@ -76,12 +48,19 @@ const PANES: Pane[] = [
   {
     title: 'Throughput',
     unit: '%',
-    series: [['Delivered', 'throughput', 'throughput']],
-    notes: ({ throttled }) => noteOn('Requests throttled with 429', throttled),
+    caveat: 'Throttled',
+    series: [
+      ['Admitted', 'admitted'],
+      ['Admitted within budget', 'throughput', 'throughput'],
+    ],
+    notes: ({ throttled, requests }) =>
+      throttled
+        ? [`${formatNumber(throttled)} of ${formatNumber(requests)} requests were throttled with 429.`]
+        : [],
   },
   {
     title: 'Consistency',
-    notesAreGaps: true,
+    caveat: 'Incomplete',
     unit: '%',
     series: [['Probes passed', 'consistency', 'consistency']],
     notes: ({ skippedProbes }) =>
@@ -93,9 +72,10 @@ export function MetricsPage({ topology }: { topology: Topology }) {
   const { region = '', minutes = '30' } = useStore(route).params;
   const loading = useLoad(() => manage<Slas>('GET', `slas?minutes=${Number(minutes)}`), [minutes], POLL_MS);
   const isShown = (row: { region: string }) => region === '' || row.region === region;
+  const historyOf = (slas: Slas) => (region ? slas.regions.find(isShown) : slas.account);
   return (
     <>
-      <Heading title="Metrics" text="The four service levels, measured against their targets.">
+      <Heading title="Metrics" text="The load, and the four service levels against their targets.">
         <Select
           label="Region"
           value={region}
@@ -112,29 +92,37 @@ export function MetricsPage({ topology }: { topology: Topology }) {
       <Loaded from={loading}>
         {(slas) => (
           <>
+            <h2 class="section-title">Load</h2>
+            <div class="panes">
+              <Traffic history={historyOf(slas)} stepSeconds={slas.stepSeconds} />
+            </div>
+            <h2 class="section-title">Service levels</h2>
             <div class="panes">
               {PANES.map((pane) => (
-                <SlaPane
-                  key={pane.title}
-                  pane={pane}
-                  targets={slas.targets}
-                  history={region ? slas.regions.find(isShown) : slas.account}
-                />
+                <SlaPane key={pane.title} pane={pane} targets={slas.targets} history={historyOf(slas)} />
               ))}
-              <Staleness pairs={slas.staleness.filter(({ source }) => isShown({ region: source }))} />
-              <Storage rows={slas.storage.filter(isShown)} />
             </div>
+            <Staleness
+              links={slas.staleness.filter(({ source }) => isShown({ region: source }))}
+              regions={slas.regions.map((one) => one.region)}
+            />
             <Partitions rows={slas.partitions.filter(isShown)} />
+            <Storage rows={slas.storage.filter(isShown)} />
           </>
         )}
       </Loaded>
-      <Alerts />
     </>
   );
 }
 
+/** A figure of the server's, or `admitted`: the share of all requests that got no 429. */
+function figureOf(figures: Figures | undefined, name: string): number | null {
+  if (name !== 'admitted') return figures?.[name] ?? null;
+  return figures?.requests ? Math.max(0, 100 - (100 * (figures.throttled ?? 0)) / figures.requests) : null;
+}
+
 function SlaPane({
-  pane: { title, unit, series, notes, notesAreGaps },
+  pane: { title, unit, series, notes, caveat },
   targets,
   history,
 }: {
@@ -145,20 +133,21 @@ function SlaPane({
   const points = history?.points ?? [];
   const lines = series.map(([label, figure, target]) => ({
     label,
-    value: history?.summary[figure] ?? null,
-    promised: targets[target] ?? 0,
-    values: points.map((point) => point[figure] ?? null),
+    value: figureOf(history?.summary, figure),
+    target: target === undefined ? undefined : targets[target],
+    values: points.map((point) => figureOf(point, figure)),
   }));
-  const promises = [...new Set(lines.map(({ promised }) => promised))].map((promised) => ({
-    label: `Target (${promised} ${unit})`,
-    values: points.map(() => promised),
-    isPromise: true,
+  const targetLines = [...new Set(lines.flatMap(({ target }) => target ?? []))].map((target) => ({
+    label: `Target (${target} ${unit})`,
+    values: points.map(() => target),
+    isTarget: true,
   }));
   const isMissed = lines.some(
-    ({ value, promised }) => value !== null && (unit === '%' ? value < promised : value > promised),
+    ({ value, target }) =>
+      value !== null && target !== undefined && (unit === '%' ? value < target : value > target),
   );
   const note = notes?.(history?.summary ?? {}).join(' ');
-  const met = note && notesAreGaps ? <Badge tone="warn">Incomplete</Badge> : <Badge tone="good">Met</Badge>;
+  const met = note && caveat ? <Badge tone="warn">{caveat}</Badge> : <Badge tone="good">Met</Badge>;
   const verdict = isMissed ? <Badge tone="bad">Missed</Badge> : met;
   return (
     <Card
@@ -174,32 +163,7 @@ function SlaPane({
         ))}
       </div>
       {note && <p class="muted">{note}</p>}
-      <Chart xs={points.map(({ time }) => time)} lines={[...lines, ...promises]} unit={unit} />
-    </Card>
-  );
-}
-
-function Staleness({ pairs }: { pairs: Slas['staleness'] }) {
-  const [chosen, choose] = useState('');
-  const names = pairs.map(({ source, target }) => `${source} → ${target}`);
-  const index = Math.max(0, names.indexOf(chosen));
-  const pair = pairs[index];
-  const curve = pair?.curve.filter(({ ms }) => ms > 0) ?? [];
-  return (
-    <Card
-      title="Staleness"
-      actions={pair && <Select label="Link" value={names[index] ?? ''} options={names} onChange={choose} />}
-    >
-      <p class="muted">
-        The chance that a read in another region sees a write, by the time since it was acknowledged.{' '}
-        {pair && `Median ${formatMs(pair.p50Ms)}, P99 ${formatMs(pair.p99Ms)}.`}
-      </p>
-      <Chart
-        isDelay
-        unit="%"
-        xs={curve.map(({ ms }) => ms)}
-        lines={[{ label: 'Visible', values: curve.map(({ probability }) => 100 * probability) }]}
-      />
+      <Chart xs={points.map(({ time }) => time)} lines={[...lines, ...targetLines]} unit={unit} />
     </Card>
   );
 }

@@ -7,7 +7,7 @@ import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LAUNCH, ServerProcess } from '../../test/e2e/kit/server-process.ts';
 import { inspect, launchBrowser, openPage } from './browser.ts';
 
-test("a cluster's console shows nodes and shards, and reaches the data", async () => {
+test("a cluster's console shows nodes and shards, reaches the data, and says what it lacks", async () => {
   const root = mkdtempSync(`${tmpdir()}/orrery-console-`);
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const browser = await launchBrowser();
@@ -28,6 +28,7 @@ test("a cluster's console shows nodes and shards, and reaches the data", async (
   const flags = [
     '--json',
     '--port=0',
+    '--slow-ms=0',
     '--log=file',
     `--advertise=${address}`,
     `--cluster=${root}/A.json`,
@@ -43,5 +44,20 @@ test("a cluster's console shows nodes and shards, and reaches the data", async (
   await inspect(page, 'cluster');
   await page.getByRole('button', { name: 'Load sample data' }).click();
   await page.getByText('Neptune').waitFor();
+  await page.getByRole('link', { name: 'Operations' }).click();
+  await page.getByText('SQL query').first().waitFor();
+  await page.getByRole('button', { name: 'Events' }).click();
+  await page.getByText('No events').waitFor();
+  await page.getByRole('button', { name: 'Audit log' }).click();
+  await page.getByText('The nodes of a cluster keep no audit log.').waitFor();
+  await page.getByRole('link', { name: 'Admin' }).click();
+  for (const name of ['Accounts', 'Roles', 'IP rules', 'Geo-fences']) {
+    await page.getByRole('button', { name }).click();
+    await page.getByText(`${name} need the resource-provider API`).waitFor();
+  }
+  await inspect(page, 'cluster-admin');
+  await page.getByRole('button', { name: 'Backups' }).click();
+  await page.getByText('which a cluster lacks').waitFor();
+  await inspect(page, 'cluster-backups');
   expect(problems).toEqual([]);
 });

@@ -1,0 +1,33 @@
+import type { ContainerName } from '../api/types.ts';
+
+export type Figures = Record<string, number | null>;
+
+export interface History {
+  summary: Figures;
+  points: (Figures & { time: number })[];
+}
+
+export interface LinkStaleness {
+  source: string;
+  target: string;
+  p50Ms: number | null;
+  p99Ms: number | null;
+  curve: { ms: number; probability: number }[];
+}
+
+/** `GET /slas`. */
+export interface Slas {
+  stepSeconds: number;
+  targets: Record<string, number>;
+  account: History;
+  regions: (History & { region: string })[];
+  staleness: LinkStaleness[];
+  partitions: (ContainerName & {
+    region: string;
+    range: string;
+    provisioned: number;
+    peak: number;
+    throttled: number;
+  })[];
+  storage: (ContainerName & { region: string; bytes: number; items: number })[];
+}

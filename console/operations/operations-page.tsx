@@ -1,0 +1,21 @@
+import { type PageProps, TabbedPage } from '../ui/tabbed-page.tsx';
+import { Alerts } from './alerts.tsx';
+import { AuditLog } from './audit-log.tsx';
+import { Events } from './events.tsx';
+import { SlowOperations } from './slow-operations.tsx';
+
+export function OperationsPage(account: PageProps) {
+  return (
+    <TabbedPage
+      title="Operations"
+      text="What was slow, what happened to the account, and who changed it."
+      tabs={[
+        { name: 'slow', title: 'Slow operations', View: SlowOperations },
+        { name: 'events', title: 'Events', View: Events },
+        { name: 'alerts', title: 'Alerts', View: Alerts },
+        { name: 'audit', title: 'Audit log', View: AuditLog },
+      ]}
+      {...account}
+    />
+  );
+}
