@@ -2,10 +2,10 @@
 // on 32 connections, direct mode on as many as each row says. Usage: node bench/direct.mjs [ROUNDS]
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:tls';
-import { runLoad } from './lib/load.mjs';
 import { cpuSeconds, processTree } from './lib/process-figures.mjs';
-import { idOf, keyHeader } from './lib/requests.mjs';
+import { idOf, itemText, keyHeader } from './lib/requests.mjs';
 import { startOrrery } from './lib/servers.mjs';
+import { SqlClient } from './lib/sql-client.mjs';
 import { median } from './lib/statistics.mjs';
 import { call, makeContainer, makeDatabase, requestBytes, signedHeaders } from './lib/wire.mjs';
 
@@ -13,7 +13,7 @@ const ROUNDS = Number(process.argv[2] ?? 9);
 const ITEMS = 1_000;
 const IN_FLIGHT = 32;
 /** Reads in one turn. A count and not a time, so that a busy machine does not shrink the sample. */
-const TURN_READS = 20_000;
+const TURN_READS = 10_000;
 const USER_AGENT = 'cosmos-netstandard-sdk/3.64.0|1|X64|Debian GNU Linux 12 bookworm |.NET 10.0.12|N|';
 
 /** Strings, 32-bit numbers and flags by token id. */
@@ -105,18 +105,18 @@ async function openRow(server, reads, form, connections) {
 }
 
 const server = await startOrrery();
+process.on('exit', () => server.child.kill());
 try {
   const port = server.regionPort(0);
   await makeDatabase(port);
   const link = await makeContainer(port, 'points');
-  await runLoad({
-    scenario: 'upsert',
-    items: ITEMS,
-    warmupSeconds: 0,
-    seconds: 3,
-    port,
-    containerLink: link,
-  });
+  const client = new SqlClient(port, link);
+  for (let first = 0; first < ITEMS; first += 50) {
+    const numbers = Array.from({ length: 50 }, (_, place) => first + place);
+    await Promise.all(
+      numbers.map((number) => client.send(client.writeRequest(number, itemText(number, 1), true))),
+    );
+  }
   const { _rid: rid } = await call(port, { method: 'GET', target: `/${link}`, type: 'colls', link });
   const reads = Array.from({ length: ITEMS }, (_, number) =>
     readOf(number, { link, rid, session: '0:1#1#1=1' }),

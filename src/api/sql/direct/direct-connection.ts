@@ -22,7 +22,13 @@ import {
 import { type ClientFacts, type DirectRequest, readGreeting, readRequest } from './requests.ts';
 import { type Asked, ResponseWriter } from './responses.ts';
 
-type Clock = Pick<Runtime, 'after' | 'soon'>;
+/** What the connections of a listener share. */
+interface Shared {
+  readonly clock: Pick<Runtime, 'after'>;
+  readonly activityIds: ActivityIds;
+  /** Gives the connection a part in the next turn. */
+  plan(connection: DirectConnection): void;
+}
 
 /** Clients send at most 30 by default. At either limit the connection is not read until a request ends. */
 const IN_FLIGHT_MAX = 128;
@@ -36,17 +42,30 @@ const FRAME_TIMEOUT_MS = 60_000;
 const NO_BODY = Buffer.alloc(0);
 
 /** Direct mode for a listener of the NoSQL API: each frame becomes a request to the listener's handler. */
-export function directMode(runtime: Clock & Pick<Runtime, 'uuid'>): SecondProtocol {
-  const activityIds = new ActivityIds(runtime);
+export function directMode(runtime: Pick<Runtime, 'after' | 'soon' | 'uuid'>): SecondProtocol {
+  let planned: DirectConnection[] = [];
+  // After all sockets were read. Without system calls between the requests, their code stays in the caches.
+  const turn = () => {
+    const connections = planned;
+    planned = [];
+    for (const connection of connections) connection.serveInput();
+    for (const connection of connections) connection.sendOutput();
+  };
+  const shared: Shared = {
+    clock: runtime,
+    activityIds: new ActivityIds(runtime),
+    plan(connection) {
+      if (planned.push(connection) === 1) runtime.soon(turn);
+    },
+  };
   return {
     recognize: beginsDirectMode,
-    accept: (connection, sink) => new DirectConnection(runtime, activityIds, connection, sink),
+    accept: (connection, sink) => new DirectConnection(shared, connection, sink),
   };
 }
 
 class DirectConnection implements ConnectionHandler {
-  readonly #clock: Clock;
-  readonly #activityIds: ActivityIds;
+  readonly #shared: Shared;
   readonly #connection: Connection;
   readonly #sink: RequestSink;
   readonly #input = new ByteQueue();
@@ -68,9 +87,8 @@ class DirectConnection implements ConnectionHandler {
   /** Set during a shutdown. */
   #onIdle: (() => void) | undefined;
 
-  constructor(clock: Clock, activityIds: ActivityIds, connection: Connection, sink: RequestSink) {
-    this.#clock = clock;
-    this.#activityIds = activityIds;
+  constructor(shared: Shared, connection: Connection, sink: RequestSink) {
+    this.#shared = shared;
     this.#connection = connection;
     this.#sink = sink;
   }
@@ -100,15 +118,14 @@ class DirectConnection implements ConnectionHandler {
     this.onClose();
   }
 
-  /** The turn comes after all sockets were read, and one write carries all that is answered by then. */
   #planTurn(): void {
     if (this.#isTurnPlanned) return;
     this.#isTurnPlanned = true;
-    this.#clock.soon(this.#turn);
+    this.#shared.plan(this);
   }
 
-  readonly #turn = (): void => {
-    this.#isTurnPlanned = false;
+  /** The first half of a turn. */
+  serveInput(): void {
     if (this.#isClosed) return;
     try {
       while (this.#hasRoom && this.#readFrame()) if (this.#gatheredBytes > GATHERED_BYTES_MAX) this.#flush();
@@ -116,12 +133,17 @@ class DirectConnection implements ConnectionHandler {
       if (!(error instanceof FrameError)) throw error;
       this.#flush();
       this.#close();
-      return;
     }
+  }
+
+  /** The second half: one write carries all that is answered by now. */
+  sendOutput(): void {
+    this.#isTurnPlanned = false;
+    if (this.#isClosed) return;
     this.#flush();
     if (this.#onIdle !== undefined && this.#inFlight === 0) this.#close();
     else this.#regulate();
-  };
+  }
 
   get #hasRoom(): boolean {
     return !this.#isOutputFull && this.#inFlight < IN_FLIGHT_MAX && this.#inFlightBytes < IN_FLIGHT_BYTES_MAX;
@@ -140,7 +162,7 @@ class DirectConnection implements ConnectionHandler {
     }
     if (this.#cancelTimeout !== undefined || !this.#isWithinFrame) return;
     const frames = this.#frames;
-    this.#cancelTimeout = this.#clock.after(FRAME_TIMEOUT_MS, () => {
+    this.#cancelTimeout = this.#shared.clock.after(FRAME_TIMEOUT_MS, () => {
       this.#cancelTimeout = undefined;
       if (this.#frames === frames && this.#inFlight === 0 && this.#isWithinFrame) this.#close();
       else this.#regulate();
@@ -226,7 +248,7 @@ class DirectConnection implements ConnectionHandler {
   }
 
   #fail(asked: Asked, code: ErrorCode, message: string): void {
-    const request = { activityId: this.#activityIds.next(), target: '' };
+    const request = { activityId: this.#shared.activityIds.next(), target: '' };
     this.#answer(asked, failureResponse(request, new DatabaseError(code, message)));
   }
 
