@@ -129,6 +129,12 @@ async function measure(browser, isProfiled) {
   console.log(
     `  heap ${Math.round((await metrics()).JSHeapUsedSize / 1e6)} MB, ${await page.locator('tr').count()} rows drawn`,
   );
+  await step('next part', () =>
+    page
+      .getByText('Next items')
+      .click()
+      .then(() => see(/^2\d,\d+–/)),
+  );
   await step('filter for one item', () => filter('c.n = 123456').then(() => see('1 item')));
   await step('sort all items', () => filter('ORDER BY c.n DESC').then(() => see('1–100')));
 }

@@ -145,7 +145,7 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     addressOf: (item) => ({ id: String(item.id), key: JSON.stringify(keyOf(parseElement(jsonOf(item)))) }),
     // The last step leaves only elements, whatever the user's steps return.
     list: (filter, continuation) =>
-      run(scope.reader, `${matching(filter)}.filter(label())`, { continuation, readOnly: true }),
+      run(scope.reader, `${matching(filter)}.where(label())`, { continuation, readOnly: true }),
     count: (filter) => count(scope.reader, `g.${matching(filter)}`, { readOnly: true }),
     read: async (region, { key }) => (await run(region, find(parseJson(key)))).rows[0] ?? null,
     async save(text, base) {

@@ -1,16 +1,16 @@
 /** A table that draws only the rows in view, so that its speed does not depend on their number. */
 import type { ComponentChildren as Children } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Item } from '../api/json.ts';
 
-/** As in explorer.css. */
+/** As in query-and-items.css. */
 const ROW_HEIGHT = 32;
 /** The drawn rows change in steps of this many, with one to two steps to spare on each side. */
 const ROWS_STEP = 4;
 /** The grid asks for more rows when this few are left below the view. */
 const ROWS_AHEAD = 50;
 const CELL_LENGTH_MAX = 120;
-const WIDTH = { min: 72, max: 280, character: 9, padding: 26, check: 36, rowsMeasured: 30 };
+const WIDTH = { min: 72, max: 280, character: 9, padding: 26, check: 36 };
 
 export interface Selection {
   has(index: number): boolean;
@@ -44,7 +44,7 @@ function cellOf(row: Item, name: string): { text: string; isNumber: boolean } {
 }
 
 function widthOf(rows: readonly Item[], name: string): number {
-  const lengths = rows.slice(0, WIDTH.rowsMeasured).map((row) => cellOf(row, name).text.length);
+  const lengths = rows.map((row) => cellOf(row, name).text.length);
   const width = Math.max(name.length, ...lengths) * WIDTH.character + WIDTH.padding;
   return Math.max(WIDTH.min, Math.min(WIDTH.max, width));
 }
@@ -57,19 +57,31 @@ function Spacer({ rows }: { rows: number }) {
 export function Grid(props: Props) {
   const { label, rows, columns, selection, onNearEnd } = props;
   const [step, setStep] = useState(0);
+  const frame = useRef<HTMLDivElement>(null);
+  const [height, setHeight] = useState(innerHeight);
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setHeight(entry?.contentRect.height || innerHeight));
+    if (frame.current) observer.observe(frame.current);
+    return () => observer.disconnect();
+  }, []);
   const start = Math.min(rows.length, Math.max(0, (step - 1) * ROWS_STEP));
-  const end = Math.min(rows.length, (step + 2) * ROWS_STEP + Math.ceil(innerHeight / ROW_HEIGHT));
-  const measured = useRef({ key: '', widths: [0] });
-  const key = JSON.stringify([columns, Math.min(rows.length, WIDTH.rowsMeasured)]);
-  if (measured.current.key !== key)
-    measured.current = { key, widths: columns.map((name) => widthOf(rows, name)) };
-  const { widths } = measured.current;
+  // A row that scrolls in takes over the elements of one that has scrolled out.
+  const slots = 3 * ROWS_STEP + Math.ceil(height / ROW_HEIGHT);
+  const end = Math.min(rows.length, start + slots);
+  const drawn = rows.slice(start, end);
+  // A column widens for the rows in view, but never narrows, which would make the grid jitter.
+  const widest = useRef(new Map<string, number>()).current;
+  const widths = columns.map((name) => {
+    widest.set(name, Math.max(widest.get(name) ?? 0, widthOf(drawn, name)));
+    return widest.get(name) ?? 0;
+  });
   useLayoutEffect(() => {
     if (rows.length - end < ROWS_AHEAD) onNearEnd?.();
   }, [rows.length, end, onNearEnd === undefined]);
   const minWidth = widths.reduce((sum, width) => sum + width, selection ? WIDTH.check : 0);
   return (
     <div
+      ref={frame}
       class="data-grid"
       // biome-ignore lint/a11y/noNoninteractiveTabindex: the arrow keys scroll only what has the focus
       tabIndex={0}
@@ -101,8 +113,8 @@ export function Grid(props: Props) {
         </thead>
         <tbody>
           <Spacer key="above" rows={start} />
-          {rows.slice(start, end).map((_, offset) => (
-            <Row key={start + offset} index={start + offset} grid={props} />
+          {drawn.map((_, offset) => (
+            <Row key={(start + offset) % slots} index={start + offset} grid={props} />
           ))}
           <Spacer key="below" rows={rows.length - end} />
         </tbody>
@@ -111,7 +123,12 @@ export function Grid(props: Props) {
   );
 }
 
+/** Scrolling leaves the grid's props as they are, and so the rows that stay in view. */
 function Row({ index, grid }: { index: number; grid: Props }) {
+  return useMemo(() => drawRow(index, grid), [index, grid]);
+}
+
+function drawRow(index: number, grid: Props) {
   const { rows, columns, current, selection, opener, onOpen } = grid;
   const cells = columns.map((name) => cellOf(rows[index] as Item, name));
   const opening = Math.max(0, columns.indexOf(grid.openingColumn ?? ''));

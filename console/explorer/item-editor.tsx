@@ -1,4 +1,4 @@
-import { useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { etagOf, type Item, itemText } from '../api/json.ts';
 import { askToDelete } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
@@ -64,6 +64,12 @@ export function ItemEditor({
     const text = item ? itemText(item) : source.template;
     return { base: item, text, savedText: text };
   });
+  const buttons = useRef<HTMLDivElement>(null);
+  // On a narrow page the editor opens above the grid.
+  useLayoutEffect(() => {
+    const card = buttons.current?.parentElement;
+    if (card && card.getBoundingClientRect().top < 0) card.scrollIntoView();
+  }, []);
   const isDirty = text !== savedText;
   useUnsaved(isDirty, 'id', 'key', 'view', 'elements');
   const save = () =>
@@ -107,7 +113,7 @@ export function ItemEditor({
         onChange={(value) => setDraft((draft) => ({ ...draft, text: value }))}
         onSubmit={save}
       />
-      <div class="row">
+      <div class="row" ref={buttons}>
         <Button kind="primary" onClick={save}>
           Save in {scope.writer}
         </Button>

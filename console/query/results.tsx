@@ -60,7 +60,7 @@ export function Results({ result, source, onMore }: Props & { onMore: () => Prom
           Page {index + 1} · {formatCount(rows.length, 'row')} · {formatNumber(charge, 'RU', 2)} ·{' '}
           {mayWrite ? scope.writer : scope.reader}
         </span>
-        <div class="row">
+        <div class="row result-actions">
           {(index > 0 || continuation) && (
             <>
               <Button disabled={index === 0} onClick={() => setWanted(index - 1)}>

@@ -1,4 +1,7 @@
-/** The data explorer, on a server with one region. The tests of each API build on each other. */
+/**
+ * The data explorer, on a server with one region. It is strict, which accepts the fewest statements.
+ * The tests of each API build on each other.
+ */
 import { readFile } from 'node:fs/promises';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
@@ -23,7 +26,7 @@ let browser: Browser;
 let page: Page;
 
 beforeAll(async () => {
-  [browser, server] = await Promise.all([launchBrowser(), start({ regions: ['West US'] })]);
+  [browser, server] = await Promise.all([launchBrowser(), start({ regions: ['West US'], strict: true })]);
   client = new SqlClient(server.endpoint);
   page = await openPage(browser, problems);
   await page.setViewportSize({ width: 1360, height: 800 });
@@ -370,6 +373,8 @@ test('an upload goes in bulk, and the grid draws only the rows in view', async (
   const scroll = () => page.locator('.data-grid').evaluate((grid) => grid.scrollTo(0, grid.scrollHeight));
   await expect.poll(() => scroll().then(() => link('item 1499').count()), { timeout: 60_000 }).toBe(1);
   expect(await page.getByRole('row').count()).toBeLessThan(50);
+  // The spacers assume this row height.
+  expect(await page.locator('.data-grid').evaluate((grid) => grid.scrollHeight)).toBe(1501 * 32);
   await filter('c.n >= 1000 ORDER BY c.n DESC');
   await click('Count');
   await see('of 500 items');
