@@ -451,7 +451,7 @@ test('a collection shows its schema, its indexes and the plan of a filter', asyn
   await inspectWidths('mongo-plan');
   await click('Indexes');
   await act('Delete the index radius_-1');
-  await page.getByText('radius_-1').waitFor({ state: 'detached' });
+  await page.getByRole('row', { name: 'radius_-1' }).waitFor({ state: 'detached' });
 });
 
 test('queries have completion, tabs and names, and a selection runs alone', async () => {

@@ -25,7 +25,9 @@ export function checkStrictly(exchange: Exchange): void {
       ? request.method === 'POST'
       : route.kind === 'container' && request.method === 'PUT'
   ) {
-    checkContainerStrictly(objectBody(request));
+    // A replace cannot change the partition key, and the Table API creates one that SQL could not: `/$pk`.
+    const body = objectBody(request);
+    checkContainerStrictly(route.kind === 'container' ? { ...body, partitionKey: {} } : body);
     if (route.kind === 'container') checkEncryptionKept(exchange);
   } else if (route.type === 'sprocs' && route.id !== '' && request.method === 'POST') {
     if (/^\s*[-\d"tf]/.test(request.body.toString('latin1', 0, 64)))
