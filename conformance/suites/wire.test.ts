@@ -436,7 +436,7 @@ describe('queries', () => {
       ...{ FilterExpression: '', FilterPreciseSet: true, IndexPreciseSet: true, IndexImpactScore: 'High' },
     };
     expect(JSON.parse(metrics)).toEqual({
-      UtilizedSingleIndexes: ['/id/?', '/n/?'].map((path) => ({ ...exact, IndexSpec: path })),
+      UtilizedSingleIndexes: ['/id/?', '/n/?', '/pk/?'].map((path) => ({ ...exact, IndexSpec: path })),
       PotentialSingleIndexes: [],
       UtilizedCompositeIndexes: [],
       PotentialCompositeIndexes: [],
