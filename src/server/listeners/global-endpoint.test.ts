@@ -45,3 +45,10 @@ test.each(['', 'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf'])(
     expect((await endpoint.handle(WRITE)).status).toBe(503);
   },
 );
+
+test('a header value that HTTP cannot carry is a bad request, not an outage', async () => {
+  const region = await listenHttp({ host, port: 0, handler: () => expect.unreachable(), bodyBytesMax: 100 });
+  onTestFinished(() => region.close());
+  port = region.port;
+  expect((await endpoint.handle({ ...WRITE, headers: { 'if-match': 'a\nb' } })).status).toBe(400);
+});

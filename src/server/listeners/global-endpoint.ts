@@ -38,6 +38,14 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
       'The region stopped answering; whether a write took effect is unknown.',
     ),
   );
+  // Only a frame of direct mode can hold such a value.
+  const unforwardable = createRefusal(
+    runtime,
+    new DatabaseError(
+      'BadRequest',
+      "A request option has a character that this endpoint cannot pass on. Use a region's endpoint.",
+    ),
+  );
   const forward: GlobalEndpoint['forward'] = (request, port) => {
     const fail = (refuse: HttpHandler): ReturnType<HttpHandler> => {
       options.unservedAt?.(port).count(sqlRequestKind(request));
@@ -45,6 +53,7 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
     };
     if (port === undefined) return fail(unavailable);
     return proxy.forward(request, { host, port }).catch((error: { readonly code?: string }) => {
+      if (error.code === 'ERR_INVALID_CHAR') return unforwardable(request);
       // Clients repeat a request after 503, so a write that may have been applied must not get one.
       const hadNoEffect = request.method === 'GET' || error.code === 'ECONNREFUSED';
       return fail(hadNoEffect ? unavailable : interrupted);
