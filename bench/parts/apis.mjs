@@ -6,8 +6,8 @@ import { folderOnPath } from '../lib/servers.mjs';
 const APIS = {
   mongo: { title: 'MongoDB, 100,000 documents', peer: 'mongod', program: 'mongod' },
   table: { title: 'Table, 1,000 entities', peer: 'Azurite', program: 'azurite-table' },
-  cassandra: { title: 'Cassandra, 100,000 rows', peer: "Orrery's SQL API" },
-  gremlin: { title: 'Gremlin, 100,000 edges', peer: "Orrery's SQL API", more: ['100000'] },
+  cassandra: { title: 'Cassandra, 100,000 rows', peer: "Orrery's NoSQL API" },
+  gremlin: { title: 'Gremlin, 100,000 edges', peer: "Orrery's NoSQL API", more: ['100000'] },
 };
 
 /** A comparison; see `lib/ratios.mjs`. */

@@ -1,4 +1,4 @@
-// Orrery's SQL API beside PostgreSQL, which holds the same items as jsonb.
+// Orrery's NoSQL API beside PostgreSQL, which holds the same items as jsonb.
 import assert from 'node:assert/strict';
 import { compareOperations } from '../lib/api-bench.mjs';
 import { runLoad } from '../lib/load.mjs';
