@@ -112,9 +112,15 @@ export function ConflictCard({ scope, conflict, path }: { scope: Scope; conflict
           >
             Restore the loser
           </Button>
-          <Button onClick={() => setMerge({ text: itemText({ ...loser, ...winner }), base: winner })}>
-            Edit a merge
-          </Button>
+          {scope.api === 'sql' ? (
+            <Button onClick={() => setMerge({ text: itemText({ ...loser, ...winner }), base: winner })}>
+              Edit a merge
+            </Button>
+          ) : (
+            <small class="muted">
+              These are the stored versions. To merge them, keep one and edit it in the explorer.
+            </small>
+          )}
         </div>
       )}
     </Card>
