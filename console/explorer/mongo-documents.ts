@@ -6,7 +6,7 @@ import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
 import type { ContainerName } from '../api/types.ts';
 import { type ItemSource, PAGE_SIZE } from './item-source.ts';
 
-/** Replaces the wrappers of numbers, dates and ids with their values. */
+/** Replaces the wrappers of numbers, dates, ids and UUIDs with their values. */
 function plainValue(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plainValue);
   if (!isItem(value)) return value;
@@ -15,6 +15,12 @@ function plainValue(value: unknown): unknown {
   if (entries.length === 1 && typeof inner === 'string') {
     if (/^\$number(Long|Double|Decimal)$/.test(name)) return exactNumber(inner);
     if (name === '$oid' || name === '$date') return inner;
+  }
+  if (name === '$binary' && isItem(inner) && inner.subType === '04') {
+    const hex = Array.from(atob(String(inner.base64)), (byte) =>
+      byte.charCodeAt(0).toString(16).padStart(2, '0'),
+    );
+    if (hex.length === 16) return hex.join('').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
   }
   return Object.fromEntries(entries.map(([field, member]) => [field, plainValue(member)]));
 }

@@ -174,6 +174,16 @@ test('a MongoDB save refuses a concurrent change and a duplicate _id', async () 
   expect(await statement('mongo', MONGO, '{"_id":{"$in":[5,"z"]}}')).toEqual([{ _id: 5 }]);
 });
 
+test('a UUID is listed and found in its usual spelling', async () => {
+  const uuid = '0ada6455-213d-42c9-9a79-3e9149a57833';
+  await upload(`{"_id":{"$uuid":"${uuid}"}}`);
+  await filter(`{_id: UUID('${uuid}')}`);
+  await link(uuid).click();
+  await see('"subType": "04"');
+  await act('Delete');
+  await see('No item matches');
+});
+
 test('a Table entity keeps its EDM types, and a save checks its ETag', async () => {
   const entity = {
     PartitionKey: "it's",
