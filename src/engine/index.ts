@@ -4,6 +4,7 @@ export { uniqueViolationOf } from '../errors/index.ts';
 export type { RetryKey } from '../partition/index.ts';
 export type { MissingIndexes } from '../sql/index.ts';
 export type { AccessPath } from './catalog/access-resources.ts';
+export { guardDefinitions } from './catalog/definition-guard.ts';
 export { openPartitions } from './catalog/open-partitions.ts';
 export { numbersOf, rangeGone, servingPartition } from './catalog/region-partitions.ts';
 export type { ScriptPath } from './catalog/script-resources.ts';

@@ -7,7 +7,7 @@ import type { Directory, RegionEndpoint } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import { type AccountKeys, type ClientOrigin, createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type Logger, SerialQueue } from '../base/index.ts';
-import { UnservedRequests } from '../engine/index.ts';
+import { guardDefinitions, UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { LogDamagedError } from '../log/index.ts';
 import { SlowLog } from '../monitor/index.ts';
@@ -249,7 +249,8 @@ export class LocalRegion {
         else this.#options.logger.error(`region ${this.name}: ${stackOf(error)}`);
       },
     };
-    shared.engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
+    const engine = this.#options.route?.(region, shared.onFault) ?? region.engine;
+    shared.engine = guardDefinitions(engine);
     const apis = new RegionApis({
       ...shared,
       apiAddressOf,
@@ -257,7 +258,8 @@ export class LocalRegion {
       unserved: this.unserved,
     });
     apis.watchTtlIndexes();
-    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement }) };
+    const provider = { engine, runStatement: apis.runProviderStatement.bind(apis, engine) };
+    return { apis, api: createSqlApi({ ...shared, runStatement: apis.runStatement, provider }) };
   }
 
   /** Closes and opens the region: a failed store recovers so, a failed log cannot. */

@@ -15,7 +15,7 @@ import {
 } from '../api/protocol/index.ts';
 import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../base/index.ts';
-import type { UnservedRequests } from '../engine/index.ts';
+import type { Engine, UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, Connection, ConnectionHandler, HttpRequest, HttpResponse } from '../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
@@ -109,6 +109,15 @@ export class RegionApis {
       ? api.then(() => this.runStatement(name, statement))
       : api.runStatement(statement);
   };
+
+  /** While clients may not change definitions, the statement gets its own API over the unguarded `engine`. */
+  async runProviderStatement(engine: Engine, name: string, statement: Statement): Promise<StatementResult> {
+    const { access, loaders = API_LOADERS } = this.#options;
+    const load = access?.security.disableKeyBasedMetadataWriteAccess && loaders[name as ApiName];
+    if (!load) return this.runStatement(name, statement);
+    const api = (await load())({ ...this.#contextOf(name as ApiName), engine });
+    return api.runStatement(statement).finally(() => api.close());
+  }
 
   /** Loads the MongoDB API, which sweeps TTL indexes, once a collection has one. */
   watchTtlIndexes(): void {

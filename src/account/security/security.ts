@@ -35,6 +35,8 @@ export interface Security {
   readonly isPublic: boolean;
   /** Refuses keys and resource tokens. */
   readonly disableLocalAuth: boolean;
+  /** Only the resource provider changes databases, containers, throughput and scripts. */
+  readonly disableKeyBasedMetadataWriteAccess?: boolean;
   readonly roles: readonly RoleDefinition[];
   readonly assignments: readonly RoleAssignment[];
   /** A server has run the account with another key than the public one. */

@@ -37,6 +37,8 @@ export interface SqlApiOptions {
   readonly engine: Engine;
   readonly runtime: Runtime;
   readonly runStatement?: Service['runStatement'];
+  /** Replacements for the resource provider's requests, which may always change definitions. */
+  readonly provider?: Pick<Service, 'engine' | 'runStatement'>;
   readonly slowLog?: Service['slowLog'];
   /** Asked on each request: give another object when a key changes, the same one otherwise. */
   readonly keys: () => AccountKeys;
@@ -62,6 +64,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
   const { engine, runtime, keys, access, isKeyPublic = false, endpoints, onFault } = options;
   const { runStatement, slowLog } = options;
   const service: Service = { engine, runtime, runStatement, slowLog, endpoints };
+  const providerService: Service = { ...service, ...options.provider };
   const authentication = new Authentication(runtime, keys);
   const activityIds = new ActivityIds(runtime);
   const serve = options.settings?.strict ? dispatchStrictly : dispatch;
@@ -81,8 +84,9 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       const route = routeOf(request.target);
       if (route === undefined) throw unknownRoute(request);
       const grant = token !== undefined ? 'all' : authentication.check(request, route);
+      const isProvider = token !== undefined && access?.isProviderToken(token) === true;
       const exchange = {
-        service,
+        service: isProvider ? providerService : service,
         request: withTextBody(request),
         route,
         activityId,
@@ -93,7 +97,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       begun = exchange;
       let verdict: Promise<void> | undefined;
       if (grant !== 'all') verdict = authorize(exchange, grant);
-      else if (access && token !== undefined && !access.isProviderToken(token))
+      else if (access && token !== undefined && !isProvider)
         verdict = authorizeByRole(exchange, access, token);
       const answer = verdict === undefined ? serve(exchange) : verdict.then(() => serve(exchange));
       if (!(answer instanceof Promise)) return noteIfSlow(exchange, answer);

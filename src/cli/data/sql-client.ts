@@ -210,9 +210,15 @@ export class SqlClient {
   }
 
   /** Creates a database or container unless it exists. */
-  async ensure(path: string, definition: object, throughput?: number): Promise<void> {
+  async ensure(path: string, definition: Record<string, unknown>, throughput?: number): Promise<void> {
     const headers = throughput === undefined ? {} : { 'x-ms-offer-throughput': JSON.stringify(throughput) };
-    await this.demand({ method: 'POST', path, headers, body: JSON.stringify(definition) }, 409);
+    try {
+      await this.demand({ method: 'POST', path, headers, body: JSON.stringify(definition) }, 409);
+    } catch (error) {
+      // An account that forbids keys to change definitions refuses before it looks for a conflict.
+      if (!(error instanceof Refusal && error.status === 403)) throw error;
+      if ((await this.send({ method: 'GET', path: `${path}/${definition.id}` })).status !== 200) throw error;
+    }
   }
 
   /** Resolves to an error when no server answers. */

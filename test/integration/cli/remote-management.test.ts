@@ -1,4 +1,5 @@
 /** Backups from other machines, and the management listener behind a reverse proxy. */
+import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
@@ -6,6 +7,7 @@ import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { signBackupRequest } from '../../../src/backup/index.ts';
 import { backup } from '../../../src/cli/backup-commands.ts';
 import { query } from '../../../src/cli/data/query-command.ts';
+import { applySeed } from '../../../src/cli/data/seed.ts';
 import { fault } from '../../../src/cli/fault-command.ts';
 import { regions } from '../../../src/cli/region-command.ts';
 import { status } from '../../../src/cli/status-command.ts';
@@ -133,4 +135,17 @@ test('a forgotten --key does not open the server through its proxy', async () =>
     expect((await ask(`POST ${A}/listKeys`, DIRECT)).status).toBe(200);
     await close();
   }
+});
+
+test('a seed accepts existing containers of an account whose keys cannot create any', async () => {
+  const { endpoint, putAccount } = await start('--key', KEY);
+  const path = `${folder()}/seed.json`;
+  const seed = (id) => {
+    writeFileSync(path, JSON.stringify({ databases: [{ id: 'd', containers: [{ id }] }] }));
+    return applySeed({ endpoint, key: KEY, path }, () => undefined);
+  };
+  await seed('c');
+  await putAccount('orrery', { disableKeyBasedMetadataWriteAccess: true });
+  await seed('c');
+  await expect(seed('absent')).rejects.toThrow('disableKeyBasedMetadataWriteAccess');
 });

@@ -149,3 +149,50 @@ test('provider state of format 1 opens', async () => {
     201,
   );
 });
+
+test('with disableKeyBasedMetadataWriteAccess, only the provider changes definitions', async () => {
+  const { ask, putAccount } = await start();
+  const { id, read, client, key } = await putAccount('shop', {
+    locations,
+    disableKeyBasedMetadataWriteAccess: true,
+  });
+  expect(await read()).toMatchObject({ disableKeyBasedMetadataWriteAccess: true });
+  const partitionKey = { paths: ['/id'] };
+  const schema = { columns: [{ name: 'a', type: 'int' }], partitionKeys: [{ name: 'a' }] };
+  for (const [path, more] of [
+    ['sqlDatabases/d'],
+    ['sqlDatabases/d/containers/c', { partitionKey }],
+    ['sqlDatabases/d/containers/c/storedProcedures/p', { body: 'function () {}' }],
+    ['mongodbDatabases/m'],
+    ['mongodbDatabases/m/collections/c', { indexes: [{ key: { keys: ['a'] } }] }],
+    ['cassandraKeyspaces/k'],
+    ['cassandraKeyspaces/k/tables/t', { schema }],
+  ]) {
+    const { status, body } = await ask(`PUT ${id}/${path}`, named(path.split('/').at(-1), more));
+    expect(status, `${body}`).toBeLessThan(300);
+  }
+  const send = (method, path, body, headers) => client.ask(method, path, { body, headers, key });
+  const mongo = (text) => send('POST', '/_statements/mongo', { database: 'm', text: JSON.stringify(text) });
+  const cql = (text) => send('POST', '/_statements/cassandra', { text });
+  const changes = [
+    () => send('POST', '/dbs', { id: 'e' }),
+    () => send('DELETE', '/dbs/d/colls/c/sprocs/p'),
+    () => send('PUT', '/dbs/d/colls/c', { id: 'c', partitionKey, defaultTtl: 1 }),
+    () => send('DELETE', '/dbs/d'),
+    () => mongo({ insert: 'other', documents: [{}] }),
+    () => mongo({ drop: 'c' }),
+    () => cql('DROP TABLE k.t'),
+  ];
+  for (const change of changes)
+    expect((await change()).json.message).toContain('disableKeyBasedMetadataWriteAccess');
+  expect((await changes[0]()).status).toBe(403);
+  for (const write of [
+    send('POST', '/dbs/d/colls/c/docs', { id: '1' }, { 'x-ms-documentdb-partitionkey': '["1"]' }),
+    mongo({ insert: 'c', documents: [{ a: [1, 2] }] }),
+    cql('INSERT INTO k.t (a) VALUES (1) USING TTL 100'),
+    cql('TRUNCATE k.t'),
+  ])
+    expect((await write).status).toBeLessThan(300);
+  await putAccount('shop', { disableKeyBasedMetadataWriteAccess: false });
+  for (const change of changes) expect((await change()).status).toBeLessThan(300);
+});

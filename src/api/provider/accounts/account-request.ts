@@ -47,7 +47,7 @@ const NEW_ACCOUNT: Current = {
 const REGIONS_MAX = 8;
 const IP_RULES_MAX = 1000;
 /** Accepting one of these would promise a protection that the server does not give. */
-const UNSUPPORTED = ['isVirtualNetworkFilterEnabled', 'disableKeyBasedMetadataWriteAccess', 'keyVaultKeyUri'];
+const UNSUPPORTED = ['isVirtualNetworkFilterEnabled', 'keyVaultKeyUri'];
 
 export function readAccountRequest(
   body: JsonObject,
@@ -152,9 +152,11 @@ function readSecurity(properties: JsonObject): Partial<Security> {
   if (network !== undefined && network !== 'enabled' && network !== 'disabled')
     throw badRequest("'publicNetworkAccess' must be Enabled or Disabled.");
   const disableLocalAuth = flag(properties, 'disableLocalAuth');
+  const disableKeyBasedMetadataWriteAccess = flag(properties, 'disableKeyBasedMetadataWriteAccess');
   return {
     ...(ipRules && { ipRules }),
     ...(network && { isPublic: network === 'enabled' }),
     ...(disableLocalAuth !== undefined && { disableLocalAuth }),
+    ...(disableKeyBasedMetadataWriteAccess !== undefined && { disableKeyBasedMetadataWriteAccess }),
   };
 }

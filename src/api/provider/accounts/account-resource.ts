@@ -84,7 +84,8 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
 }
 
 function access({ query }: Call, hosted: HostedAccount): JsonObject {
-  const { ipRules, isPublic, disableLocalAuth, keys } = securityOf(hosted.directory.state);
+  const security = securityOf(hosted.directory.state);
+  const { ipRules, isPublic, disableLocalAuth, keys } = security;
   const generations = Object.entries(keys).map(([kind, { atMs }]) => [
     KEY_NAMES[kind as keyof typeof keys],
     { generationTime: new Date(atMs).toISOString() },
@@ -95,6 +96,7 @@ function access({ query }: Call, hosted: HostedAccount): JsonObject {
       : { ipRules: ipRules.map((ipAddressOrRange) => ({ ipAddressOrRange })) }),
     publicNetworkAccess: isPublic ? 'Enabled' : 'Disabled',
     disableLocalAuth,
+    disableKeyBasedMetadataWriteAccess: security.disableKeyBasedMetadataWriteAccess ?? false,
     keysMetadata: Object.fromEntries(generations),
   };
 }

@@ -30,6 +30,7 @@ const UNRECORDED = new Set([
   ...['locations', 'readLocations', 'writeLocations', 'failoverPolicies', 'consistencyPolicy'],
   ...['enableMultipleWriteLocations', 'enableAutomaticFailover', 'enableBurstCapacity', 'capacity'],
   ...['ipRules', 'ipRangeFilter', 'publicNetworkAccess', 'disableLocalAuth', 'keysMetadata'],
+  'disableKeyBasedMetadataWriteAccess',
   ...['capabilities', 'databaseAccountOfferType', 'provisioningState', 'instanceId', 'EnabledApiTypes'],
 ]);
 const API_OF_CAPABILITY = new Map([
