@@ -234,7 +234,7 @@ class RegionProcess {
       handler: (request) => handle(unproxied(request)),
       refuse,
       tls,
-      secondProtocol: directMode(this.#runtime),
+      secondProtocol: directMode(this.#runtime, this.#logger),
       fastPath: this.#processConfig.settings.httpFastPath,
       bodyBytesMax: BODY_BYTES_MAX,
     });

@@ -455,7 +455,7 @@ class Server {
   }
 
   get #httpOptions(): Pick<HttpListenOptions, 'bodyBytesMax' | 'fastPath' | 'secondProtocol'> {
-    const secondProtocol = directMode(this.#around.runtime);
+    const secondProtocol = directMode(this.#around.runtime, this.#around.terminal.logger);
     return { bodyBytesMax: BODY_BYTES_MAX, fastPath: this.#options.settings.httpFastPath, secondProtocol };
   }
 

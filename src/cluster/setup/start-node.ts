@@ -77,7 +77,7 @@ export async function startNode(flags: NodeFlags, writeLog: (line: string) => vo
     port,
     handler,
     refuse: createHttpRefusal(runtime),
-    secondProtocol: directMode(runtime),
+    secondProtocol: directMode(runtime, context.logger),
   });
   const management = await listenHttp({
     ...http,

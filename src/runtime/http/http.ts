@@ -54,6 +54,8 @@ export interface SecondProtocol {
   recognize(first: Buffer): boolean | undefined;
   /** A listener that closes calls the result's `linger`. */
   accept(connection: Connection, sink: RequestSink): ConnectionHandler;
+  /** A client that did not ask for HTTP (ALPN) left right after the TLS handshake. */
+  onAbandoned?(peer: string): void;
 }
 
 export interface HttpListenOptions {

@@ -6,7 +6,7 @@ import {
   STATUS_CODES,
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
+import { createServer as createTlsServer, type TLSSocket, type Server as TlsServer } from 'node:tls';
 import type { HttpListener, HttpListenOptions, HttpRefusal, HttpRequest, HttpResponse } from './http.ts';
 import { isBodiless, KEEP_ALIVE_MS, ResponseWriter } from './http-response-writer.ts';
 import { Pipeline } from './pipeline.ts';
@@ -89,6 +89,7 @@ class NodeHttpListener {
     if (options.tls === undefined) return;
     this.#tls = createTlsServer({ ...options.tls, ALPNProtocols: ['http/1.1'] }, (socket) => {
       this.#greeting.delete(peerOf(socket));
+      this.#watchForAbandonment(socket);
       // node:http would let a client that has sent nothing yet delay `close`.
       if (options.fastPath === false || options.secondProtocol !== undefined) this.#greet(socket);
       else this.#accept(socket);
@@ -131,6 +132,15 @@ class NodeHttpListener {
     );
     await new Promise<void>((done) => this.#server.close(() => done()));
     clearTimeout(cut);
+  }
+
+  /** .NET checks the certificate after the handshake, and sends no alert when it refuses it. */
+  #watchForAbandonment(socket: TLSSocket): void {
+    if (socket.alpnProtocol) return;
+    const peer = socket.remoteAddress ?? '';
+    socket.once('end', () => {
+      if (socket.bytesRead === 0) this.#options.secondProtocol?.onAbandoned?.(peer);
+    });
   }
 
   /** Waits for the first byte of a connection and hands the connection on. */

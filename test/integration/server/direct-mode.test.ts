@@ -1,5 +1,8 @@
 // Frames that Microsoft.Azure.Cosmos 3.64.0 sent, replayed over TLS against a whole server.
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
+import { connect } from 'node:tls';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { accountResourceId } from '../../../src/api/protocol/index.ts';
 import { WELL_KNOWN_KEY } from '../../../src/config/index.ts';
@@ -162,4 +165,21 @@ test('a bad frame closes only its own connection, and a stop closes the others',
   await bad.closed;
   expect([(await line.send(CREATE)).status, (await client.ask('GET', CONTAINER)).status]).toEqual([201, 200]);
   await Promise.all([close(), line.closed]);
+});
+
+test('a client that keeps refusing the certificate after the handshake causes one warning', async () => {
+  const { endpoint, certificatePath, logged } = await start();
+  const { hostname: host, port } = new URL(endpoint);
+  const ca = readFileSync(certificatePath);
+  const leaveThrice = async (ALPNProtocols, text = '') => {
+    for (let count = 0; count < 3; count++) {
+      const socket = connect({ host, port: Number(port), ca, ALPNProtocols }, () => socket.end(text));
+      await once(socket.resume(), 'close');
+    }
+    return logged.filter((line) => line.includes('refuses the certificate')).length;
+  };
+  // A browser's spare connections, and HTTPS without ALPN.
+  expect(await leaveThrice(['http/1.1'])).toBe(0);
+  expect(await leaveThrice(undefined, 'GET / HTTP/1.0\r\n\r\n')).toBe(0);
+  expect([await leaveThrice(), await leaveThrice()]).toEqual([1, 1]);
 });

@@ -39,10 +39,16 @@ const GATHERED_BYTES_MAX = 64 << 10;
 const SKIP_FACTOR = 8;
 /** A frame may take between one and two of these to arrive. */
 const FRAME_TIMEOUT_MS = 60_000;
+/** A client that refuses the certificate tries again at once; a single abandoned connection says little. */
+const ABANDONED_BEFORE_WARNING = 3;
 const NO_BODY = Buffer.alloc(0);
 
 /** Direct mode for a listener of the NoSQL API: each frame becomes a request to the listener's handler. */
-export function directMode(runtime: Pick<Runtime, 'after' | 'soon' | 'uuid'>): SecondProtocol {
+export function directMode(
+  runtime: Pick<Runtime, 'after' | 'soon' | 'uuid'>,
+  logger?: { warn(line: string): void },
+): SecondProtocol {
+  let abandoned = 0;
   let planned: DirectConnection[] = [];
   // After all sockets were read. Without system calls between the requests, their code stays in the caches.
   const turn = () => {
@@ -61,6 +67,15 @@ export function directMode(runtime: Pick<Runtime, 'after' | 'soon' | 'uuid'>): S
   return {
     recognize: beginsDirectMode,
     accept: (connection, sink) => new DirectConnection(shared, connection, sink),
+    // The client itself reports only 503, after a minute, and blames the network.
+    onAbandoned(peer) {
+      if (++abandoned !== ABANDONED_BEFORE_WARNING) return;
+      logger?.warn(
+        `a client at ${peer} keeps leaving right after the TLS handshake, as .NET does in direct mode ` +
+          'when it refuses the certificate; it must trust the certificate, which must name the host that ' +
+          'it dials (see "HTTPS" in docs/clients.md)',
+      );
+    },
   };
 }
 
