@@ -414,6 +414,6 @@ describe('when the server ends in the middle', () => {
     const before = deployment.directory.state.regions;
     await interruptRemoval({ isForced: false });
     expect(deployment.directory.state.regions).toEqual(before);
-    expect(deployment.failures.splice(0)).toEqual([expect.stringContaining("'C' stays")]);
+    expect(deployment.failures.splice(0)).toEqual([expect.stringContaining("'C' was not removed")]);
   });
 });

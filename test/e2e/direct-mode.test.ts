@@ -4,19 +4,13 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { connect } from 'node:tls';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { accountResourceId } from '../../../src/api/protocol/index.ts';
-import { WELL_KNOWN_KEY } from '../../../src/config/index.ts';
-import {
-  ADDRESS_REQUESTS,
-  connectDirect,
-  RECORDED_AT_MS,
-  STEPS,
-  withTokens,
-} from '../../kit/direct-client.ts';
-import { REMOTE, scratchFolders, serve } from './managed-server.ts';
+import { accountResourceId } from '../../src/api/protocol/index.ts';
+import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
+import { REMOTE, scratchFolders, serve } from '../integration/server/managed-server.ts';
+import { ADDRESS_REQUESTS, connectDirect, RECORDED_AT_MS, STEPS, withTokens } from '../kit/direct-client.ts';
 
-// Script threads run only from a build.
-vi.mock('../../../src/script/index.ts', async (importOriginal) => {
+// Script threads run only from a build. This mock needs modules of its own, which unit tests do not get.
+vi.mock('../../src/script/index.ts', async (importOriginal) => {
   const script = await importOriginal();
   return { ...script, createScriptPool: ({ runtime }) => script.createInProcessRunner(runtime) };
 });
