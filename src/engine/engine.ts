@@ -47,7 +47,7 @@ export interface Preconditions {
   readonly ifNoneMatch?: string;
 }
 
-/** A write's indexing directive: overrides the container's default for whether new items are indexed. */
+/** A write's indexing directive: whether a container without automatic indexing indexes the item. */
 export interface IndexingChoice {
   readonly indexing?: 'Include' | 'Exclude';
 }

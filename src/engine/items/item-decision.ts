@@ -166,10 +166,9 @@ export function putIntent(
   };
 }
 
-/** Where the policy keeps no entries of any item there is nothing to choose. */
+/** Only a policy without automatic indexing leaves a choice: in Azure, `Exclude` hides nothing otherwise. */
 function isLeftOut({ indexing: mode }: ContainerHandle, { indexing }: IndexingChoice): boolean {
-  if (mode === 'none' || indexing === 'Include') return false;
-  return indexing === 'Exclude' || mode === 'chosen';
+  return mode === 'chosen' && indexing !== 'Include';
 }
 
 /** @throws DatabaseError `PreconditionFailed` when the caller wants another version replaced. */

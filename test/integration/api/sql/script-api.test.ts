@@ -70,7 +70,7 @@ test('options are understood or refused, never ignored', async () => {
   const write = `__.createDocument(S, { pk }, { indexAction: given }, (e) =>
     e ? say(e.number) : __.queryDocuments(S, 'SELECT * FROM c', (e, rows) => say(rows.length)));`;
   const actions = ['Exclude', 'default', 'never'];
-  for (const [at, rows] of [2, 3, 400].entries()) expect(await value(write, actions[at])).toBe(rows);
+  for (const [at, rows] of [3, 4, 400].entries()) expect(await value(write, actions[at])).toBe(rows);
 });
 
 describe('errors', () => {
