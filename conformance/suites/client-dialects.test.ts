@@ -198,6 +198,20 @@ describe.each([400, 20_000])('queries at %i RU/s', (throughput) => {
     const query = 'SELECT TOP 9 VALUE c.id FROM c ORDER BY VectorDistance(c.v, [1, 0])';
     expect(await rows(await filled(vectors(index, { distanceFunction })), query)).toEqual([...order]);
   });
+
+  test.each([
+    ['cosine', {}],
+    ['euclidean', {}],
+    ['euclidean', undefined],
+  ])('an item without a vector comes last: %s, index %j', async (distanceFunction, index) => {
+    const some = await filled(vectors(index, { distanceFunction }));
+    await some.item('d', 'd').delete();
+    await some.items.create({ id: 'bare', pk: 'bare' });
+    for (const order of ['ORDER BY', 'ORDER BY RANK']) {
+      const query = `SELECT TOP 9 c.id FROM c ${order} VectorDistance(c.v, [1, 0])`;
+      expect(await rows(some, query), order).toEqual([...'abc', 'bare'].map((id) => ({ id })));
+    }
+  });
 });
 
 test.each([

@@ -1,6 +1,6 @@
 /**
  * ORDER BY a score: how near a vector is, or how well a text fits. No index holds such an order, so all rows
- * that can be among the first are scored, and sorted in memory.
+ * that can be among the first are scored, and sorted in memory. Rows without a score come last.
  */
 import { isSimilarity, readVector, TEXT_WORDS } from '../../index/index.ts';
 import { indexedPath } from '../../scan/index.ts';
@@ -19,8 +19,6 @@ export interface Ranking {
   readonly score: Evaluator;
   /** Whether higher scores come first; may depend on parameters and on the container. */
   readonly isDescending: (frame: Frame) => boolean;
-  /** Whether items without a score are rows too, after all others. */
-  readonly keepsUnscored: boolean;
   /** What a vector index can be asked; undefined for texts, and when both vectors come from the item. */
   readonly vector: VectorSearch | undefined;
   /** What an index of words can be asked; undefined for vectors. */
@@ -78,7 +76,7 @@ export function compileRanking(tree: Query, binder: Binder): Ranking | undefined
   const score = compileExpression(call, binder);
   if (isVectorScore(call.name.toUpperCase())) return compileVector(tree, item, call, score, binder);
   const texts = item.isDescending ? textSearch(call, itemAliases(tree), binder) : undefined;
-  return { score, isDescending: () => item.isDescending, keepsUnscored: true, vector: undefined, texts };
+  return { score, isDescending: () => item.isDescending, vector: undefined, texts };
 }
 
 /** `_FullTextScore(path, [phrase, …], …)` with phrases in the text or in parameters. */
@@ -135,7 +133,6 @@ function compileVector(
   return {
     score: isPublic ? withMismatches(score, compile(first), compile(second)) : score,
     isDescending,
-    keepsUnscored: false,
     vector:
       path === undefined || !isKnown
         ? undefined
@@ -147,7 +144,7 @@ function compileVector(
   };
 }
 
-/** Vectors of unequal length have no score. Their item is still a row, which sorts below any number. */
+/** Vectors of unequal length have no score. Their item sorts below any number. */
 function withMismatches(score: Evaluator, first: Evaluator, second: Evaluator): Evaluator {
   return (frame) => {
     const value = score(frame);

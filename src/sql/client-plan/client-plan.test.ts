@@ -580,7 +580,7 @@ describe('orders by score', () => {
       '{documentdb-formattablehybridsearchquery-hitcountsarray-0})';
     const vector = '_VectorScore(c.e, [1, 2])';
     const scores = `[(${text} ?? -1), (${vector} ?? 1e+300)]`;
-    const rewritten = (score: string, end: string, item = score) =>
+    const rewritten = (score: string, end: string, item: string) =>
       `SELECT TOP 140 c._rid, [{"item": ${item}}] AS orderByItems, {"payload": c, "componentScores": ` +
       `${scores}} AS payload FROM c WHERE ((c.a = 1) AND ${FILTER}) ORDER BY ${score}${end}`;
     const info = { hasNonStreamingOrderBy: true, top: 140, aggregates: [], hasSelectValue: false };
@@ -591,7 +591,7 @@ describe('orders by score', () => {
         'AS fullTextStatistics FROM c',
       componentQueryInfos: [
         { ...info, orderBy: ['Descending'], rewrittenQuery: rewritten(text, ' DESC', `(${text} ?? -1)`) },
-        { ...info, orderBy: ['Ascending'], rewrittenQuery: rewritten(vector, '') },
+        { ...info, orderBy: ['Ascending'], rewrittenQuery: rewritten(vector, '', `(${vector} ?? 1e+300)`) },
       ],
       ...{ componentWeights: [2, 1], skip: 0, take: 70, requiresGlobalStatistics: true },
     });

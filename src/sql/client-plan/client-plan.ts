@@ -25,7 +25,14 @@ import { type CallNode, COUNT_MAX, type Expression, type OrderItem, type Query }
 import { checkFeatures } from './client-features.ts';
 import { hybridPlan } from './hybrid-plan.ts';
 import { FIRST_RANGE, isSinglePoint, type PlanRange, partitionKeyRanges } from './partition-key-ranges.ts';
-import { FILTER_PLACEHOLDER, fromText, payloadText, rowAlias, whereText } from './rewritten-query.ts';
+import {
+  distanceText,
+  FILTER_PLACEHOLDER,
+  fromText,
+  payloadText,
+  rowAlias,
+  whereText,
+} from './rewritten-query.ts';
 
 /**
  * The plan by which a client spreads a query over ranges and puts the answers together: what it has to do,
@@ -265,7 +272,8 @@ function rewriteOrder(query: PlannedQuery, orderBy: readonly OrderItem[]): JsonO
   const alias = rowAlias(compiled);
   const { payload, definedness } = payloadText(compiled, alias);
   const keys = orderBy.map((item) => printExpression(item.expression));
-  const items = keys.map((key) => `{"item": ${key}}`).join(', ');
+  const values = query.isDescending === false ? orderBy.map((item) => distanceText(item.expression)) : keys;
+  const items = values.map((value) => `{"item": ${value}}`).join(', ');
   const conditions = [
     tree.where && `(${printExpression(tree.where)})`,
     definedness,

@@ -21,14 +21,12 @@ import { parseQuery } from '../syntax/parser.ts';
 import { printExpression, quote } from '../syntax/printer.ts';
 import type { CallNode, Expression } from '../syntax/syntax.ts';
 import { type Location, queryError, unsupported } from '../syntax/syntax-error.ts';
-import { FILTER_PLACEHOLDER, fromText, payloadText, rowAlias } from './rewritten-query.ts';
+import { FAR, FILTER_PLACEHOLDER, fromText, payloadText, rowAlias } from './rewritten-query.ts';
 
 /** Rows that each score contributes at the least, whatever the client wants in the end. */
 const ROWS_MIN = 120;
 /** Rows that clients are ready to sort by default: as many come when there is no TOP and no LIMIT. */
 const ROWS_MAX = 50_000;
-/** Stands in for a score that a row does not have: behind all others, and a number that JSON can hold. */
-const FAR = 1e300;
 const NO_TEXT_SCORE = -1;
 
 const PLACEHOLDER = 'documentdb-formattablehybridsearchquery';
@@ -281,7 +279,7 @@ function vectorComponent(
 function componentQuery(
   compiled: CompiledQuery,
   components: readonly Component[],
-  { text, textOrFar, isDescending, order, statistics }: Component,
+  { text, textOrFar, isDescending, order }: Component,
   count: number,
 ): ComponentQuery {
   const alias = rowAlias(compiled);
@@ -289,8 +287,7 @@ function componentQuery(
   const { where } = compiled.tree;
   const conditions = [where && `(${printExpression(where)})`, definedness, `(${FILTER_PLACEHOLDER})`];
   const scores = components.map(({ textOrFar }) => textOrFar).join(', ');
-  // Items without the text are rows too, and the JavaScript client cannot compare undefined with a number.
-  const sortValue = statistics === undefined ? text : textOrFar;
+  // Items without a score are rows too, and the JavaScript client cannot compare undefined with a number.
   return {
     distinctType: 'None',
     top: count,
@@ -303,7 +300,7 @@ function componentQuery(
     groupByAliasToAggregateType: {},
     aggregates: [],
     rewrittenQuery:
-      `SELECT TOP ${count} ${alias}._rid, [{"item": ${sortValue}}] AS orderByItems, ` +
+      `SELECT TOP ${count} ${alias}._rid, [{"item": ${textOrFar}}] AS orderByItems, ` +
       `{"payload": ${payload}, "componentScores": [${scores}]} AS payload${fromText(compiled)} ` +
       `WHERE (${conditions.filter((condition) => condition !== undefined).join(' AND ')}) ` +
       `ORDER BY ${order}`,

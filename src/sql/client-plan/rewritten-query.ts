@@ -1,6 +1,7 @@
 import { assert } from '../../base/index.ts';
 import { itemAliases } from '../binder/block.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
+import { isLiteral } from '../binder/literal.ts';
 import { outputNames } from '../eval/projection.ts';
 import { printExpression, printFrom, quote } from '../syntax/printer.ts';
 import type { Expression } from '../syntax/syntax.ts';
@@ -9,6 +10,21 @@ import type { Expression } from '../syntax/syntax.ts';
 
 /** Where a client writes what it knows already when it goes on with an order. */
 export const FILTER_PLACEHOLDER = '{documentdb-formattableorderbyquery-filter}';
+
+/** Stands in for a score that a row does not have: behind all others, and a number that JSON can hold. */
+export const FAR = 1e300;
+
+/**
+ * What a client sorts by when the lowest distance comes first. Clients put undefined below all numbers, which
+ * is the place of a vector of another length; an item without a vector belongs last.
+ */
+export function distanceText(score: Expression): string {
+  assert(score.kind === 'call', 'a score is a call');
+  const stored = score.operands.slice(0, 2).find((operand) => !isLiteral(operand, 'parameters'));
+  const text = printExpression(score);
+  if (stored === undefined) return text;
+  return `(${text} ?? (IS_NUMBER((${printExpression(stored)})[0]) ? ${-FAR} : ${FAR}))`;
+}
 
 export function fromText({ tree }: CompiledQuery): string {
   return tree.from === undefined ? '' : ` FROM ${printFrom(tree.from)}`;

@@ -78,9 +78,11 @@ function expected(
   isWanted: (item: Item) => boolean,
 ): string[] {
   const sign = distanceFunction === 'euclidean' ? 1 : -1;
+  const scoreOf = ({ v }: Item) =>
+    v === undefined ? Number.MAX_VALUE : sign * (vectorScore(v, query, distanceFunction) ?? 0);
   return items
-    .filter((item) => item.v !== undefined && isWanted(item))
-    .map((item) => ({ id: item.id, score: sign * (vectorScore(item.v ?? [], query, distanceFunction) ?? 0) }))
+    .filter(isWanted)
+    .map((item) => ({ id: item.id, score: scoreOf(item) }))
     .sort((a, b) => a.score - b.score || Number(a.id) - Number(b.id))
     .map(({ id }) => id);
 }
@@ -125,7 +127,9 @@ describe.each(['cosine', 'dotproduct', 'euclidean'] as const)('VectorDistance by
           const score = query('TOP 10').replace('VectorDistance', '_VectorScore');
           expect(await values(source, score, options), where).toEqual(truth.slice(0, 10));
           const farthest = `${score} ${distanceFunction === 'euclidean' ? 'DESC' : 'ASC'}`;
-          expect(await values(source, farthest, options), where).toEqual(truth.slice(-10).reverse());
+          const bare = truth.filter((id) => items[Number(id)]?.v === undefined);
+          const reversed = [...truth.slice(0, truth.length - bare.length).reverse(), ...bare];
+          expect(await values(source, farthest, options), where).toEqual(reversed.slice(0, 10));
           const window = await values(source, `${query('')} OFFSET 3 LIMIT 5`, {
             ...options,
             itemCountMax: 2,
@@ -183,6 +187,18 @@ describe('what an index saves', () => {
     expect(second.rows).toHaveLength(10);
     expect(source.loads).toBe(10);
   });
+});
+
+test('items without a vector fill what an index leaves, and only as many are read as needed', async () => {
+  const items = Array.from({ length: 2_000 }, (_, n) => ({
+    ...{ id: String(n), pk: 'p' },
+    ...(n % 700 === 1 ? { v: [-n, 0, 0, 0] } : {}),
+  }));
+  const source = new VectorSource(items, EMBEDDING);
+  const query = 'SELECT TOP 5 VALUE c.id FROM c ORDER BY VectorDistance(c.v, [0, 0, 0, 0])';
+  const found = await values(source, query, { environment: environmentOf(EMBEDDING) });
+  expect(found).toEqual(['1', '701', '1401', '0', '2']);
+  expect(source.loads).toBeLessThan(300);
 });
 
 test('rows change between pages: what is gone is left out, what does not fit any more too', async () => {

@@ -134,7 +134,7 @@ async function rank(
     vector !== undefined && (await meter.attempt(() => rankByIndex(execution, access, vector, scored)));
   if (isIndexed) return scored.numbers();
   const seen = texts && (await rankByWords(execution, access, texts, scored));
-  await rankAll(execution, access, scored, seen);
+  await rankAll(execution, access, scored, seen && { seen, isEnough: () => scored.isFull });
   return scored.numbers();
 }
 
@@ -193,14 +193,20 @@ function withOneWord(having: Access, source: QuerySource): Access {
   }
 }
 
-/** `seen`: scored before; then all others have one score, and come in the order of their numbers. */
+/** What is left after an index has named its items: all others rank alike, in the order of their numbers. */
+interface Remainder {
+  readonly seen: ReadonlySet<ItemNumber>;
+  readonly isEnough: () => boolean;
+}
+
 async function rankAll(
   execution: Execution,
   access: Access,
   scored: ScoredItems,
-  seen?: ReadonlySet<ItemNumber>,
+  remainder: Remainder | undefined,
 ): Promise<void> {
-  if (seen !== undefined && scored.isFull) return;
+  if (remainder?.isEnough()) return;
+  const seen = remainder?.seen;
   const { source, epkRange, meter } = execution;
   const scope = { source, access, epkRange, after: -1, meter, isWhole: seen === undefined };
   const candidates = await chooseCandidates(scope);
@@ -211,7 +217,7 @@ async function rankAll(
       const fresh = seen === undefined ? numbers : numbers.filter((number) => !seen.has(number));
       const hits = await scored.add(fresh, candidates);
       candidates.observe?.(fresh.length, hits);
-      if (numbers.length < want || (seen !== undefined && scored.isFull)) break;
+      if (numbers.length < want || remainder?.isEnough()) break;
     }
   } finally {
     await candidates.numbers.close();
@@ -260,7 +266,12 @@ async function rankByIndex(
     const fresh = found.numbers.filter((number) => !seen.has(number));
     for (const number of fresh) seen.add(number);
     await scored.add(fresh, gathered ?? UNKNOWN);
-    if (scored.isFull || found.isComplete) return true;
+    if (scored.isFull) return true;
+    if (found.isComplete) {
+      // The index does not know the items without a vector.
+      await rankAll(execution, access, scored, { seen, isEnough: () => scored.hasAllRows });
+      return true;
+    }
     count *= WIDENING;
     isExact = true;
   }
@@ -295,6 +306,11 @@ class ScoredItems {
 
   get isFull(): boolean {
     return this.#best.length >= this.countMax;
+  }
+
+  /** Like `isFull`, but rows without a score count too. */
+  get hasAllRows(): boolean {
+    return this.#best.length + this.#unscored.length >= this.countMax;
   }
 
   /**
@@ -352,7 +368,7 @@ class ScoredItems {
   }
 
   #keepUnscored(number: ItemNumber): void {
-    if (!this.#ranking.keepsUnscored || this.#unscored.length >= this.countMax) return;
+    if (this.#unscored.length >= this.countMax) return;
     this.#execution.memory.take(ENTRY_BYTES);
     this.#unscored.push(number);
   }

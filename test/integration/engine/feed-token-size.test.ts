@@ -53,7 +53,7 @@ test.each([
   ['SELECT c.a, COUNT(1) AS n FROM c GROUP BY c.a', 5],
   ['SELECT DISTINCT c.a, t, MAKELIST(c.id) AS ids FROM c JOIN t IN c.tags GROUP BY c.a, t', 17],
   [`SELECT VALUE c.id FROM c GROUP BY c.id, ${ORDER} ORDER BY ${ORDER}, c.id, ${ORDER}`, 12],
-  ['SELECT VALUE c.n FROM c ORDER BY VectorDistance(c.tags, [1])', 0],
+  ['SELECT VALUE c.n FROM c ORDER BY VectorDistance(c.tags, [1])', 12],
   ['SELECT VALUE c.n FROM c ORDER BY RANK FullTextScore(c.a, "x")', 12],
 ])('%s', async (query, count) => {
   const scope = { path: PATH, spec: { query, parameters: [] }, partitionKey: KEY, itemCountMax: 1 };
