@@ -9,7 +9,7 @@ import { start } from '../../dist/cli/library.js';
 
 const [plugins] = process.argv.slice(2);
 if (plugins === undefined) {
-  process.stderr.write('Name a plugin folder that holds registry.terraform.io/hashicorp/azurerm/4.74.0.\n');
+  process.stderr.write('Name a Terraform plugin folder that holds the provider hashicorp/azurerm 4.74.0.\n');
   process.exit(2);
 }
 
