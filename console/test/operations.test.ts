@@ -270,6 +270,7 @@ test('25 regions have names on a map that zooms, a matrix, and one card for equa
     const client = new SqlClient(endpoint);
     await create(client, `${place}`).finally(() => client.close());
   }
+  await many.quiesce();
   await visit('map', {}, many);
   await see('25 of 25 online');
   const tags = page.locator('.world .tag');
@@ -306,9 +307,11 @@ test('25 regions have names on a map that zooms, a matrix, and one card for equa
   await page.getByRole('heading', { name: '25 regions' }).waitFor();
   await inspectWidths('many-versions');
   await visit('metrics', { minutes: 5 }, many);
-  await page.getByTitle(`${regions[0]} → ${regions[1]}:`).click();
+  // A link has a cell only if it measured a write, and the arrow keys skip the others.
+  const cells = page.locator('.matrix tr:has(td:has(button) ~ td button)').first().getByRole('button');
+  await cells.first().click();
   await page.keyboard.press('ArrowRight');
-  await see(`${regions[0]} → ${regions[2]}`);
+  await see((await cells.nth(1).getAttribute('title')).split(':')[0]);
   expect(await page.getByRole('columnheader', { name: regions[24], exact: true }).count()).toBe(1);
   await inspectWidths('many-staleness');
 });
