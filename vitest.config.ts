@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { FailedTests } from './scripts/failed-tests.js';
 import { SlowestFiles } from './scripts/slowest-files.js';
 import { tiered } from './test/tiers.ts';
 
@@ -88,7 +89,7 @@ export default defineConfig({
   test: {
     // By itself the runner leaves one core to itself: half of two.
     maxWorkers: '100%',
-    reporters: ['default', new SlowestFiles()],
+    reporters: ['default', new SlowestFiles(), new FailedTests()],
     projects: [
       // Generous: what hangs is found all the same, and a loaded machine fails nothing.
       project('unit', ['src/**/*.test.ts', 'test/{integration,semantics,checkers}/**/*.test.ts'], {

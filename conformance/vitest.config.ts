@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { FailedTests } from '../scripts/failed-tests.js';
 import { SlowestFiles } from '../scripts/slowest-files.js';
 import { tiered } from '../test/tiers.ts';
 import { NAMESPACE_POOL } from './chaos/namespace-pool.ts';
@@ -69,7 +70,7 @@ export default defineConfig(({ mode }) => ({
   test: {
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
-    reporters: ['default', new SlowestFiles()],
+    reporters: ['default', new SlowestFiles(), new FailedTests()],
     projects: [
       project('conformance', tiered(ROOT, suites('**/*'), SLOW, BOTH_WAYS), {
         globalSetup,

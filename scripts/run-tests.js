@@ -1,8 +1,10 @@
 // `node scripts/run-tests.js quick|slow` runs one tier of the tests (see test/tiers.ts), stage by stage, and
-// prints the time of each. Only a failed build stops the later stages.
+// prints the time of each and the failed tests. Only a failed build stops the later stages.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { constants, getPriority, setPriority } from 'node:os';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { constants, getPriority, setPriority, tmpdir } from 'node:os';
+import { join } from 'node:path';
 
 const SUITES = ['test:unit', 'test:e2e', 'test:conformance', 'test:sim-stories'];
 const TIERS = {
@@ -19,13 +21,18 @@ if (!Object.hasOwn(TIERS, tier) || extra.length > 0) {
 /** @type {{ stage: string, seconds: number, isPassed: boolean }[]} */
 const results = [];
 
+const folder = mkdtempSync(join(tmpdir(), 'orrery-tests-'));
+process.on('exit', () => rmSync(folder, { recursive: true }));
+const failuresPath = join(folder, 'failures.txt');
+writeFileSync(failuresPath, '');
+
 /**
  * @param {string} stage an npm script with its arguments
  * @param {import('node:child_process').StdioOptions} stdio
  */
 function start(stage, stdio = 'inherit') {
   const startMs = performance.now();
-  const env = { ...process.env, TEST_TIER: tier };
+  const env = { ...process.env, TEST_TIER: tier, TEST_FAILURES: failuresPath };
   const child = spawn(process.execPath, [process.env.npm_execpath, 'run', ...stage.split(' ')], {
     stdio,
     env,
@@ -51,6 +58,9 @@ for (const stage of TIERS[tier].stages) await start(stage).passed;
 console.log('Waiting for the simulator, which ran beside these stages');
 await simulator.passed;
 process.stdout.write(Buffer.concat(output));
+
+const failures = readFileSync(failuresPath, 'utf8');
+if (failures !== '') console.log(`\nFailed tests:\n${failures}`);
 
 console.log(`\nThe ${tier} tier took ${Math.round(performance.now() / 1000)} s:`);
 for (const { stage, seconds, isPassed } of results)
