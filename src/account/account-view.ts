@@ -107,11 +107,22 @@ export class AccountView implements AccountLookups {
       if (offer !== undefined) this.#offers.delete(offer.resourceRid);
     }
     for (const database of change.databases?.put ?? []) this.#databases.set(database.id, database);
-    for (const container of change.containers?.put ?? []) this.#putContainer(container);
+    for (const container of change.containers?.put ?? []) {
+      const oldId = own(before.containers, container.rid)?.definition.id;
+      if (oldId !== undefined && oldId !== container.definition.id) this.#rename(container);
+      else this.#putContainer(container);
+    }
     for (const offer of change.offers?.put ?? []) this.#offers.set(offer.resourceRid, offer);
     for (const script of change.scripts?.put ?? []) this.#putScript(script);
     this.#state = state;
     for (const listener of [...this.#listeners]) listener(state, before, change);
+  }
+
+  /** Keeps the container's place in the order of creation. */
+  #rename(renamed: ContainerRecord): void {
+    const siblings = this.containersOf(renamed.databaseRid);
+    this.#containers.delete(renamed.databaseRid);
+    for (const sibling of siblings) this.#putContainer(sibling.rid === renamed.rid ? renamed : sibling);
   }
 
   #putContainer(container: ContainerRecord): void {

@@ -293,6 +293,7 @@ export interface WriterTerm {
 
 export type Feature =
   | 'retryRecords'
+  | 'mongoCatalog'
   | 'mergingUpserts'
   | 'divisibleUpserts'
   | 'attemptFences'

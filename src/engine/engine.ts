@@ -267,6 +267,8 @@ export interface Resources {
     ifMatch?: string,
     model?: ContainerModel,
   ): Promise<JsonObject>;
+  /** Gives a container another id, and deletes the containers `deletedRids` in the same step. */
+  renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void>;
   deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];
   listOffers(): JsonObject[];

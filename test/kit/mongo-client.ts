@@ -11,7 +11,7 @@ import { type ApiEndpoint, KEYS, USER } from './api-deployment.ts';
 const BODY_START = 21;
 
 export function messageOf(command: object): Buffer {
-  const body = encodeDocument(parseExtendedJson(JSON.stringify({ ...command, $db: 'mongo' })));
+  const body = encodeDocument(parseExtendedJson(JSON.stringify({ ...command, $db: command.$db ?? 'mongo' })));
   const message = Buffer.concat([Buffer.alloc(BODY_START), body]);
   message.writeInt32LE(message.length, 0);
   message.writeInt32LE(2013, 12);

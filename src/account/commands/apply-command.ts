@@ -41,6 +41,7 @@ import { reportFailover } from './failover-reports.ts';
 import { beginMerge, reportMerge } from './merges.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, renewAllOrigins, renewOrigin } from './region-commands.ts';
+import { removalOf, renameContainer } from './rename-container.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
@@ -73,6 +74,8 @@ function decideAny(view: AccountView, command: Command): Decision {
       return createContainer(view, command);
     case 'replaceContainer':
       return replaceContainer(view.state, command);
+    case 'renameContainer':
+      return renameContainer(view, command);
     case 'deleteContainer':
       return deleteContainer(view, command);
     case 'createProbeContainer':
@@ -216,13 +219,11 @@ function deleteDatabase(view: AccountView, command: Of<'deleteDatabase'>): Decis
   checkMatch(database, command.ifMatch);
   const containers = view.containersOf(database.rid).map(({ rid }) => rid);
   const offers = [database.rid, ...containers].flatMap((rid) => view.offerFor(rid)?.rid ?? []);
-  const scripts = containers.flatMap((rid) => scriptRidsOf(view, rid));
   const change = {
     ...step(state),
     databases: { removed: [database.rid] },
-    containers: { removed: containers },
+    ...removalOf(view, containers),
     offers: { removed: offers },
-    scripts: { removed: scripts },
     ...accessRemovedWith(state, database.rid),
   };
   return { change, result: undefined };
@@ -312,14 +313,7 @@ function deleteContainer(view: AccountView, command: Of<'deleteContainer'>): Dec
   const { state } = view;
   const container = find(state.containers, command.rid);
   checkMatch(container, command.ifMatch);
-  const offer = view.offerFor(container.rid);
-  const change = {
-    ...step(state),
-    containers: { removed: [container.rid] },
-    offers: { removed: offer === undefined ? [] : [offer.rid] },
-    scripts: { removed: scriptRidsOf(view, container.rid) },
-  };
-  return { change, result: undefined };
+  return { change: { ...step(state), ...removalOf(view, [container.rid]) }, result: undefined };
 }
 
 function replaceOffer(view: AccountView, command: Of<'replaceOffer'>): Decision<OfferRecord> {
@@ -392,12 +386,6 @@ function deleteScript(state: AccountState, command: Of<'deleteScript'>): Decisio
 
 function checkScriptName(view: AccountView, containerRid: string, { kind, id }: ScriptDefinition): void {
   if (view.findScript(containerRid, kind, id)?.definition.id === id) throw nameTaken();
-}
-
-const SCRIPT_KINDS = Object.keys(SCRIPTS_MAX) as ScriptDefinition['kind'][];
-
-function scriptRidsOf(view: AccountView, containerRid: string): string[] {
-  return SCRIPT_KINDS.flatMap((kind) => view.scriptsOf(containerRid, kind).map(({ rid }) => rid));
 }
 
 function changeQuorum(state: AccountState, command: Of<'changeQuorum'>): Decision {

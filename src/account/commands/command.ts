@@ -73,6 +73,15 @@ export type Command =
       readonly ifMatch?: string | undefined;
       readonly timeMs: number;
     }
+  | {
+      /** Gives a container another id in its database, and deletes other containers in the same step. */
+      readonly kind: 'renameContainer';
+      readonly rid: string;
+      readonly id: string;
+      /** Must include the container that has the id now, if there is one. */
+      readonly deletedRids: readonly string[];
+      readonly timeMs: number;
+    }
   | { readonly kind: 'deleteContainer'; readonly rid: string; readonly ifMatch?: string | undefined }
   | {
       /** Leaves ranges unchanged: splitting is a separate command. */
@@ -255,6 +264,7 @@ export interface CommandResults {
   readonly deleteDatabase: undefined;
   readonly createContainer: ContainerRecord;
   readonly replaceContainer: ContainerRecord;
+  readonly renameContainer: ContainerRecord;
   readonly deleteContainer: undefined;
   readonly replaceOffer: OfferRecord;
   readonly createScript: ScriptRecord;

@@ -4,6 +4,7 @@ import type { ApiContext, ApiKey } from '../protocol/index.ts';
 import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/index.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
+import { namespaceOf } from './catalog/namespace.ts';
 import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import type { Query } from './query/query.ts';
@@ -108,7 +109,7 @@ export class Operation extends Fields {
   /** The collection that the command's first field names. */
   get namespace(): Namespace {
     const container = this.value(this.name);
-    if (typeof container === 'string' && container !== '') return { database: this.database, container };
+    if (typeof container === 'string' && container !== '') return namespaceOf(this.database, container);
     throw new MongoError('InvalidNamespace', `Invalid collection name for ${this.name}`);
   }
 

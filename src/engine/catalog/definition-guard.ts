@@ -27,6 +27,7 @@ export function guardDefinitions(engine: Engine): Engine {
       deleteDatabase: guard((...all) => resources.deleteDatabase(...all)),
       createContainer: guard((...all) => resources.createContainer(...all)),
       replaceContainer: guard((...all) => resources.replaceContainer(...all)),
+      renameContainer: guard((...all) => resources.renameContainer(...all)),
       deleteContainer: guard((...all) => resources.deleteContainer(...all)),
       replaceOffer: guard((...all) => resources.replaceOffer(...all)),
       listDatabases: () => resources.listDatabases(),

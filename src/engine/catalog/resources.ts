@@ -203,6 +203,11 @@ class AccountResources implements Resources {
     });
   }
 
+  async renameContainer(rid: string, id: string, deletedRids: readonly string[]): Promise<void> {
+    const timeMs = this.#runtime.nowMs();
+    await this.#execute({ kind: 'renameContainer', rid, id, deletedRids, timeMs });
+  }
+
   async deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void> {
     const { rid } = this.#containers.container(path);
     await this.#execute({ kind: 'deleteContainer', rid, ifMatch });

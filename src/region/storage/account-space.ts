@@ -12,6 +12,7 @@ const GROWING: ReadonlySet<Command['kind']> = new Set([
   'replaceDatabase',
   'createContainer',
   'replaceContainer',
+  'renameContainer',
   'createScript',
   'replaceScript',
   'replaceOffer',

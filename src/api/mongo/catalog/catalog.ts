@@ -6,6 +6,7 @@ import { MongoError } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
 import { containerBodyOf, containerModelOf } from './container-definition.ts';
+import { checkNewName, containerIdOf } from './namespace.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
 
@@ -22,7 +23,7 @@ export class Catalog {
 
   find({ database, container }: Namespace): Collection | undefined {
     this.#refresh();
-    return this.#byDatabase.get(database)?.get(container);
+    return this.#byDatabase.get(database)?.get(containerIdOf(container));
   }
 
   require(namespace: Namespace): Collection {
@@ -49,10 +50,8 @@ export class Catalog {
   async ensure(namespace: Namespace, schema = DEFAULT_SCHEMA, throughput?: Throughput): Promise<Collection> {
     const existing = this.find(namespace);
     if (existing !== undefined) return existing;
-    const { database, container } = namespace;
-    if (/^$|^\.|^system\.|[$/\\?#\0]/.test(container))
-      throw new MongoError('InvalidNamespace', `Invalid collection name: '${container}'`);
-    const body = containerBodyOf(container, schema);
+    const { database } = namespace;
+    const body = containerBodyOf(checkNewName(namespace), schema);
     const model = containerModelOf(schema);
     await this.createDatabase(database);
     await succeeds(this.#engine.resources.createContainer(database, body, throughput, model), 'Conflict');
@@ -68,9 +67,9 @@ export class Catalog {
       const current = this.require(namespace);
       const schema = { ...current, ...change(current) };
       if (schema.indexes === current.indexes && schema.options === current.options) return;
-      const body = containerBodyOf(namespace.container, schema);
+      const body = containerBodyOf(current.path.container, schema);
       const replacement = resources.replaceContainer(
-        namespace,
+        current.path,
         body,
         current.record.etag,
         containerModelOf(schema),
@@ -81,6 +80,34 @@ export class Catalog {
       'ConflictingOperationInProgress',
       `${nameOf(namespace)} is being changed concurrently`,
     );
+  }
+
+  /**
+   * Gives a collection another name in its database, without copying. One atomic step also drops the
+   * collection that has the name, if `dropsTarget`, and the collection `replaced`.
+   */
+  async rename(
+    { path: { database }, record }: Collection,
+    name: string,
+    { dropsTarget, replaced }: { readonly dropsTarget: boolean; readonly replaced?: Collection },
+  ): Promise<void> {
+    const to = { database, container: name };
+    const id = checkNewName(to);
+    for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
+      const { account, resources } = this.#engine;
+      if ([record, replaced?.record].some((one) => one && !Object.hasOwn(account.containers, one.rid)))
+        throw new MongoError('NamespaceNotFound', 'The source collection was dropped');
+      const target = this.find(to);
+      // A concurrent rename has given it the name.
+      if (target?.record.rid === record.rid) return;
+      if (target !== undefined && !dropsTarget)
+        throw new MongoError('NamespaceExists', 'target namespace exists');
+      const deleted = [target, replaced].flatMap((one) => one?.record.rid ?? []);
+      if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
+      if (this.find(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
+        throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);
+    }
+    throw new MongoError('ConflictingOperationInProgress', `${nameOf(to)} is being changed concurrently`);
   }
 
   async drop({ path }: Collection): Promise<void> {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { ContainerRecord } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
-import type { ContainerPath, ModifyTarget, RetryKey } from '../../../engine/index.ts';
+import type { ModifyTarget, RetryKey } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import {
   Binary,
@@ -18,8 +18,9 @@ import {
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 import { ID_INDEX, type Index, parseIndex } from './index-definition.ts';
+import { collectionNameOf, type Namespace } from './namespace.ts';
 
-export type Namespace = ContainerPath;
+export { type Namespace, nameOf } from './namespace.ts';
 
 export interface DocumentKey {
   readonly partitionKey: PartitionKey;
@@ -46,10 +47,6 @@ export function encodeSchema({ options, indexes, shardKey, createdMs }: Schema):
   return { bson: encodeDocument(stored).toString('base64'), hasTtlIndex };
 }
 
-export function nameOf({ database, container }: Namespace): string {
-  return `${database}.${container}`;
-}
-
 /** One immutable revision of a collection's definition. */
 export class Collection implements Schema {
   readonly path: Namespace;
@@ -72,6 +69,11 @@ export class Collection implements Schema {
     this.createdMs = stored.count('createdMs') ?? record.ts * 1000;
     this.collation = stored.nested('options')?.document('collation');
     this.textIndex = this.indexes.find(({ weights }) => weights !== undefined);
+  }
+
+  /** As clients see it. */
+  get name(): string {
+    return collectionNameOf(this.path.container);
   }
 
   get uuid(): Binary {

@@ -1,6 +1,7 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { DateTime, type Doc, doc, fromItem } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
+import { collectionNameOf } from '../catalog/namespace.ts';
 import { timestampAt } from '../session/cluster-time.ts';
 import { describeUpdate } from '../update/index.ts';
 
@@ -24,7 +25,7 @@ export interface Images {
 
 /** The fields that all events have. */
 export function eventHead(token: Doc, operationType: string, timeMs: number, path?: Namespace): Doc {
-  const ns = path && { db: path.database, coll: path.container };
+  const ns = path && { db: path.database, coll: collectionNameOf(path.container) };
   return doc({
     _id: token,
     operationType,

@@ -72,9 +72,9 @@ function listed(operation: Operation, entries: Doc[]): Doc[] {
 
 function listCollections(operation: Operation): Promise<Doc> {
   const { catalog, cursors } = operation.services;
-  const entries = catalog.list(operation.database).map(({ path, options, uuid }) =>
+  const entries = catalog.list(operation.database).map(({ name, options, uuid }) =>
     doc({
-      name: path.container,
+      name,
       type: 'collection',
       options,
       info: { readOnly: false, uuid },

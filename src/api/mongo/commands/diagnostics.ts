@@ -46,10 +46,10 @@ export async function storageStats(
 
 /** The running index builds: the only operations that `currentOp` lists. */
 export async function indexBuilds({ catalog, engine }: Services): Promise<Doc[]> {
-  const builds = catalog.list().map(async ({ path }) => {
+  const builds = catalog.list().map(async ({ path, name }) => {
     const done = (await engine.resources.usage(path)).indexPercent;
     if (done === 100) return [];
-    const command = { createIndexes: path.container, $db: path.database };
+    const command = { createIndexes: name, $db: path.database };
     return doc({
       op: 'command',
       active: true,

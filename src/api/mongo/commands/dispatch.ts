@@ -27,6 +27,7 @@ import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
 import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
 import { READ_COMMANDS } from './reads.ts';
+import { RENAME_COMMANDS } from './rename.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
@@ -42,6 +43,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     HANDSHAKE_COMMANDS,
     INDEX_COMMANDS,
     READ_COMMANDS,
+    RENAME_COMMANDS,
     SESSION_COMMANDS,
     WRITE_COMMANDS,
   ].flatMap((commands) => Object.entries(commands)),
@@ -52,14 +54,7 @@ const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTI
 const UNSUPPORTED = new Set([
   ...['applyOps', 'cloneCollectionAsCapped', 'compact', 'convertToCapped', 'createRole', 'createUser'],
   ...['dataSize', 'dbHash', 'dropRole', 'dropUser', 'filemd5', 'fsync', 'killOp', 'mapReduce', 'profile'],
-  ...[
-    'reIndex',
-    'renameCollection',
-    'replSetReconfig',
-    'replSetStepDown',
-    'reshardCollection',
-    'setParameter',
-  ],
+  ...['reIndex', 'replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter'],
   ...['shutdown', 'top', 'updateRole', 'updateUser', 'validate'],
 ]);
 

@@ -4,6 +4,7 @@ import { checkThroughput, type Throughput } from '../../../resource/index.ts';
 import { type Doc, doc, double, firstName, type Literal, MongoError, unsupported } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace, nameOf } from '../catalog/collection.ts';
 import { parseIndex, withIndex } from '../catalog/index-definition.ts';
+import { parseNamespace } from '../catalog/namespace.ts';
 import { rangeTokens } from '../change-stream/change-stream.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { buildIndexes } from './indexes.ts';
@@ -82,10 +83,12 @@ async function updateCollection(operation: Operation): Promise<Doc> {
 }
 
 function getCollection(operation: Operation): Doc {
-  const { path, record, shardKey, indexes } = operation.services.catalog.require(namespaceOf(operation));
+  const { path, name, record, shardKey, indexes } = operation.services.catalog.require(
+    namespaceOf(operation),
+  );
   return doc({
     database: path.database,
-    collection: path.container,
+    collection: name,
     shardKeyDefinition: shardKey && { [shardKey]: 'Hash' },
     ...describeThroughput(operation, record.rid),
     indexes: operation.flag('showIndexes') ? indexes.map(({ spec }) => spec) : undefined,
@@ -127,17 +130,16 @@ export const CUSTOM_ACTIONS: Commands = {
 };
 
 async function shardCollection(operation: Operation): Promise<Doc> {
-  const name = operation.refuse(['unique']).namespace.container;
-  const [database = '', ...rest] = name.split('.');
+  const name = operation.refuse(['unique']).string('shardCollection') ?? operation.missing('shardCollection');
   const key = operation.document('key') ?? operation.missing('key');
   if (key.size !== 1) throw unsupported('A shard key of several fields');
   const [shardKey] = parseIndex(doc({ key, name: 'shardKey' })).fields;
   if (shardKey === undefined)
     throw new MongoError('BadValue', `The shard key ${firstName(key)} must be "hashed" or 1`);
-  const collection = await operation.services.catalog.ensure(
-    { database, container: rest.join('.') },
-    { ...DEFAULT_SCHEMA, shardKey },
-  );
+  const collection = await operation.services.catalog.ensure(parseNamespace(name), {
+    ...DEFAULT_SCHEMA,
+    shardKey,
+  });
   if (collection.shardKey !== shardKey)
     throw new MongoError(
       'IllegalOperation',

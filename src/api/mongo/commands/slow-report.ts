@@ -56,7 +56,7 @@ function suggestedIndex({ collection, plan, options, stats }: Query): string | u
     .slice(0, INDEX_FIELDS_MAX)
     .map((field) => `${shellName(field)}: 1`);
   if (key.length === 0) return undefined;
-  return `db.getCollection(${JSON.stringify(collection.path.container)}).createIndex({${key.join(', ')}})`;
+  return `db.getCollection(${JSON.stringify(collection.name)}).createIndex({${key.join(', ')}})`;
 }
 
 function indexableFields(filter: Doc, isCollated: boolean): { field: string; isEquality: boolean }[] {

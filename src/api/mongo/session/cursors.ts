@@ -1,5 +1,6 @@
 /** Server-side cursors: batching, idle timeout and memory limits. */
 import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '../bson/index.ts';
+import { nameOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
@@ -66,7 +67,7 @@ export class Cursors {
   /** Replies with the first batch, and keeps the cursor if more may follow. */
   async open(operation: Operation, collection: string, source: CursorSource): Promise<Doc> {
     const options = operation.nested('cursor')?.allow(['batchSize']) ?? operation;
-    const namespace = `${operation.database}.${collection}`;
+    const namespace = nameOf({ database: operation.database, container: collection });
     const usedMs = operation.startedMs;
     operation.isAwaiting = source.resumeToken !== undefined;
     const cursor: Cursor = { operation, namespace, source, pending: [], position: 0, usedMs, isBusy: false };

@@ -11,7 +11,7 @@ export async function deleteExpired(services: Services): Promise<void> {
   const { account, region } = engine;
   // A delete wins over a concurrent update, so a lagging region would delete documents that were renewed.
   if (servingRegions(account)[0]?.name !== region || !takesWrites(account, region)) return;
-  for (const { path, indexes } of catalog.list()) {
+  for (const { path, name, indexes } of catalog.list()) {
     for (const {
       fields: [field],
       expireAfterSeconds,
@@ -20,7 +20,7 @@ export async function deleteExpired(services: Services): Promise<void> {
       if (expireAfterSeconds === undefined || field === undefined || field === '_ts') continue;
       const cutoff = new DateTime(Math.floor(runtime.nowMs() - expireAfterSeconds * 1000));
       const filter = { $and: [new Map([[field, doc({ $lte: cutoff })]]), partialFilter ?? {}] };
-      const command = doc({ delete: path.container, filter, $db: path.database });
+      const command = doc({ delete: name, filter, $db: path.database });
       try {
         const operation = new Operation(services, { id: 0, host: '', peer: '' }, command);
         await writeMatches(queryOf(operation, 'filter'), 'delete', { isMulti: true });
