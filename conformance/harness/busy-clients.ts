@@ -39,6 +39,19 @@ function connect(server) {
   return { ...clientsOf(server), discovering, items: discovering.database('graphs').container('busy') };
 }
 
+/**
+ * With each outage of its only host, `cassandra-driver` 4.10 gains one more concurrent reconnection, and these
+ * can throw when they overlap, whatever the server does. This does what docs/cassandra.md asks of applications.
+ * `cassandra/reconnection.test.ts` checks the overlap that a server can prevent.
+ */
+function surviveReconnectionRace({ controlConnection }) {
+  const refresh = controlConnection._refresh.bind(controlConnection);
+  controlConnection._refresh = (hosts) =>
+    refresh(hosts).catch((error) => {
+      if (!error.message.startsWith('Cannot read properties of null')) throw error;
+    });
+}
+
 export async function startBusyClients(server) {
   const all = Array.from({ length: CLIENTS_PER_API }, () => connect(server));
   const [{ cql, table, users }] = all;
@@ -48,13 +61,7 @@ export async function startBusyClients(server) {
   await cql('CREATE TABLE ks.busy (id text PRIMARY KEY, n int)');
   await table.createTable();
   await users.insertOne({});
-  /** The Cassandra drivers that have lost their control connection, and have not set up the next one. */
-  const reconnecting = new Set();
-  for (const { cassandra } of all)
-    cassandra.on('log', (_level, _source, message) => {
-      if (message === 'Trying to acquire a connection to a new host') reconnecting.add(cassandra);
-      else if (message.endsWith('and up to date')) reconnecting.delete(cassandra);
-    });
+  for (const { cassandra } of all) surviveReconnectionRace(cassandra);
   let phase = 0;
   let isOver = false;
   /** By client: the last phase in which it began a round trip that succeeded, and its last error. */
@@ -86,10 +93,6 @@ export async function startBusyClients(server) {
       const stuck = () =>
         [...states].filter(([, one]) => one.phase < phase).map(([name, { error }]) => `${name}: ${error}`);
       await expect.poll(stuck, { message: when, timeout: 45_000 }).toEqual([]);
-    },
-    /** Call it before a SIGKILL: `cassandra-driver` throws if a server dies while the driver reconnects. */
-    async awaitControlConnections() {
-      await expect.poll(() => reconnecting.size, { timeout: 45_000 }).toBe(0);
     },
     async close() {
       isOver = true;

@@ -26,23 +26,13 @@ async function start(flags: string[]) {
     await expect.poll(() => seen).toEqual(inserted);
   };
   await expectAllToWork('at the start');
-  return { running, clients, expectAllToWork };
+  return { running, expectAllToWork };
 }
 
-test.each([
-  { more: [], killsProcess: false },
-  { more: ['--isolation', 'process'], killsProcess: true },
-  { more: ['--workers', '2'], killsProcess: true },
-])(
+test.each([{ more: [] }, { more: ['--isolation', 'process'] }, { more: ['--workers', '2'] }])(
   'default clients and a change stream outlast a planned failover, a forced one and a restart $more',
-  async ({ more, killsProcess }) => {
-    const { running, clients, expectAllToWork } = await start([
-      '--regions',
-      'A,B',
-      '--write',
-      'single',
-      ...more,
-    ]);
+  async ({ more }) => {
+    const { running, expectAllToWork } = await start(['--regions', 'A,B', '--write', 'single', ...more]);
 
     await changeRegion(running.server, 'failover', 'B');
     await expectAllToWork('after a planned failover');
@@ -50,7 +40,6 @@ test.each([
     await running.restart();
     await expectAllToWork('after a restart');
 
-    if (killsProcess) await clients.awaitControlConnections();
     await new FaultClient(running.server.management).kill('B');
     await changeRegion(running.server, 'offline', 'B');
     await expectAllToWork('after a forced failover');
