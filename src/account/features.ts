@@ -12,6 +12,7 @@ export const FEATURES: readonly Feature[] = [
   'logLimit',
   'exactPatches',
   'exactIntegers',
+  'largeItems',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -299,4 +299,5 @@ export type Feature =
   | 'attemptFences'
   | 'logLimit'
   | 'exactPatches'
+  | 'largeItems'
   | 'exactIntegers';

@@ -1,5 +1,5 @@
 import { assert } from '../base/index.ts';
-import { ENTRY_BYTES_MAX, type Lsn, type PartitionNumber } from './log.ts';
+import { LARGE_ENTRY_BYTES_MAX, type Lsn, type PartitionNumber } from './log.ts';
 import type { PartitionState } from './partition-table.ts';
 
 /** All entries of one append are one write. */
@@ -19,7 +19,7 @@ export function checkAppend(
   assert(Number.isSafeInteger(expectedTail) && expectedTail >= 0, 'an LSN is a natural number');
   let bytes = 0;
   for (const entry of entries) {
-    assert(entry.length >= 1 && entry.length <= ENTRY_BYTES_MAX, 'an entry has 1 byte to 16 MiB');
+    assert(entry.length >= 1 && entry.length <= LARGE_ENTRY_BYTES_MAX, 'an entry has 1 byte to 384 MiB');
     bytes += entry.length;
   }
   assert(bytes <= APPEND_BYTES_MAX, 'an append has at most 1 GiB');

@@ -6,7 +6,8 @@ import { crc32 } from 'node:zlib';
 import type { BlobStore } from './blob-store.ts';
 
 export const BLOCK_HEADER_BYTES = 8;
-const BLOCK_BYTES_MAX = 256 << 20;
+/** A block may hold several concurrent versions of a large item. */
+const BLOCK_BYTES_MAX = 2 ** 31 - 1;
 /** A sync of gigabytes at once would stall the log's syncs on the same disk. */
 const UNSYNCED_BYTES_MAX = 16 << 20;
 

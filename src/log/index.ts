@@ -13,6 +13,7 @@ export { type FileLog, type FileLogOptions, hasFileLog, openFileLog } from './fi
 export {
   ENTRY_BYTES_MAX,
   FencedError,
+  LARGE_ENTRY_BYTES_MAX,
   type Log,
   LogDamagedError,
   LogLockedError,

@@ -9,6 +9,8 @@ export type PartitionNumber = number;
 
 /** The maximum size of one entry. */
 export const ENTRY_BYTES_MAX = 16 << 20;
+/** For an entry with a large item, which needs the feature `largeItems`. No log takes a longer entry. */
+export const LARGE_ENTRY_BYTES_MAX = 384 << 20;
 
 /** The log does not end at the expected tail: another writer appended, so the caller is no longer leader. */
 export class FencedError extends Error {
@@ -55,7 +57,7 @@ export class LogLockedError extends Error {
  *
  * Callers must use a single writer per partition and must not mutate entries after passing them in. Appends
  * may be pipelined, each expecting the tail that the previous one will produce. An entry has 1 to
- * `ENTRY_BYTES_MAX` bytes.
+ * `LARGE_ENTRY_BYTES_MAX` bytes.
  */
 export interface Log {
   /** LSN of the last durable entry; 0 when empty or unknown. */

@@ -266,7 +266,12 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#applied.takeNumber();
   }
 
-  commitDrafts(drafts: readonly ItemDraft[], { stamp }: CommitPoint, retry?: Entry['retry']): Promise<Lsn> {
+  commitDrafts(
+    drafts: readonly ItemDraft[],
+    { stamp }: CommitPoint,
+    retry?: Entry['retry'],
+    bytesMax = ENTRY_BYTES_MAX,
+  ): Promise<Lsn> {
     this.#admit();
     const head = this.#head(stamp);
     const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, this);
@@ -274,7 +279,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     this.#options.admitEntry?.(this.number, changes);
     // First, so that memory stays as it is when no entry can be made.
     const entry = encodeEntry({ changes, replaced: recorded(changes, this).replaced, retry });
-    if (entry.length > ENTRY_BYTES_MAX) return this.#refuse(tooLarge(), this.#applied.lsn);
+    if (entry.length > bytesMax) return this.#refuse(tooLarge(), this.#applied.lsn);
     const expectedTail = this.#applied.lsn;
     this.#advance(head);
     for (const { itemKey, operation } of changes) this.#apply(itemKey, this.lookup(itemKey), operation);

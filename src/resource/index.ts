@@ -62,6 +62,7 @@ export {
   etagWithin,
   ITEM_BYTES_MAX,
   itemTtl,
+  LARGE_ITEM_BYTES_MAX,
   ownTtl,
   type ReadItem,
   readItem,

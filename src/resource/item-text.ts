@@ -14,6 +14,8 @@ import { checkItemId } from './resource-id.ts';
 
 /** Of an item without its system properties, in bytes of UTF-8. */
 export const ITEM_BYTES_MAX = 2 * 1024 * 1024;
+/** Of a MongoDB document: JSON takes less than 18 times the 16 MiB that its BSON may have. */
+export const LARGE_ITEM_BYTES_MAX = 288 * 1024 * 1024;
 /** Room for those, however they are spelled: an item that was read is sent back, and patched, with them. */
 const SYSTEM_BYTES_MAX = 1024;
 
@@ -57,11 +59,16 @@ const ALWAYS_WANTED = wantedMembers([]);
 const systemNames: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
 
 /**
- * @throws DatabaseError `RequestEntityTooLarge` above 2 MiB, `BadRequest` for what is not a JSON object in
+ * @throws DatabaseError `RequestEntityTooLarge` above `bytesMax`, `BadRequest` for what is not a JSON object in
  * UTF-8, is nested too deeply, holds a number that no double can say, or has no legal `id`.
  */
-export function readItem(received: Buffer, wanted = ALWAYS_WANTED, idBytesMax?: number): ReadItem {
-  if (received.length > ITEM_BYTES_MAX + SYSTEM_BYTES_MAX) throw tooLarge();
+export function readItem(
+  received: Buffer,
+  wanted = ALWAYS_WANTED,
+  idBytesMax?: number,
+  bytesMax = ITEM_BYTES_MAX,
+): ReadItem {
+  if (received.length > bytesMax + SYSTEM_BYTES_MAX) throw tooLarge();
   const text = trim(received);
   if (!isUtf8(text)) throw invalidContent('it is not UTF-8');
   const members: JsonObject = {};
@@ -79,7 +86,7 @@ export function readItem(received: Buffer, wanted = ALWAYS_WANTED, idBytesMax?: 
   });
   if (text[0] !== BRACE_OPEN) throw invalidContent('it is not a JSON object');
   const own = system === undefined ? text : withoutMembers(text, system);
-  if (own.length > ITEM_BYTES_MAX) throw tooLarge();
+  if (own.length > bytesMax) throw tooLarge();
   checkItemId(members.id, idBytesMax);
   return { members, text: own };
 }

@@ -145,7 +145,9 @@ describe('documents', () => {
 
   test('an oversized document fails alone', async () => {
     const collection = await collectionOf();
-    expect(await codeOf(collection.insertMany([{ _id: 1 }, { text: 'x'.repeat(3 << 20) }]))).toBe(10334);
+    const documents = [{ _id: 1 }, { text: 'x'.repeat((16 << 20) - 32) }];
+    const reply = await collection.db.command({ insert: collection.collectionName, documents });
+    expect(reply.writeErrors).toMatchObject([{ index: 1, code: 10334 }]);
     expect(await ids(collection.find())).toEqual([1]);
   });
 

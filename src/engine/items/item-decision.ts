@@ -114,8 +114,9 @@ export function readOwn(
   handle: ContainerHandle,
   partitionKey: PartitionKey | undefined,
   body: Buffer,
+  bytesMax?: number,
 ): ReadItem {
-  const item = readItem(body, handle.wanted, handle.idBytesMax);
+  const item = readItem(body, handle.wanted, handle.idBytesMax, bytesMax);
   matchPartitionKey(handle.record.definition.partitionKey, { named: partitionKey, item: item.members });
   return item;
 }
@@ -125,8 +126,9 @@ export function readReplacement(
   handle: ContainerHandle,
   body: Buffer,
   target: { readonly id: string; readonly partitionKey: PartitionKey | undefined },
+  bytesMax?: number,
 ): ReadItem {
-  const item = readOwn(handle, target.partitionKey, body);
+  const item = readOwn(handle, target.partitionKey, body, bytesMax);
   if (item.members.id === target.id) return item;
   throw new DatabaseError('BadRequest', 'The id in the body of the item does not match the id in the path.');
 }

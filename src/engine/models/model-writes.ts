@@ -1,9 +1,10 @@
 /** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
-import type { Directory } from '../../account/index.ts';
+import { type Directory, hasFeature } from '../../account/index.ts';
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { etagOf, itemKey, type PutIntent, type StoredPut, type Transaction } from '../../partition/index.ts';
-import { CELLS_PRIORITY, checkTtl, ownTtl } from '../../resource/index.ts';
+import { CELLS_PRIORITY, checkTtl, LARGE_ITEM_BYTES_MAX, ownTtl } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -77,7 +78,12 @@ export function transact(
       return { ...head(LOOKUP_CHARGE), earlier };
     }
     requireUnfenced(runtime, attempts, scope);
-    const transaction = new ModelTransaction(handle, scope, partition.begin(epk));
+    const transaction = new ModelTransaction(
+      handle,
+      scope,
+      partition.begin(epk),
+      takesLargeItems(directory, handle),
+    );
     try {
       await transaction.run(body);
     } catch (error) {
@@ -85,6 +91,11 @@ export function transact(
     }
     return head(transaction.charge);
   });
+}
+
+/** Only MongoDB documents may exceed the limit of the NoSQL API. */
+function takesLargeItems(directory: Directory, { record }: ContainerHandle): boolean {
+  return record.definition.model?.api === 'mongo' && hasFeature(directory.state, 'largeItems');
 }
 
 function requireUnfenced(
@@ -116,13 +127,16 @@ class ModelTransaction implements ItemTransaction {
   readonly #handle: ContainerHandle;
   readonly #scope: PartitionScope;
   readonly #inner: Transaction;
+  readonly #itemBytesMax: number | undefined;
   /** Request units by item id. The charge of a write includes reading the item. */
   readonly #charges = new Map<string, number>();
 
-  constructor(handle: ContainerHandle, scope: PartitionScope, inner: Transaction) {
+  constructor(handle: ContainerHandle, scope: PartitionScope, inner: Transaction, isLarge: boolean) {
     this.#handle = handle;
     this.#scope = scope;
     this.#inner = inner;
+    this.#itemBytesMax = isLarge ? LARGE_ITEM_BYTES_MAX : undefined;
+    if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
   }
 
   get charge(): number {
@@ -172,7 +186,12 @@ class ModelTransaction implements ItemTransaction {
   }
 
   #intentOf(id: string, { body, edits, ttl, isUnindexed }: PutChange): PutIntent {
-    const item = readReplacement(this.#handle, body, { id, partitionKey: this.#scope.partitionKey });
+    const item = readReplacement(
+      this.#handle,
+      body,
+      { id, partitionKey: this.#scope.partitionKey },
+      this.#itemBytesMax,
+    );
     // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
     const intent = putIntent(this.#handle, item, {}, ownTtl);
     if (this.#handle.record.definition.model?.mergeRule === 'cells')

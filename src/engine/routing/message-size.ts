@@ -1,16 +1,20 @@
 import { DatabaseError } from '../../errors/index.ts';
+import { ITEM_BYTES_MAX, LARGE_ITEM_BYTES_MAX } from '../../resource/index.ts';
 
-/** Half of a frame between processes. A larger frame would end the channel, and all calls on it. */
+/** Half of the longest frame that every release takes. A longer one would end the channel and its calls. */
 const BYTES_MAX = 32 << 20;
 /** V8 writes objects of 2,000 levels, but overflows the receiver's stack when it reads them. */
 const DEPTH_MAX = 1_000;
 
 /** @throws DatabaseError `RequestEntityTooLarge` unless the bodies fit one message to or from a shard. */
 export function demandFit(bodies: readonly (Buffer | string | undefined)[]): void {
-  if (bodies.reduce((sum, body = '') => sum + Buffer.byteLength(body), 0) <= BYTES_MAX) return;
+  const sizes = bodies.map((body = '') => Buffer.byteLength(body));
+  // Only an account whose nodes all take longer frames has large items. A write counts two versions.
+  const bytesMax = sizes.some((size) => size > 2 * ITEM_BYTES_MAX) ? 2 * LARGE_ITEM_BYTES_MAX : BYTES_MAX;
+  if (sizes.reduce((sum, size) => sum + size, 0) <= bytesMax) return;
   throw new DatabaseError(
     'RequestEntityTooLarge',
-    'One operation carries at most 32 MiB of items to or from a shard.',
+    `One operation carries at most ${bytesMax >> 20} MiB of items to or from a shard.`,
   );
 }
 

@@ -1,7 +1,9 @@
 /** Checkpoints in PostgreSQL, one row for each write. `$1` is the stream and `$2` the blob. */
+
 import type { BlobStore } from '../blob-store.ts';
 import { LogEngineError } from './log-engine.ts';
 import type { PostgresPrimary } from './postgres-primary.ts';
+import { SLICE_BYTES } from './postgres-statements.ts';
 
 const OF_BLOB = 'stream = $1 AND name = $2';
 const LEADER = 'WITH leader AS (SELECT id FROM orrery_stream WHERE id = $1 AND claim = $3 FOR KEY SHARE)';
@@ -54,7 +56,7 @@ export function createPostgresBlobs(
           'read',
           name,
           offset + done,
-          Math.min(length - done, 1 << 28),
+          Math.min(length - done, SLICE_BYTES),
         );
         if (row === undefined || row.data.length === 0) break;
         parts.push(row.data);

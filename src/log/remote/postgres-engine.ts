@@ -63,9 +63,29 @@ export class PostgresEngine implements LogEngine {
     return row;
   }
 
-  read(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
+  async read(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
     const rows = Math.min(READ_ROWS_MAX, 1 + Math.floor(bytesMax / ROW_BYTES_GUESS));
-    return this.#primary.query('bulk', sql.READ, [this.#id, partition, fromLsn, rows, bytesMax]);
+    const values = [this.#id, partition, fromLsn, rows, bytesMax];
+    const batches: Batch[] = [];
+    for (const { size, ...batch } of await this.#primary.query<Batch & { size: number }>(
+      'bulk',
+      sql.READ,
+      values,
+    ))
+      batches.push(size === batch.data.length ? batch : await this.#completed(batch, size));
+    return batches;
+  }
+
+  /** Reads the slices of a large batch that follow its first. */
+  async #completed(batch: Batch, size: number): Promise<Batch> {
+    const slices = [batch.data];
+    for (let offset = batch.data.length; offset < size; offset += sql.SLICE_BYTES) {
+      const values = [this.#id, batch.partition, batch.lastLsn, offset];
+      const [row] = await this.#primary.query<{ data: Buffer }>('bulk', sql.READ_SLICE, values);
+      if (row === undefined) throw new LogEngineError('a batch was trimmed while it was read');
+      slices.push(row.data);
+    }
+    return { ...batch, data: Buffer.concat(slices) };
   }
 
   async purge(): Promise<void> {

@@ -7,6 +7,8 @@ const LANES = {
   commit: { max: 1, query_timeout: 5_000 },
   bulk: { max: 2, query_timeout: 30_000 },
 };
+/** A statement that carries a large entry gets the time to send it at this rate too. */
+const BYTES_PER_MS = 4_000;
 /** While a commit waits for dead standbys, claims must not pile up behind its row lock. */
 const LOCK_TIMEOUT_MS = 2_000;
 
@@ -62,7 +64,12 @@ class Member {
     return new Promise((resolve, reject) => {
       if (this.failure !== undefined) throw this.failure;
       this.#pending.add(reject);
-      this.#pools[lane].query({ ...statement, values }).then(
+      const bytes = values.reduce<number>(
+        (sum, value) => sum + (value instanceof Uint8Array ? value.length : 0),
+        0,
+      );
+      const query = { ...statement, values, query_timeout: LANES[lane].query_timeout + bytes / BYTES_PER_MS };
+      this.#pools[lane].query(query).then(
         ({ rows }) => {
           this.#pending.delete(reject);
           resolve(rows);

@@ -73,14 +73,26 @@ export const SWAP = {
     SELECT ${SETTINGS} FROM swapped`,
 };
 
+/** The most bytes to ask for in one value: PostgreSQL sends them as hex, which has to fit a string. */
+export const SLICE_BYTES = 16 << 20;
+
+/** Returns the first slice of each batch, and its whole size. */
 export const READ = {
   name: 'read',
   text: `
-    SELECT part::float8 AS partition, first_lsn::float8 AS "firstLsn", last_lsn::float8 AS "lastLsn", data
+    SELECT part::float8 AS partition, first_lsn::float8 AS "firstLsn", last_lsn::float8 AS "lastLsn",
+      length(data) AS size, substring(data FOR ${SLICE_BYTES}) AS data
     FROM (
       SELECT *, sum(length(data)) OVER (ORDER BY last_lsn ROWS UNBOUNDED PRECEDING) - length(data) AS before
       FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn >= $3 ORDER BY last_lsn LIMIT $4
     ) b WHERE before <= $5::float8 ORDER BY last_lsn`,
+};
+
+export const READ_SLICE = {
+  name: 'read-slice',
+  text: `
+    SELECT substring(data FROM $4::int + 1 FOR ${SLICE_BYTES}) AS data
+    FROM orrery_batch WHERE stream = $1 AND part = $2 AND last_lsn = $3`,
 };
 
 /** Returns a row if it deleted any. */

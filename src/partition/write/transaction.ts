@@ -63,7 +63,12 @@ export interface TransactionHost {
   /** Undefined when the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
   /** Makes the drafts one entry at `commitPoint`, which is still the present one. */
-  commitDrafts(drafts: readonly ItemDraft[], commitPoint: CommitPoint, retry?: RetryRecord): Promise<Lsn>;
+  commitDrafts(
+    drafts: readonly ItemDraft[],
+    commitPoint: CommitPoint,
+    retry?: RetryRecord,
+    bytesMax?: number,
+  ): Promise<Lsn>;
 }
 
 /** What a transaction's own writes change in what queries find. */
@@ -100,6 +105,8 @@ export class Transaction {
   readonly epk: EffectivePartitionKey;
   /** Logged with the writes, if there are any. */
   retry: RetryRecord | undefined;
+  /** Raised by a writer of large items. */
+  entryBytesMax = ENTRY_BYTES_MAX;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
   /** Unique values of what it has written. */
@@ -146,7 +153,7 @@ export class Transaction {
     const created = isCreation ? this.#host.takeNumber() : touched.created;
     const put = this.#render(touched, created, intent);
     const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);
-    if (bytes > ENTRY_BYTES_MAX) throw tooLarge();
+    if (bytes > this.entryBytesMax) throw tooLarge();
     this.#takeValues(key, put, touched, intent.roundsIntegers === true);
     this.#writtenBytes = bytes;
     // Patches of one item add up; with a whole write among them they are part of a whole write.
@@ -275,7 +282,9 @@ export class Transaction {
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
     if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#commitPoint.lsn, puts }));
-    return this.#host.commitDrafts(drafts, this.#commitPoint, this.retry).then((lsn) => ({ lsn, puts }));
+    return this.#host
+      .commitDrafts(drafts, this.#commitPoint, this.retry, this.entryBytesMax)
+      .then((lsn) => ({ lsn, puts }));
   }
 
   /**

@@ -10,7 +10,9 @@ import type { Channel } from './network.ts';
 type Message = readonly [id: number, value: unknown];
 
 /** Below the limit of a channel. */
-const FRAME_BYTES_MAX = 60 << 20;
+const FRAME_BYTES_MAX = 1000 << 20;
+/** Several messages share a frame only up to this size. */
+const SHARED_BYTES_MAX = 60 << 20;
 
 export interface CallLinkOptions<Q, A> {
   readonly runtime: Pick<Runtime, 'soon'>;
@@ -78,7 +80,7 @@ export class CallLink<Q, A> {
 function frameOf(messages: readonly Message[]): Buffer | undefined {
   try {
     const frame = serialize(messages);
-    return frame.length <= FRAME_BYTES_MAX ? frame : undefined;
+    return frame.length <= (messages.length > 1 ? SHARED_BYTES_MAX : FRAME_BYTES_MAX) ? frame : undefined;
   } catch {
     return undefined;
   }

@@ -4,7 +4,7 @@ import { assert, sameSecret } from '../../base/index.ts';
 import type { Channel, Network } from './network.ts';
 
 /** Longest frame that is sent or accepted, in bytes. */
-const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+const FRAME_BYTES_MAX = 1 << 30;
 const HEADER_BYTES = 4;
 const CONNECT_TIMEOUT_MS = 3_000;
 /** How long a caller may take to show its proof. Generous: a region's start fails when it is turned away. */
@@ -155,7 +155,7 @@ export class TcpChannel implements Channel {
   }
 
   send(frame: Uint8Array): void {
-    assert(frame.length <= FRAME_BYTES_MAX, 'frames are at most 64 MiB');
+    assert(frame.length <= FRAME_BYTES_MAX, 'frames are at most 1 GiB');
     if (this.#isClosed || this.#socket.destroyed) return;
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt32BE(frame.length);

@@ -281,7 +281,7 @@ describe.each([
   test('refuses what is no entry, no LSN and no partition', async () => {
     const log = await start();
     await expect(log.append(1, 0, [bytes('a'), Buffer.alloc(0)])).rejects.toThrow('1 byte');
-    await expect(log.append(1, 0, [Buffer.alloc((16 << 20) + 1)])).rejects.toThrow('16 MiB');
+    await expect(log.append(1, 0, [Buffer.allocUnsafe((384 << 20) + 1)])).rejects.toThrow('384 MiB');
     await expect(log.append(0, 0, many('a', 1))).rejects.toThrow('numbered');
     await expect(log.append(2 ** 32, 0, many('a', 1))).rejects.toThrow('numbered');
     await expect(log.append(1, -1, many('a', 1))).rejects.toThrow('natural');
@@ -292,12 +292,12 @@ describe.each([
 
   test('the largest entry goes in and comes back', async () => {
     const log = await start();
-    const large = Buffer.alloc(16 << 20, 'large');
+    const large = Buffer.alloc(17 << 20, 'large');
     await log.append(1, 0, [bytes('a'), large, bytes('b')]);
     await log.append(2, 0, many('c', 1));
     const again = await bench.reopen();
     const found = [...(await again.read(1, 1, 10)), ...(await again.read(1, 3, 10))];
-    expect(found.map((entry) => entry.length)).toEqual([1, 16 << 20, 1]);
+    expect(found.map((entry) => entry.length)).toEqual([1, 17 << 20, 1]);
     expect(Buffer.compare(found[1] ?? bytes(''), large)).toBe(0);
   });
 

@@ -36,6 +36,8 @@ async function find(operation: Operation): Promise<Doc> {
   const query = queryOf(operation.refuse(UNSUPPORTED_OPTIONS), 'filter');
   const { namespace, transaction, body } = operation;
   operation.flag('allowDiskUse');
+  // A hint for reading the oplog, which MongoDB itself has not needed since 4.4.
+  operation.flag('oplogReplay');
   // An unsharded collection has no partial results: its one partition answers, or the query fails.
   if (operation.flag('allowPartialResults') && query.collection?.shardKey !== undefined)
     throw unsupported('allowPartialResults on a sharded collection');
@@ -83,7 +85,7 @@ export function readCommand(run: Command['run'], fields: string[]): Command {
 export const READ_COMMANDS: Commands = {
   find: readCommand(find, [
     ...['filter', 'limit', 'singleBatch', 'batchSize', 'let', 'noCursorTimeout', 'allowDiskUse'],
-    ...['allowPartialResults', ...SHAPING_OPTIONS, ...UNSUPPORTED_OPTIONS],
+    ...['allowPartialResults', 'oplogReplay', ...SHAPING_OPTIONS, ...UNSUPPORTED_OPTIONS],
   ]),
   count: readCommand(count, ['query', 'skip', 'limit']),
   distinct: readCommand(distinct, ['key', 'query']),

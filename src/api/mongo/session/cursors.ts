@@ -3,7 +3,7 @@ import { type Doc, encodeDocument, MongoError, RawDocument, type Value } from '.
 import { nameOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
-import { BSON_BYTES_MAX } from '../wire/message.ts';
+import { BSON_BYTES_MAX, COMMAND_BYTES_MAX } from '../wire/message.ts';
 
 const FIRST_BATCH_DEFAULT = 101;
 const AWAIT_MS_DEFAULT = 1000;
@@ -158,10 +158,10 @@ async function takeBatch(
     }
     if (batch.length >= size || bytes >= BATCH_BYTES) break;
     const encoded = encodeDocument(document);
-    if (encoded.length > BSON_BYTES_MAX)
+    if (encoded.length > COMMAND_BYTES_MAX)
       throw new MongoError('BSONObjectTooLarge', 'A result exceeds 16 MiB');
     bytes += encoded.length;
-    if (bytes > BSON_BYTES_MAX) break;
+    if (bytes > BSON_BYTES_MAX && batch.length > 0) break;
     batch.push(new RawDocument(encoded));
     cursor.position++;
   }

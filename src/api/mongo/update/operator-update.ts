@@ -88,7 +88,7 @@ export function compileOperators(
       const old = draft.get(step.parts);
       const value = step.modify(old, original);
       if (isIdentical(old, value)) continue;
-      if (value !== undefined) checkTopLevelName(step.parts[0] as string);
+      if (value !== undefined && !isInsert) checkTopLevelName(step.parts[0] as string);
       draft.set(step.parts, value);
       touches.push(step);
     }
@@ -99,5 +99,8 @@ export function compileOperators(
 /** Refuses a top-level field that would pass for an operator. */
 export function checkTopLevelName(name: string): void {
   if (/^\$(?!(ref|id|db)$)/.test(name))
-    fail('DollarPrefixedFieldName', `The dollar ($) prefixed field '${name}' is not allowed in an update`);
+    fail(
+      'DollarPrefixedFieldName',
+      `The dollar ($) prefixed field '${name}' is not allowed in the update of an existing document`,
+    );
 }

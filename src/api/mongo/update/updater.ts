@@ -115,8 +115,14 @@ export function compileUpdate(
     return wholeUpdater('pipeline', compileReshapes(update, context));
   }
   if (!isOperatorDoc(update)) {
-    for (const name of update.keys()) checkTopLevelName(name);
-    return wholeUpdater('replacement', () => update);
+    const replacing = wholeUpdater('replacement', () => update);
+    return {
+      ...replacing,
+      apply(original) {
+        for (const name of update.keys()) checkTopLevelName(name);
+        return replacing.apply(original);
+      },
+    };
   }
   const run = compileOperators(update, filters, context, matcher);
   return {

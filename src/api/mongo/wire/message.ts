@@ -14,10 +14,11 @@ export const HEADER_BYTES = 16;
 export const MESSAGE_BYTES_MAX = 48_000_000;
 export const BSON_BYTES_MAX = 16 << 20;
 export const HANDSHAKE_BYTES_MAX = 64 << 10;
-const CONTAINERS_MAX = 1_500_000;
+/** As many as one document can have: an empty one with a name of one letter takes 8 bytes. */
+const CONTAINERS_MAX = BSON_BYTES_MAX / 8;
 export const WRITE_BATCH_MAX = 100_000;
-/** A command may exceed the document limit by the size of its own fields. */
-const COMMAND_BYTES_MAX = BSON_BYTES_MAX + (16 << 10);
+/** A command or a change event may exceed the document limit by the size of its own fields. */
+export const COMMAND_BYTES_MAX = BSON_BYTES_MAX + (16 << 10);
 
 const OP_REPLY = 1;
 const OP_QUERY = 2004;

@@ -16,6 +16,7 @@ import {
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
+import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
 import { withParents } from './merge-edits.ts';
 import { type RetryableStatement, recordAttempt } from './retry.ts';
@@ -34,6 +35,9 @@ export interface Insertion {
   readonly document: Doc;
   readonly change: PutChange;
 }
+
+/** Edits may be as large as their item. A larger item is written whole, so that its log entry fits. */
+const EDITED_BYTES_MAX = 128 << 20;
 
 /** Compiled once for each command, because a validator may read `$$NOW`. */
 const validators = new WeakMap<Operation, { collection: Collection; matcher: Matcher }>();
@@ -100,12 +104,10 @@ export function putOf(
     );
   const expires = collection.record.definition.defaultTtl !== undefined;
   const ttl = expires ? ownTtl({ ttl: jsonOf(document.get('ttl') ?? null) }) : undefined;
-  return {
-    kind: 'put',
-    body: Buffer.from(toItemText(document)),
-    edits: edits && withParents(operation, edits),
-    ttl,
-  };
+  const body = Buffer.from(toItemText(document));
+  checkDocumentSize(operation, document, body.length, before === undefined);
+  const hasEdits = edits !== undefined && body.length <= EDITED_BYTES_MAX;
+  return { kind: 'put', body, edits: hasEdits ? withParents(operation, edits) : undefined, ttl };
 }
 
 /** Atomic read-modify-write. `decide` may run more than once. @throws AlreadyExecuted */
