@@ -18,6 +18,7 @@ import {
   type Network,
   type Runtime,
   type SpareTime,
+  SpillFolder,
   sleep,
 } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
@@ -98,6 +99,7 @@ export class LocalRegion {
   readonly #options: LocalRegionOptions;
   readonly #gate: RegionGate;
   readonly #recovery: StoreRecovery;
+  readonly #spillFolder: SpillFolder;
   readonly #turns = new SerialQueue();
   #open: Open | undefined;
   /** The other regions know these, so the region listens there again when it reopens. */
@@ -115,6 +117,7 @@ export class LocalRegion {
     this.#gate = new RegionGate({ runtime, directory, region, unserved: this.unserved });
     this.handle = this.#gate.handle;
     this.refuse = this.#gate.refuse;
+    this.#spillFolder = new SpillFolder(options.disk, `${paths.root}/spill`);
     const openStore = () => openRegionStore(options);
     this.#recovery = new StoreRecovery({ runtime, logger, region, path: paths.store, openStore });
   }
@@ -171,6 +174,7 @@ export class LocalRegion {
   async #begin(remedy: StoreRemedy): Promise<void> {
     const files = await openRegionDisk(this.#options);
     try {
+      await this.#spillFolder.clear();
       this.#open = await this.#recovery.open(remedy, (store) => this.#beginOver(files, store));
       this.#gate.open(this.#open.api);
     } catch (error) {
@@ -254,6 +258,7 @@ export class LocalRegion {
     const apis = new RegionApis({
       ...shared,
       apiAddressOf,
+      spillFolder: this.#spillFolder,
       admits: this.#gate.admits,
       unserved: this.unserved,
     });

@@ -11,6 +11,7 @@ import {
   odataError,
   type Statement,
   type StatementResult,
+  TEMPORARY_COLLECTION,
   tableRequestKind,
 } from '../api/protocol/index.ts';
 import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
@@ -27,7 +28,8 @@ export type ApiAddressOf = (
   region: string,
 ) => { readonly host?: string; readonly port: number | undefined } | undefined;
 
-export interface RegionApisOptions extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault' | 'slowLog'> {
+export interface RegionApisOptions
+  extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault' | 'slowLog' | 'spillFolder' | 'stageBytesMax'> {
   readonly keys: () => AccountKeys;
   readonly access?: AccessControl;
   readonly unserved?: UnservedRequests;
@@ -119,13 +121,14 @@ export class RegionApis {
     return api.runStatement(statement).finally(() => api.close());
   }
 
-  /** Loads the MongoDB API, which sweeps TTL indexes, once a collection has one. */
+  /** Loads the MongoDB API, which sweeps TTL indexes and temporary collections, once there is one. */
   watchTtlIndexes(): void {
     const { engine, runtime, onFault } = this.#options;
     this.#cancelTtlCheck = runtime.after(TTL_CHECK_MS, () => {
       if (this.#apis.has('mongo')) return;
       const isNeeded = Object.values(engine.account.containers).some(
-        ({ definition: { model } }) => model?.api === 'mongo' && model.schema?.hasTtlIndex === true,
+        ({ definition: { id, model } }) =>
+          model?.api === 'mongo' && (model.schema?.hasTtlIndex === true || TEMPORARY_COLLECTION.test(id)),
       );
       if (isNeeded && this.#options.admits() === true) this.#load('mongo')?.catch(onFault);
       else this.watchTtlIndexes();
@@ -173,14 +176,25 @@ export class RegionApis {
   }
 
   #contextOf(api: ApiName): ApiContext {
-    const { engine, runtime, settings, onFault, apiAddressOf, slowLog } = this.#options;
+    const { engine, runtime, settings, onFault, apiAddressOf, slowLog, spillFolder, stageBytesMax } =
+      this.#options;
     const strict = settings?.strict ?? false;
     const addresses: ApiContext['addresses'] = (client) =>
       servingRegions(engine.account).flatMap(({ name }) => {
         const { host = client.host, port } = apiAddressOf?.(api, name) ?? {};
         return port === undefined ? [] : [{ name, host, port }];
       });
-    return { engine, runtime, strict, onFault, slowLog, addresses, keys: () => this.#currentKeys() };
+    return {
+      engine,
+      runtime,
+      strict,
+      onFault,
+      slowLog,
+      spillFolder,
+      stageBytesMax,
+      addresses,
+      keys: () => this.#currentKeys(),
+    };
   }
 
   #currentKeys(): readonly ApiKey[] {

@@ -59,8 +59,8 @@ const ALWAYS_WANTED = wantedMembers([]);
 const systemNames: ReadonlySet<string> = new Set(SYSTEM_PROPERTIES);
 
 /**
- * @throws DatabaseError `RequestEntityTooLarge` above `bytesMax`, `BadRequest` for what is not a JSON object in
- * UTF-8, is nested too deeply, holds a number that no double can say, or has no legal `id`.
+ * @throws DatabaseError `RequestEntityTooLarge` above `bytesMax`, `BadRequest` for what is not a JSON object
+ * in UTF-8, is nested too deeply, holds a number that no double can say, or has no legal `id`.
  */
 export function readItem(
   received: Buffer,

@@ -1,6 +1,6 @@
 /** The real MongoDB, Cassandra, Gremlin and Table APIs over simulated regions. */
 import { expect } from 'vitest';
-import type { ApiName, Statement, StatementResult } from '../../src/api/protocol/index.ts';
+import type { ApiContext, ApiName, Statement, StatementResult } from '../../src/api/protocol/index.ts';
 import type { Settings } from '../../src/base/index.ts';
 import { API_LOADERS, type Region, RegionApis } from '../../src/region/index.ts';
 import type { HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
@@ -24,7 +24,7 @@ export interface ApiEndpoint {
 /** Regions A, B and C, all writable. Time passes only inside `regions.until` and `regions.run`. */
 export async function openApiDeployment(
   api: ApiName,
-  options: RegionDeploymentOptions & { settings?: Settings } = {},
+  options: RegionDeploymentOptions & { settings?: Settings; context?: Partial<ApiContext> } = {},
 ) {
   // Simulated time must not wait for a module to load.
   const create = await API_LOADERS[api]();
@@ -35,6 +35,7 @@ export async function openApiDeployment(
       engine: region.engine,
       runtime: region.runtime,
       settings: options.settings,
+      ...options.context,
       loaders: { [api]: async () => create },
       keys: () => KEYS,
       admits: () => regions.isUp(region.name),

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { Binary, BSON, MongoClient, ObjectId } from 'mongodb';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { FaultClient } from '../../harness/fault-client.ts';
@@ -95,6 +95,29 @@ test('one byte more gets the error of mongod', async () => {
   expect(await codeOf(collection.updateOne({ _id: 1 }, { $set: { a: null } }))).toBe(17419);
   expect(await codeOf(collection.updateOne({ _id: 2 }, { $set: { n: 0, s } }, { upsert: true }))).toBe(17420);
   expect((await collection.findOneAndDelete({})).s).toHaveLength(BYTES_MAX - 31);
+});
+
+test('a sort of 120 MB spills to files that a restart removes, and $out stores it', async () => {
+  const flags = ['--regions', 'A'];
+  const first = await start({ flags });
+  const [database] = first.databases;
+  await database.collection('c').insertOne({ pad: 'x'.repeat(100_000) });
+  await database.collection('out').insertOne({});
+  const sorted = [{ $set: { _id: { $range: [0, 1200] } } }, { $unwind: '$_id' }, { $sort: { _id: -1 } }];
+  const aggregate = (pipeline, options) => database.collection('c').aggregate(pipeline, options);
+  expect(await codeOf(aggregate(sorted, { allowDiskUse: false }).next())).toBe(292);
+  await aggregate([...sorted, { $out: 'out' }]).next();
+  expect(await database.collection('out').countDocuments()).toBe(1200);
+  const files = () => {
+    const folder = readdirSync(first.server.data, { recursive: true }).find((path) => path.endsWith('spill'));
+    return folder !== undefined ? readdirSync(`${first.server.data}/${folder}`) : [];
+  };
+  expect(files()).toEqual([]);
+  expect((await aggregate(sorted, { batchSize: 1 }).next())._id).toBe(1199);
+  expect(files()).toHaveLength(1);
+  await first.server.kill();
+  await start({ flags, data: first.server.data });
+  expect(files()).toEqual([]);
 });
 
 test('--strict keeps the limit of 2 MiB', async () => {

@@ -2,6 +2,8 @@ import { type Cancel, CooperativeScheduler, type Runtime } from '../../runtime/i
 import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
 import { ObjectId } from './bson/index.ts';
 import { Catalog } from './catalog/catalog.ts';
+import { Temporaries } from './catalog/temporaries.ts';
+import { toMongoError } from './error-reply.ts';
 import type { Services } from './operation.ts';
 import { Cursors } from './session/cursors.ts';
 import { Sessions } from './session/sessions.ts';
@@ -18,9 +20,11 @@ const EXPIRY_INTERVAL_MS = 2000;
 export function createMongoApi(context: ApiContext): ConnectionApi {
   const { runtime } = context;
   const newObjectId = objectIdGenerator(runtime);
+  const catalog = new Catalog(context.engine);
   const services: Services = {
     ...context,
-    catalog: new Catalog(context.engine),
+    catalog,
+    temporaries: new Temporaries(catalog, runtime),
     cursors: new Cursors(),
     sessions: new Sessions(),
     scram: new Scram(context),
@@ -36,6 +40,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     runStatement: (statement) => runStatement(services, statement),
     close() {
       stopExpiry();
+      services.cursors.expire(Infinity);
       services.topology.close();
     },
   };
@@ -51,10 +56,18 @@ function objectIdGenerator(runtime: Runtime): () => ObjectId {
 function startExpiry(services: Services): Cancel {
   const { runtime, cursors, sessions } = services;
   let isDeleting = false;
+  let isSweeping = false;
+  const sweep = async () => {
+    isSweeping = true;
+    // Reports faults. After an expected error the next round continues.
+    await services.temporaries.sweep().catch((error: unknown) => toMongoError(error, services));
+    isSweeping = false;
+  };
   const expire = () => {
     cursors.expire(runtime.nowMs());
     sessions.expire(runtime.nowMs());
     cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);
+    if (!isSweeping) void sweep();
     if (isDeleting) return;
     isDeleting = true;
     void deleteExpired(services)

@@ -5,6 +5,7 @@ import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/inde
 import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
 import { namespaceOf } from './catalog/namespace.ts';
+import type { Temporaries } from './catalog/temporaries.ts';
 import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import type { Query } from './query/query.ts';
@@ -21,6 +22,7 @@ const TIMEOUT_MS_DEFAULT = 60_000;
 export interface Services extends ApiContext {
   readonly catalog: Catalog;
   readonly cursors: Cursors;
+  readonly temporaries: Temporaries;
   readonly sessions: Sessions;
   readonly scram: Scram;
   readonly topology: Topology;
@@ -115,6 +117,11 @@ export class Operation extends Fields {
 
   restartTimeout(nowMs = this.services.runtime.monotonicMs()): void {
     this.#deadlineMs = nowMs + (this.count('maxTimeMS') || TIMEOUT_MS_DEFAULT);
+  }
+
+  /** Restarts the default timeout, which is not meant for work that advances. `maxTimeMS` still holds. */
+  noteProgress(): void {
+    if (!this.count('maxTimeMS')) this.restartTimeout();
   }
 
   /** The time until the command times out. */

@@ -32,3 +32,4 @@ export { scanPages } from './scan-pages.ts';
 export { listShape, policyAdditions, withShortLists } from './slow-reports.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
 export { tableRequestKind } from './table-request-kind.ts';
+export { TEMPORARY_COLLECTION } from './temporary-collection.ts';

@@ -3,7 +3,7 @@
 import type { Json } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
-import type { AcceptConnection, HttpHandler, Runtime } from '../../runtime/index.ts';
+import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
 
 export type ApiName = 'mongo' | 'cassandra' | 'gremlin' | 'table';
 
@@ -33,6 +33,10 @@ export interface ApiContext {
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
   /** Absent: no operation is listed as slow. */
   readonly slowLog?: SlowLog | undefined;
+  /** Absent: no query may use the disk. */
+  readonly spillFolder?: SpillFolder | undefined;
+  /** The memory at which a stage of a query spills to disk, in place of the API's own limit. */
+  readonly stageBytesMax?: number | undefined;
   /** Reports an unexpected error: one that is neither a DatabaseError nor caused by the client. */
   readonly onFault: (error: unknown) => void;
 }

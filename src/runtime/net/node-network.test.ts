@@ -121,7 +121,7 @@ describe('frames', () => {
       });
     });
     const socket = dial(address);
-    socket.write(Buffer.from([0x04, 0, 0, 1]));
+    socket.write(Buffer.from([0x40, 0, 0, 1]));
     await until(() => isClosed && socket.destroyed);
   });
 });

@@ -72,6 +72,7 @@ export const CODES = {
   UnsupportedOpQueryCommand: 352,
   NotWritablePrimary: 10107,
   BSONObjectTooLarge: 10334,
+  OutOfDiskSpace: 14031,
   DuplicateKey: 11000,
   NotPrimaryNoSecondaryOk: 13435,
   TooManyRequests: 16500,

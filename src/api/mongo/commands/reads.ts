@@ -10,6 +10,7 @@ import {
   type Value,
 } from '../bson/index.ts';
 import { nameOf } from '../catalog/collection.ts';
+import { isEngineError } from '../error-reply.ts';
 import { distinctValues } from '../match/index.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
@@ -78,8 +79,26 @@ export function readCommand(run: Command['run'], fields: string[]): Command {
     isTransactional: true,
     followsReadPreference: true,
     fields: [...fields, 'collation', 'hint'],
-    run,
+    run: (operation) => readAcrossRenames(operation, run),
   };
+}
+
+/** A read that `$out` or a rename overtakes before its first reply starts again, on the new collection. */
+async function readAcrossRenames(operation: Operation, run: Command['run']): Promise<Doc> {
+  for (;;) {
+    try {
+      return await run(operation);
+    } catch (error) {
+      const isReplaced = ({ collection }: Query) =>
+        collection !== undefined &&
+        ![undefined, collection.record.rid].includes(
+          operation.services.catalog.find(collection.path)?.record.rid,
+        );
+      const isRepeatable = operation.transaction === undefined && operation.written.size === 0;
+      const isGone = isEngineError(error, 'IntendedContainerMismatch', 'NameCacheStale', 'OwnerNotFound');
+      if (!isGone || !isRepeatable || !operation.queries.splice(0).some(isReplaced)) throw error;
+    }
+  }
 }
 
 export const READ_COMMANDS: Commands = {

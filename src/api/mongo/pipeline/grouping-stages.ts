@@ -3,9 +3,7 @@ import {
   type Doc,
   doc,
   fail,
-  heapSize,
   isDoc,
-  keyOf,
   type MaybeValue,
   rankOf,
   unsupported,
@@ -13,8 +11,6 @@ import {
   withPath,
 } from '../bson/index.ts';
 import {
-  type Accumulator,
-  type Context,
   compileExpression,
   type Expression,
   mismatch,
@@ -25,61 +21,12 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { countWhile, isOperatorDoc } from '../match/index.ts';
-import { stageParts } from '../projection/index.ts';
-import { compileGroupField } from './group-fields.ts';
-import { type Keyed, orderBy, sortKeyed } from './sorting-stages.ts';
-import {
-  type Batches,
-  blocking,
-  inBatches,
-  MemoryMeter,
-  type StageBuilder,
-  type StageBuilders,
-} from './stage.ts';
+import { type Group, Grouping } from './grouping.ts';
+import { Sorter } from './sorter.ts';
+import { orderBy, sorting } from './sorting-stages.ts';
+import { batched, blocking, MemoryMeter, type StageBuilder, type StageBuilders } from './stage.ts';
 
-/** The heap that a group, or one of its accumulators, takes before it holds any value. */
-const GROUP_BYTES = 96;
 const COUNT_OUTPUT = doc({ count: { $sum: 1 } });
-
-/** Compiles accumulated fields into a function that groups documents by a key. */
-function compileGrouping(spec: Doc, context: Context): (input: Batches, idOf: Expression) => Promise<Doc[]> {
-  const fields = [...spec].map(([name, field]) => {
-    if (!isDoc(field) || !isOperatorDoc(field))
-      fail(40234, `The field '${name}' must be an accumulator object`);
-    if (name.includes('.')) fail(40235, `The field name '${name}' cannot contain '.'`);
-    if (name.startsWith('$')) fail(40236, `The field name '${name}' cannot be an operator name`);
-    if (field.size > 1) fail(40238, `The field '${name}' must specify one accumulator`);
-    const [operator, operand] = stageParts(field);
-    if (Array.isArray(operand)) fail(40237, `The ${operator} accumulator is a unary operator`);
-    return compileGroupField(operator, operand, context);
-  });
-  const names = [...spec.keys()];
-  const { collation } = context;
-  return async (input, idOf) => {
-    const meter = new MemoryMeter('$group');
-    const setting = { collation, hold: meter.hold };
-    const groups = new Map<string, { id: Value; accumulators: Accumulator[] }>();
-    for await (const batch of input) {
-      for (const root of batch) {
-        const id = idOf(root) ?? null;
-        const key = keyOf(id, collation);
-        let group = groups.get(key);
-        if (group === undefined) {
-          meter.reserve(heapSize(id) + key.length + GROUP_BYTES * (1 + fields.length));
-          group = { id, accumulators: fields.map((field) => field.start(setting, id)) };
-          groups.set(key, group);
-        }
-        for (let at = 0; at < fields.length; at++) group.accumulators[at]?.add(fields[at]?.input(root));
-      }
-    }
-    return Array.from(groups.values(), ({ id, accumulators }) =>
-      accumulators.reduce(
-        (result, accumulator, at) => result.set(names[at] as string, accumulator.result()),
-        doc({ _id: id }),
-      ),
-    );
-  };
-}
 
 function needComputed(spec: MaybeValue, name: string, code: number): MaybeValue {
   return isOperatorDoc(spec) || (typeof spec === 'string' && spec.startsWith('$'))
@@ -113,16 +60,18 @@ const bucket: StageBuilder = (spec, context, { name }) => {
   if (bucketOf(fallback) !== undefined)
     fail(40199, "The 'default' of $bucket must lie outside its boundaries");
   const keyed = compileExpression(needComputed(groupBy, name, 40202), context);
-  const group = compileGrouping(needDoc(output, name, 40196), context);
+  const grouping = new Grouping(needDoc(output, name, 40196), context);
   const idOf: Expression = (root) => {
     const id = bucketOf(keyed(root)) ?? fallback;
     return id === undefined
       ? fail(40066, '$bucket found a value outside its boundaries, and has no default')
       : id;
   };
-  return blocking(context, async (input) =>
-    (await group(input, idOf)).sort((a, b) => compare(a.get('_id'), b.get('_id'))),
+  const sort = sorting(
+    orderBy((root) => root.get('_id'), context),
+    context,
   );
+  return (input) => sort(grouping.run(input, idOf));
 };
 
 const bucketAuto: StageBuilder = (spec, context, { name }) => {
@@ -138,23 +87,36 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
     compileExpression(isDoc(groupBy) ? groupBy : needComputed(groupBy, name, 40239), context),
     context,
   );
-  const group = compileGrouping(needDoc(output, name, 40244), context);
+  const grouping = new Grouping(needDoc(output, name, 40244), context);
+  async function* filled(sorter: Sorter): AsyncGenerator<Doc> {
+    const size = Math.max(1, Math.round(sorter.count / count));
+    const resultOf = (group: Group, max: Value[]): Doc =>
+      grouping.resultOf({ ...group, id: new Map(group.id as Doc).set('max', max[0] as Value) });
+    let open: { group: Group; length: number } | undefined;
+    let last: Value[] = [];
+    let made = 0;
+    for await (const rows of sorter.sorted()) {
+      for (const [key, root] of rows) {
+        if (!open || (open.length >= size && made < count && order.compare(last, key) !== 0)) {
+          if (open) yield resultOf(open.group, key);
+          const setting = { collation: context.collation, hold: new MemoryMeter(name).hold };
+          open = { group: grouping.start(doc({ min: key[0] }), setting), length: 0 };
+          made++;
+        }
+        grouping.add(open.group, root);
+        open.length++;
+        last = key;
+      }
+    }
+    if (open) yield resultOf(open.group, last);
+  }
   return async function* (input) {
-    const rows = await sortKeyed(input, order, context);
-    const keyAt = (at: number): Value[] => (rows[Math.min(at, rows.length - 1)] as Keyed)[0];
-    const size = Math.max(1, Math.round(rows.length / count));
-    for (let from = 0, made = 1; from < rows.length; made++) {
-      let end = made === count ? rows.length : from + size;
-      while (end < rows.length && order.compare(keyAt(end - 1), keyAt(end)) === 0) end++;
-      const id = doc({ min: keyAt(from)[0], max: keyAt(end)[0] });
-      yield await group(
-        inBatches(
-          rows.slice(from, end).map((row) => row[1]),
-          context,
-        ),
-        () => id,
-      );
-      from = end;
+    const sorter = new Sorter(name, order.compare, context);
+    try {
+      await sorter.addAll(input, order.keyOf);
+      yield* batched(filled(sorter), context);
+    } finally {
+      await sorter.close();
     }
   };
 };
@@ -163,9 +125,9 @@ export const GROUPING_STAGES: StageBuilders = {
   $group: (spec, context, { name }) => {
     const id = needDoc(spec, name, 15947).get('_id');
     if (id === undefined) fail(15955, 'a group specification must include an _id');
-    const group = compileGrouping(withPath(spec, ['_id'], undefined), context);
+    const grouping = new Grouping(withPath(spec, ['_id'], undefined), context);
     const idOf = compileExpression(id, context);
-    return blocking(context, (input) => group(input, idOf));
+    return (input) => grouping.run(input, idOf);
   },
   $count: (spec, context, { name }) => {
     const field = needString(spec, name, 40156) || fail(40157, 'the count field must be a non-empty string');

@@ -170,7 +170,7 @@ test('groups under a collation', async () => {
 const manyLarge = [{ $set: { large: 'x'.repeat(2 ** 20), i: { $range: [0, 50] } } }, { $unwind: '$i' }];
 
 test.each([
-  ['a sort over the memory limit', [...manyLarge, { $sort: { i: 1 } }], 292],
+  ['a sort over the memory limit without a disk', [...manyLarge, { $sort: { i: 1 } }], 292],
   ['a group over the memory limit', [...manyLarge, { $group: { _id: 1, all: { $push: '$large' } } }], 292],
   ['a huge range', [{ $set: { x: { $range: [0, 2e9] } } }], 146],
   ['a value that doubles', [...manyLarge, ...Array(40).fill({ $set: { large: ['$large', '$large'] } })], 146],

@@ -1,11 +1,8 @@
-import { sortInTurns } from '../../../base/index.ts';
 import {
   compareValues,
-  type Doc,
   doc,
   double,
   fail,
-  heapSize,
   type MaybeValue,
   toNumber,
   type Value,
@@ -25,51 +22,15 @@ import {
 } from '../expression/index.ts';
 import { compileNearness, compileSort, type SortOrder } from '../match/index.ts';
 import { RESHAPES, stageParts } from '../projection/index.ts';
+import { sortKeyed } from './sorter.ts';
 import {
-  type Batches,
-  blocking,
   expanding,
-  MemoryMeter,
   matching,
   type PipelineContext,
   type Stage,
   type StageBuilder,
   type StageBuilders,
 } from './stage.ts';
-
-/** A document and its sort key. */
-export type Keyed = [key: Value[], document: Doc];
-
-/** Sorts stably. With a `limit`, at most twice as many documents are held. */
-export async function sortKeyed(
-  input: Batches,
-  order: SortOrder,
-  context: PipelineContext,
-  limit = Infinity,
-): Promise<Keyed[]> {
-  const meter = new MemoryMeter('Sort');
-  let rows: Keyed[] = [];
-  let cutoff: Value[] | undefined;
-  const trim = async (): Promise<void> => {
-    rows = await sortInTurns(
-      rows,
-      (a, b) => order.compare(a[0], b[0]),
-      () => context.pause(),
-    );
-    for (const dropped of rows.splice(limit)) meter.reserve(-heapSize(dropped));
-    cutoff = rows.at(-1)?.[0];
-  };
-  for await (const batch of input) {
-    for (const document of batch) {
-      const row: Keyed = [order.keyOf(document), document];
-      if (cutoff && order.compare(row[0], cutoff) >= 0) continue;
-      meter.hold(row);
-      if (rows.push(row) >= 2 * limit) await trim();
-    }
-  }
-  await trim();
-  return rows;
-}
 
 /** The ascending order of a computed value. */
 export function orderBy(evaluate: Expression, context: Context): SortOrder {
@@ -90,10 +51,11 @@ function demandOf(following: readonly Value[]): number {
   return Infinity;
 }
 
-function sorting(order: SortOrder, context: PipelineContext, limit: number): Stage {
-  return blocking(context, async (input) =>
-    (await sortKeyed(input, order, context, limit)).map((row) => row[1]),
-  );
+/** A stage that sorts stably. Only its first `limit` documents are complete. */
+export function sorting(order: SortOrder, context: PipelineContext, limit?: number): Stage {
+  return async function* (input) {
+    for await (const rows of sortKeyed(input, order, context, limit)) yield rows.map((row) => row[1]);
+  };
 }
 
 const geoNear: StageBuilder = (spec, context, { name, following }) => {

@@ -1,3 +1,4 @@
+import type { SpillFolder } from '../../../runtime/index.ts';
 import { type Doc, doc, fail, heapSize, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
 import {
   type Context,
@@ -25,9 +26,16 @@ export interface PipelineContext extends Context {
   /** At least the documents of a collection that match a filter. */
   read(collection: string, filter: Doc, database?: string): Batches;
   /** For `$out`. */
-  replaceAll?(target: Target, docs: Doc[]): Promise<void>;
+  replaceAll?(target: Target, input: Batches): Promise<void>;
   /** For `$merge`: inserts a document, or replaces the one with its `_id`. */
   save?(target: Target, document: Doc, isNew: boolean): Promise<void>;
+  /** Absent: nothing spills to disk. */
+  readonly spillFolder?: Pick<SpillFolder, 'create'> | undefined;
+  /** The command's `allowDiskUse`; true by default. */
+  readonly allowsDiskUse?: boolean;
+  readonly stageBytesMax?: number | undefined;
+  /** Called after a step of work that grows with the data, so that the default timeout does not end it. */
+  noteProgress?(): void;
   /** The path of the collection's geospatial index, for `$geoNear`. */
   readonly geoField?: string | undefined;
 }
@@ -50,7 +58,7 @@ const BATCH_LENGTH = 128;
 /** A stage that makes documents passes them on once they take this much. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 
-/** Counts what a stage holds. Nothing spills to disk. */
+/** Counts what a stage holds that cannot spill to disk. */
 export class MemoryMeter {
   readonly #stage: string;
   #bytes = 0;
@@ -60,17 +68,38 @@ export class MemoryMeter {
   }
 
   readonly hold = (value: MaybeValue, released?: MaybeValue): void => {
-    this.reserve(heapSize(value) - (released === undefined ? 0 : heapSize(released)));
-  };
-
-  reserve(bytes: number): void {
-    this.#bytes += bytes;
+    this.#bytes += heapSize(value) - (released === undefined ? 0 : heapSize(released));
     if (this.#bytes > MEMORY_BYTES_MAX)
       fail(
-        'QueryExceededMemoryLimitNoDiskUseAllowed',
-        `${this.#stage} exceeded the memory limit of 100 MiB; allowDiskUse is not supported`,
+        'ExceededMemoryLimit',
+        `${this.#stage} exceeded the memory limit of 100 MiB, and cannot spill to disk`,
       );
+  };
+}
+
+/** The memory at which a stage spills to disk. */
+export const stageBytesMax = (context: PipelineContext): number => context.stageBytesMax ?? MEMORY_BYTES_MAX;
+
+/** Called by a stage that has reached its memory limit. */
+export function requireDiskUse(context: PipelineContext, stage: string): void {
+  if (context.spillFolder !== undefined && context.allowsDiskUse !== false) return;
+  fail(
+    'QueryExceededMemoryLimitNoDiskUseAllowed',
+    `${stage} exceeded memory limit of ${stageBytesMax(context)} bytes, and allowDiskUse is false`,
+  );
+}
+
+/** Documents as batches of a bounded size, with a pause after each. */
+export async function* batched(documents: AsyncIterable<Doc>, context: PipelineContext): Batches {
+  let [batch, bytes]: [Doc[], number] = [[], 0];
+  for await (const document of documents) {
+    bytes += heapSize(document, BATCH_BYTES);
+    if (batch.push(document) < BATCH_LENGTH && bytes < BATCH_BYTES) continue;
+    yield batch;
+    [batch, bytes] = [[], 0];
+    await context.pause();
   }
+  if (batch.length > 0) yield batch;
 }
 
 /** A list as batches, with a pause before each. */

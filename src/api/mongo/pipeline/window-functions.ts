@@ -31,18 +31,23 @@ import {
   UTC,
   unitOf,
 } from '../expression/index.ts';
-import { countWhile } from '../match/index.ts';
 import { compileGroupField } from './group-fields.ts';
+import type { Paged, Spool } from './spool.ts';
 import { MemoryMeter } from './stage.ts';
 
-/** The documents of one partition in order, with their sort keys. */
-export interface Partition {
-  readonly documents: Doc[];
-  readonly keys: Value[];
+/** The documents of one partition in order. The key of each is the value of its first sort field. */
+export type Partition = Pick<Spool, 'length' | 'row'>;
+
+/** Gives the value for each document of a partition in turn, and a promise where it waits for the disk. */
+export type WindowFunction = (partition: Partition) => Generator<Value | Promise<void>, void, void>;
+
+function* keyAt(partition: Partition, at: number): Paged<MaybeValue> {
+  return (yield* partition.row(at))[0][0];
 }
 
-/** Gives the value for each document of a partition in turn. */
-export type WindowFunction = (partition: Partition) => Iterable<Value>;
+function* documentAt(partition: Partition, at: number): Paged<Doc> {
+  return (yield* partition.row(at))[1];
+}
 
 /** What a window function is compiled with. */
 interface Setting {
@@ -53,7 +58,14 @@ interface Setting {
 }
 
 type Builder = (spec: Value, setting: Setting) => WindowFunction;
-type Frame = (partition: Partition, at: number) => [from: number, end: number];
+type Bounds = readonly [from: number, end: number];
+/** The window of a document. The search starts at `last`, the window of the document before. */
+type Frame = (partition: Partition, at: number, last: Bounds) => Bounds | Paged<Bounds>;
+
+function* boundsOf(frame: Frame, partition: Partition, at: number, last: Bounds): Paged<Bounds> {
+  const found = frame(partition, at, last);
+  return 'next' in found ? yield* found : found;
+}
 
 function needOneSortKey({ name, sortBy }: Setting): void {
   if (sortBy.size !== 1) fail(5371602, `${name} requires a sortBy with exactly one field`);
@@ -82,19 +94,32 @@ function compileFrame(setting: Setting): Frame {
   if (range === undefined) {
     if (setting.sortBy.size === 0 && bounds.some(Number.isFinite))
       fail(5339901, 'Document-based bounds require a sortBy');
-    return ({ keys }, at) => [Math.max(0, at + low), Math.max(0, Math.min(keys.length, at + high + 1))];
+    return ({ length }, at) => [Math.max(0, at + low), Math.max(0, Math.min(length, at + high + 1))];
   }
   needOneSortKey(setting);
   if (toNumber([...setting.sortBy.values()][0]) !== 1)
     fail(8947401, 'Range-based bounds require an ascending sortBy');
   const placeOf = (key: MaybeValue): number =>
     toNumber(coordinateOf(key, unit !== undefined, 'A range window'));
-  return ({ keys }, at) => {
-    const place = placeOf(keys[at]);
+  function* countWhile(
+    partition: Partition,
+    guess: number,
+    holds: (place: number) => boolean,
+  ): Paged<number> {
+    let count = guess;
+    while (count > 0 && !holds(placeOf(yield* keyAt(partition, count - 1)))) count--;
+    while (count < partition.length && holds(placeOf(yield* keyAt(partition, count)))) count++;
+    return count;
+  }
+  return function* (partition, at, [from, end]) {
+    const own = placeOf(yield* keyAt(partition, at));
     const [least = 0, most = 0] = bounds.map((by) =>
-      unit && Number.isFinite(by) ? addUnits(place, unitOf(unit), by, UTC) : place + by,
+      unit && Number.isFinite(by) ? addUnits(own, unitOf(unit), by, UTC) : own + by,
     );
-    return [countWhile(keys, (key) => placeOf(key) < least), countWhile(keys, (key) => placeOf(key) <= most)];
+    return [
+      yield* countWhile(partition, from, (place) => place < least),
+      yield* countWhile(partition, end, (place) => place <= most),
+    ] as const;
   };
 }
 
@@ -106,10 +131,12 @@ const accumulating: Builder = (spec, setting) => {
     field.start({ collation: setting.context.collation, hold: new MemoryMeter(setting.name).hold }, null);
   return function* (partition) {
     let [accumulator, first, next] = [start(), 0, 0];
-    for (const at of partition.documents.keys()) {
-      const [from, end] = frame(partition, at);
+    let bounds: Bounds = [0, 0];
+    for (let at = 0; at < partition.length; at++) {
+      bounds = yield* boundsOf(frame, partition, at, bounds);
+      const [from, end] = bounds;
       if (from !== first) [accumulator, first, next] = [start(), from, from];
-      while (next < end) accumulator.add(field.input(partition.documents[next++] as Doc));
+      while (next < end) accumulator.add(field.input(yield* documentAt(partition, next++)));
       yield accumulator.result();
     }
   };
@@ -124,9 +151,22 @@ function overPoints(
 ): WindowFunction {
   const frame = compileFrame(setting);
   return function* (partition) {
-    const points = partition.documents.map((root, at) => pointOf(root, partition.keys[at]));
-    for (const at of points.keys())
-      yield fold(points.slice(...frame(partition, at)).filter((point) => point !== undefined));
+    let bounds: Bounds = [0, 0];
+    let first = 0;
+    /** Those of the last window, from `first` on. */
+    const points: (Point | undefined)[] = [];
+    for (let at = 0; at < partition.length; at++) {
+      bounds = yield* boundsOf(frame, partition, at, bounds);
+      const [from, end] = bounds;
+      points.splice(0, from < first ? Infinity : from - first);
+      points.splice(Math.max(0, end - from));
+      first = from;
+      while (first + points.length < end) {
+        const [[key], root] = yield* partition.row(first + points.length);
+        points.push(pointOf(root, key));
+      }
+      yield fold(points.filter((point) => point !== undefined));
+    }
   };
 }
 
@@ -189,10 +229,13 @@ const ranking =
   (spec, setting) => {
     optionsOf(spec, setting.name, '');
     needOneSortKey(setting);
-    return function* ({ keys }) {
+    return function* (partition) {
       let rank = 0;
-      for (const [at, key] of keys.entries()) {
-        rank = next(rank, at, at > 0 && compareValues(keys[at - 1], key, setting.context.collation) === 0);
+      let last: MaybeValue;
+      for (let at = 0; at < partition.length; at++) {
+        const key = yield* keyAt(partition, at);
+        rank = next(rank, at, at > 0 && compareValues(last, key, setting.context.collation) === 0);
+        last = key;
         yield rank;
       }
     };
@@ -201,13 +244,16 @@ const ranking =
 const linearFill: Builder = (spec, setting) => {
   needOneSortKey(setting);
   const evaluate = compileExpression(spec, setting.context);
-  return function* ({ documents, keys }) {
+  return function* (partition) {
+    const isDate = (yield* keyAt(partition, 0)) instanceof DateTime;
     let known: Point | undefined;
+    let last: MaybeValue;
     const gap: Numeric[] = [];
-    for (const [at, root] of documents.entries()) {
-      const [x, value] = [coordinateOf(keys[at], keys[0] instanceof DateTime, setting.name), evaluate(root)];
-      if (compareValues(keys[at - 1], keys[at]) === 0)
-        fail(6050106, 'There can be no repeated values in the sort field');
+    for (let at = 0; at < partition.length; at++) {
+      const [[key], root] = yield* partition.row(at);
+      const [x, value] = [coordinateOf(key, isDate, setting.name), evaluate(root)];
+      if (compareValues(last, key) === 0) fail(6050106, 'There can be no repeated values in the sort field');
+      last = key;
       if (isNullish(value)) {
         gap.push(x);
         continue;
@@ -232,19 +278,19 @@ const UNFRAMED: Readonly<Record<string, Builder>> = {
     if (sortBy.size === 0) fail('FailedToParse', '$shift requires a sortBy');
     const [evaluate, by] = [compileExpression(options.output, context), needInteger(options.by, name, 9)];
     const fallback = compileExpression(options.default, context)(doc());
-    return function* ({ documents }) {
-      for (const at of documents.keys()) {
-        const root = documents[at + by];
-        yield (root ? evaluate(root) : fallback) ?? null;
+    return function* (partition) {
+      for (let at = by; at < partition.length + by; at++) {
+        const isInside = at >= 0 && at < partition.length;
+        yield (isInside ? evaluate(yield* documentAt(partition, at)) : fallback) ?? null;
       }
     };
   },
   $locf: (spec, { context }) => {
     const evaluate = compileExpression(spec, context);
-    return function* ({ documents }) {
+    return function* (partition) {
       let last: Value = null;
-      for (const root of documents) {
-        last = evaluate(root) ?? last;
+      for (let at = 0; at < partition.length; at++) {
+        last = evaluate(yield* documentAt(partition, at)) ?? last;
         yield last;
       }
     };
@@ -256,10 +302,10 @@ const UNFRAMED: Readonly<Record<string, Builder>> = {
       fail('FailedToParse', `${name} requires a sortBy, and either 'N' or an 'alpha' between 0 and 1`);
     const weight = N === undefined ? toNumber(alpha) : 2 / (needInteger(N, name, 9, 1, Infinity) + 1);
     const evaluate = compileExpression(input, context);
-    return function* ({ documents }) {
+    return function* (partition) {
       let average: Numeric | null = null;
-      for (const root of documents) {
-        const value = evaluate(root);
+      for (let at = 0; at < partition.length; at++) {
+        const value = evaluate(yield* documentAt(partition, at));
         if (isNumeric(value)) average = add(multiply(value, weight), multiply(average ?? value, 1 - weight));
         yield isNumeric(value) ? average : null;
       }

@@ -28,26 +28,29 @@ import {
   unitOf,
 } from '../expression/index.ts';
 import { compileSort, type SortOrder } from '../match/index.ts';
-import { orderBy, sortKeyed } from './sorting-stages.ts';
+import type { Keyed } from './row-file.ts';
+import { sortKeyed } from './sorter.ts';
+import { orderBy } from './sorting-stages.ts';
+import { Spool } from './spool.ts';
 import {
   type Batches,
-  expanding,
-  inBatches,
+  batched,
   type PipelineContext,
   type StageBuilder,
   type StageBuilders,
 } from './stage.ts';
-import { compileWindowFunction, coordinateOf, type Partition } from './window-functions.ts';
+import { compileWindowFunction, coordinateOf } from './window-functions.ts';
 
 /** Documents that one `$densify` may make. */
 const GENERATED_MAX = 500_000;
 
-/** Sorts the input, and splits it by the value of an expression. */
+/** Sorts the input, and splits it by an expression. A partition is closed when the next is asked for. */
 function compilePartitioning(
+  name: string,
   partitionBy: MaybeValue,
   sortBy: Doc,
   context: PipelineContext,
-): (input: Batches) => Promise<Partition[]> {
+): (input: Batches) => AsyncIterable<Spool> {
   const [outer, inner] = [
     orderBy(compileExpression(partitionBy, context), context),
     compileSort(sortBy, context),
@@ -56,37 +59,49 @@ function compilePartitioning(
     keyOf: (root) => [...outer.keyOf(root), inner.keyOf(root)],
     compare: (a, b) => outer.compare(a, b) || inner.compare(a[1] as Value[], b[1] as Value[]),
   };
-  return async (input) => {
-    const partitions: Partition[] = [];
+  return async function* (input) {
+    let partition = new Spool(name, context);
     let previous: Value[] | undefined;
-    for (const [key, root] of await sortKeyed(input, order, context)) {
-      if (Array.isArray(key[0]))
-        fail('TypeMismatch', 'An expression used to partition cannot evaluate to an array');
-      if (!previous || outer.compare(previous, key) !== 0) partitions.push({ documents: [], keys: [] });
-      partitions.at(-1)?.documents.push(root);
-      partitions.at(-1)?.keys.push((key[1] as Value[])[0] ?? null);
-      previous = key;
+    try {
+      for await (const rows of sortKeyed(input, order, context)) {
+        for (const [key, root] of rows) {
+          if (Array.isArray(key[0]))
+            fail('TypeMismatch', 'An expression used to partition cannot evaluate to an array');
+          if (previous && outer.compare(previous, key) !== 0) {
+            yield partition;
+            await partition.close();
+            partition = new Spool(name, context);
+          }
+          await partition.add([[(key[1] as Value[])[0] ?? null], root]);
+          previous = key;
+        }
+      }
+      if (previous) yield partition;
+    } finally {
+      await partition.close();
     }
-    return partitions;
   };
 }
 
 const setWindowFields: StageBuilder = (spec, context, { name }) => {
   const options = optionsOf(spec, name, 'partitionBy? sortBy? output');
   const sortBy = needDoc(options.sortBy ?? doc(), 'sortBy', 14);
-  const split = compilePartitioning(options.partitionBy, sortBy, context);
+  const split = compilePartitioning(name, options.partitionBy, sortBy, context);
   const outputs = [...needDoc(options.output, 'output', 14)].map(([path, field]) => ({
     parts: fieldPath(path),
     run: compileWindowFunction(field, sortBy, context),
   }));
   return async function* (input) {
-    for (const partition of await split(input)) {
-      const columns = outputs.map(({ parts, run }) => ({ parts, values: run(partition)[Symbol.iterator]() }));
-      for (const root of partition.documents) {
+    for await (const partition of split(input)) {
+      const columns = outputs.map(({ parts, run }) => ({ parts, values: run(partition) }));
+      for await (let [, result] of partition.rows()) {
         await context.pause();
-        yield [
-          columns.reduce((result, { parts, values }) => withPath(result, parts, values.next().value), root),
-        ];
+        for (const { parts, values } of columns) {
+          let { value } = values.next();
+          for (; value instanceof Promise; { value } = values.next()) await value;
+          result = withPath(result, parts, value as Value);
+        }
+        yield [result];
       }
     }
   };
@@ -154,43 +169,58 @@ const densify: StageBuilder = (spec, context, { name }) => {
   const { bounds, check, next } = densifyRange(range);
   if (bounds === 'partition' && paths.length === 0)
     fail(5733408, "The bounds 'partition' require partitionByFields");
-  const split = compilePartitioning(partitionByPaths(paths), doc().set(parts.join('.'), 1), context);
-  const endsOf = (partitions: Partition[]): MaybeValue[] => {
-    const keys = partitions
-      .flatMap((partition) => partition.keys)
-      .filter((key) => key !== null)
-      .sort(compareValues);
-    return [keys[0], keys.at(-1)];
+  const split = compilePartitioning(name, partitionByPaths(paths), doc().set(parts.join('.'), 1), context);
+  const widen = (ends: MaybeValue[], root: Doc): void => {
+    const value = valueAtPath(root, parts);
+    if (isNullish(value)) return;
+    check(value);
+    if (ends[0] === undefined || compareValues(value, ends[0]) < 0) ends[0] = value;
+    if (ends[1] === undefined || compareValues(value, ends[1]) > 0) ends[1] = value;
   };
-  function* densified(partitions: Partition[]): Generator<Doc> {
-    const shared = bounds === 'full' ? endsOf(partitions) : bounds;
+  async function* densified(input: Batches): AsyncGenerator<Doc> {
+    const full: MaybeValue[] = [];
+    async function* measured(): Batches {
+      for await (const batch of input) {
+        for (const root of batch) widen(full, root);
+        yield batch;
+      }
+    }
     let generated = 0;
-    for (const partition of partitions.length > 0 ? partitions : [{ documents: [], keys: [] }]) {
-      const [low, high] = Array.isArray(shared) ? shared : endsOf([partition]);
+    async function* filled(
+      rows: AsyncIterable<Keyed> | Keyed[],
+      [low, high]: MaybeValue[],
+    ): AsyncGenerator<Doc> {
       const isInside = (value: Value): boolean =>
         compareValues(value, high) < (Array.isArray(bounds) ? 0 : 1);
-      const seed = paths.reduce(
-        (made, path) => withPath(made, path, valueAtPath(partition.documents[0], path)),
-        doc(),
-      );
+      let seed: Doc | undefined;
       let place = low;
-      for (const root of [...partition.documents, undefined]) {
-        const value = root ? valueAtPath(root, parts) : MAX_KEY;
-        if (root && !isNullish(value)) check(value);
+      function* upTo(value: MaybeValue): Generator<Doc> {
         for (
           ;
           place !== undefined && isInside(place) && compareValues(place, value) <= 0;
           place = next(place)
         ) {
           if (++generated > GENERATED_MAX) fail(5897900, `$densify can fill at most ${GENERATED_MAX} steps`);
-          if (compareValues(place, value) < 0) yield withPath(seed, parts, place);
+          if (compareValues(place, value) < 0) yield withPath(seed ?? doc(), parts, place);
         }
-        if (root) yield root;
       }
+      for await (const [, root] of rows) {
+        seed ??= paths.reduce((made, path) => withPath(made, path, valueAtPath(root, path)), doc());
+        yield* upTo(valueAtPath(root, parts));
+        yield root;
+      }
+      yield* upTo(MAX_KEY);
     }
+    let isEmpty = true;
+    for await (const partition of split(measured())) {
+      isEmpty = false;
+      const own: MaybeValue[] = [];
+      if (bounds === 'partition') for await (const [, root] of partition.rows()) widen(own, root);
+      yield* filled(partition.rows(), Array.isArray(bounds) ? bounds : bounds === 'full' ? full : own);
+    }
+    if (isEmpty && Array.isArray(bounds)) yield* filled([], bounds);
   }
-  return (input) =>
-    expanding(context, async () => densified(await split(input)))(inBatches([doc()], context));
+  return (input) => batched(densified(input), context);
 };
 
 export const WINDOW_STAGES: StageBuilders = {

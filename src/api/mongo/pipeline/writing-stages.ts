@@ -5,6 +5,7 @@ import {
   fail,
   isDoc,
   isNullish,
+  keyOf,
   show,
   unsupported,
   type Value,
@@ -20,7 +21,9 @@ import {
   optionsOf,
 } from '../expression/index.ts';
 import { compileReshapes } from '../projection/index.ts';
+import { Spool } from './spool.ts';
 import {
+  batched,
   blocking,
   gather,
   MemoryMeter,
@@ -67,6 +70,23 @@ function mergeFilter(result: Doc, paths: string[][]): Doc | undefined {
   return filter;
 }
 
+/** Splits results before each one that an earlier write could affect. Only distinct `_id`s rule that out. */
+function* independentRuns(results: Doc[], paths: string[][], { collation }: Context): Generator<Doc[]> {
+  const isById = paths.some((parts) => parts.join('.') === '_id');
+  const keys = new Set<string>();
+  let from = 0;
+  for (const [at, result] of results.entries()) {
+    const key = result.has('_id') ? keyOf(result.get('_id'), collation) : undefined;
+    if (at > 0 && (!isById || (key !== undefined && keys.has(key)))) {
+      yield results.slice(from, at);
+      from = at;
+      keys.clear();
+    }
+    if (key !== undefined) keys.add(key);
+  }
+  yield results.slice(from);
+}
+
 const merge: StageBuilder = (spec, context, { name }) => {
   const options = optionsOf(
     isDoc(spec) ? spec : doc({ into: spec }),
@@ -81,24 +101,42 @@ const merge: StageBuilder = (spec, context, { name }) => {
     fail('BadValue', `${show(whenNotMatched)} is not a valid value of 'whenNotMatched'`);
   const resolve = resolutionOf(options, context);
   if (!context.save) throw unsupported('$merge in this command');
+  const matchesOf = async (filter: Doc | undefined): Promise<Doc[]> =>
+    filter ? gather(readMatching(target, filter, context), new MemoryMeter(name)) : [];
+  const write = async (result: Doc, [stored, second]: Doc[]): Promise<void> => {
+    if (second) fail(51183, "The 'on' fields of $merge match more than one document");
+    if (!stored && whenNotMatched === 'fail')
+      fail(13113, '$merge could not find a matching document in the target collection');
+    if (!stored && whenNotMatched === 'insert') await context.save?.(target, result, true);
+    const resolved = stored && resolve(stored, result);
+    if (!stored || !resolved) return;
+    const id = stored.get('_id') as Value;
+    if (resolved.has('_id') && compareValues(resolved.get('_id'), id) !== 0)
+      fail('ImmutableField', "$merge would modify the immutable field '_id'");
+    await context.save?.(target, new Map([['_id', id], ...resolved]), false);
+  };
+  /** Reads first, so that the writes start in the order of the results and share a commit. */
+  const writeTogether = async (results: Doc[]): Promise<void> => {
+    const found = await Promise.all(results.map(async (result) => matchesOf(mergeFilter(result, paths))));
+    for (const outcome of await Promise.allSettled(
+      results.map((result, at) => write(result, found[at] ?? [])),
+    ))
+      if (outcome.status === 'rejected') throw outcome.reason;
+    context.noteProgress?.();
+    await context.pause();
+  };
   return blocking(context, async (input) => {
     // The input is read first, so that a pipeline never reads its own writes.
-    for (const result of await gather(input, new MemoryMeter(name))) {
-      await context.pause();
-      const filter = mergeFilter(result, paths);
-      const [stored, second] = filter
-        ? await gather(readMatching(target, filter, context), new MemoryMeter(name))
-        : [];
-      if (second) fail(51183, "The 'on' fields of $merge match more than one document");
-      if (!stored && whenNotMatched === 'fail')
-        fail(13113, '$merge could not find a matching document in the target collection');
-      if (!stored && whenNotMatched === 'insert') await context.save?.(target, result, true);
-      const resolved = stored && resolve(stored, result);
-      if (!stored || !resolved) continue;
-      const id = stored.get('_id') as Value;
-      if (resolved.has('_id') && compareValues(resolved.get('_id'), id) !== 0)
-        fail('ImmutableField', "$merge would modify the immutable field '_id'");
-      await context.save?.(target, new Map([['_id', id], ...resolved]), false);
+    const spool = new Spool(name, { ...context, allowsDiskUse: true });
+    async function* results(): AsyncGenerator<Doc> {
+      for await (const [, result] of spool.rows()) yield result;
+    }
+    try {
+      for await (const batch of input) for (const result of batch) await spool.add([[], result]);
+      for await (const batch of batched(results(), context))
+        for (const run of independentRuns(batch, paths, context)) await writeTogether(run);
+    } finally {
+      await spool.close();
     }
     return [];
   });
@@ -110,7 +148,7 @@ export const WRITING_STAGES: StageBuilders = {
     const target = targetOf(spec, name);
     if (!context.replaceAll) throw unsupported('$out in this command');
     return blocking(context, async (input) => {
-      await context.replaceAll?.(target, await gather(input, new MemoryMeter(name)));
+      await context.replaceAll?.(target, input);
       return [];
     });
   },

@@ -23,6 +23,8 @@ export interface CursorSource {
   next(waitMs: number): Promise<Doc[] | undefined>;
   /** For a change stream: the position after all that `next` has returned. */
   resumeToken?(): Value;
+  /** Deletes the temporary files of a source that has not ended. */
+  close?(): Promise<unknown>;
 }
 
 interface Cursor {
@@ -38,7 +40,7 @@ interface Cursor {
 
 export function sourceOf(batches: Batches | Doc[][]): CursorSource {
   const iterator = Array.isArray(batches) ? batches.values() : batches[Symbol.asyncIterator]();
-  return { next: async () => (await iterator.next()).value };
+  return { next: async () => (await iterator.next()).value, close: async () => iterator.return?.() };
 }
 
 /** The reply that carries one batch. */
@@ -71,13 +73,17 @@ export class Cursors {
     const usedMs = operation.startedMs;
     operation.isAwaiting = source.resumeToken !== undefined;
     const cursor: Cursor = { operation, namespace, source, pending: [], position: 0, usedMs, isBusy: false };
-    const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
     let id = 0n;
-    if (cursor.pending !== undefined && !operation.flag('singleBatch')) {
-      id = BigInt(1 + Math.floor(operation.services.runtime.random() * 2 ** 52));
-      this.#keep(id, cursor, operation.matchedBytes);
+    try {
+      const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
+      if (cursor.pending !== undefined && !operation.flag('singleBatch')) {
+        id = BigInt(1 + Math.floor(operation.services.runtime.random() * 2 ** 52));
+        this.#keep(id, cursor, operation.matchedBytes);
+      }
+      return cursorReply('firstBatch', batch, id, namespace, token);
+    } finally {
+      if (!this.#open.has(id)) close(cursor);
     }
-    return cursorReply('firstBatch', batch, id, namespace, token);
   }
 
   async getMore(request: Operation): Promise<Doc> {
@@ -99,11 +105,12 @@ export class Cursors {
       const waitMs = request.count('maxTimeMS') ?? AWAIT_MS_DEFAULT;
       const { batch, token } = await takeBatch(cursor, request.count('batchSize') || Infinity, waitMs);
       const bytes = Math.max(this.#open.get(id)?.bytes ?? 0, operation.matchedBytes);
-      const wasOpen = this.kill(id);
+      const wasOpen = this.#forget(id);
       if (wasOpen && cursor.pending !== undefined) this.#keep(id, cursor, bytes);
       return cursorReply('nextBatch', batch, cursor.pending === undefined ? 0n : id, namespace, token);
     } catch (error) {
-      this.kill(id);
+      this.#forget(id);
+      close(cursor);
       throw error;
     } finally {
       cursor.isBusy = false;
@@ -113,6 +120,12 @@ export class Cursors {
 
   /** Returns whether the cursor existed. */
   kill(id: bigint): boolean {
+    const cursor = this.#open.get(id)?.cursor;
+    if (cursor !== undefined) close(cursor);
+    return this.#forget(id);
+  }
+
+  #forget(id: bigint): boolean {
     this.#bytes -= this.#open.get(id)?.bytes ?? 0;
     return this.#open.delete(id);
   }
@@ -134,6 +147,10 @@ export class Cursors {
     this.#open.set(id, { cursor, bytes });
     this.#bytes += bytes;
   }
+}
+
+function close({ pending, source, operation }: Cursor): void {
+  if (pending !== undefined) source.close?.().catch(operation.services.onFault);
 }
 
 /** Reads ahead after a full batch, so that the last batch closes the cursor. A change stream reads once. */

@@ -1,0 +1,138 @@
+/** Accumulates documents by a key, within a memory limit. */
+import { type Doc, doc, fail, heapSize, isDoc, keyOf, type MaybeValue, type Value } from '../bson/index.ts';
+import {
+  type Accumulation,
+  type Accumulator,
+  type Expression,
+  MEMORY_BYTES_MAX,
+} from '../expression/index.ts';
+import { isOperatorDoc } from '../match/index.ts';
+import { stageParts } from '../projection/index.ts';
+import { compileGroupField, type GroupField } from './group-fields.ts';
+import { Sorter } from './sorter.ts';
+import { type Batches, batched, type PipelineContext, requireDiskUse, stageBytesMax } from './stage.ts';
+
+/** The heap that a group, or one of its accumulators, takes before it holds any value. */
+const GROUP_BYTES = 96;
+
+export interface Group {
+  readonly id: Value;
+  readonly accumulators: Accumulator[];
+}
+
+const byText = ([a]: Value[], [b]: Value[]): number => (a === b ? 0 : (a as string) < (b as string) ? -1 : 1);
+
+/** The accumulated fields of a stage. */
+export class Grouping {
+  readonly #names: string[];
+  readonly #fields: GroupField[];
+  readonly #context: PipelineContext;
+
+  constructor(spec: Doc, context: PipelineContext) {
+    this.#context = context;
+    this.#names = [...spec.keys()];
+    this.#fields = [...spec].map(([name, field]) => {
+      if (!isDoc(field) || !isOperatorDoc(field))
+        fail(40234, `The field '${name}' must be an accumulator object`);
+      if (name.includes('.')) fail(40235, `The field name '${name}' cannot contain '.'`);
+      if (name.startsWith('$')) fail(40236, `The field name '${name}' cannot be an operator name`);
+      if (field.size > 1) fail(40238, `The field '${name}' must specify one accumulator`);
+      const [operator, operand] = stageParts(field);
+      if (Array.isArray(operand)) fail(40237, `The ${operator} accumulator is a unary operator`);
+      return compileGroupField(operator, operand, context);
+    });
+  }
+
+  start(id: Value, setting: Accumulation): Group {
+    return { id, accumulators: this.#fields.map((field) => field.start(setting, id)) };
+  }
+
+  add({ accumulators }: Group, root: Doc): void {
+    const fields = this.#fields;
+    for (let at = 0; at < fields.length; at++) accumulators[at]?.add(fields[at]?.input(root));
+  }
+
+  resultOf({ id, accumulators }: Group): Doc {
+    return accumulators.reduce(
+      (result, accumulator, at) => result.set(this.#names[at] as string, accumulator.result()),
+      doc({ _id: id }),
+    );
+  }
+
+  /**
+   * One document for each key. Once the groups fill the memory, the rest of the input is sorted by key on
+   * disk, and the groups are finished one at a time. Each still gets its documents in their order.
+   */
+  async *run(input: Batches, idOf: Expression): Batches {
+    const context = this.#context;
+    const { collation } = context;
+    const held = { bytes: 0 };
+    const hold: Accumulation['hold'] = (value, released) => {
+      held.bytes += heapSize(value) - (released === undefined ? 0 : heapSize(released));
+    };
+    const setting = { collation, hold };
+    const groups = new Map<string, Group>();
+    const bytesMax = stageBytesMax(context);
+    const rest = new Sorter('$group', byText, context);
+    try {
+      for await (const batch of input) {
+        for (const root of batch) {
+          const id = idOf(root) ?? null;
+          const key = keyOf(id, collation);
+          if (held.bytes > bytesMax) {
+            requireDiskUse(context, '$group');
+            await rest.add([[key, id], this.#inputsOf(root)]);
+            continue;
+          }
+          let group = groups.get(key);
+          if (group === undefined) {
+            held.bytes += heapSize(id) + key.length + GROUP_BYTES * (1 + this.#fields.length);
+            group = this.start(id, setting);
+            groups.set(key, group);
+          }
+          this.add(group, root);
+        }
+      }
+      yield* batched(this.#finished(groups, rest, setting, held), context);
+    } finally {
+      await rest.close();
+    }
+  }
+
+  /** What each accumulator takes from a document, by its name. A missing value is left out. */
+  #inputsOf(root: Doc): Doc {
+    const inputs = this.#fields.map((field, at): [string, MaybeValue] => [
+      this.#names[at] as string,
+      field.input(root),
+    ]);
+    return new Map(inputs.filter((entry): entry is [string, Value] => entry[1] !== undefined));
+  }
+
+  async *#finished(
+    groups: Map<string, Group>,
+    rest: Sorter,
+    setting: Accumulation,
+    held: { bytes: number },
+  ): AsyncGenerator<Doc> {
+    let open: { key: string; group: Group } | undefined;
+    for await (const rows of rest.sorted()) {
+      for (const [head, inputs] of rows) {
+        const [key, id] = head as [string, Value];
+        if (open?.key !== key) {
+          if (open) yield this.resultOf(open.group);
+          open = { key, group: groups.get(key) ?? this.start(id, setting) };
+          groups.delete(key);
+          held.bytes = 0;
+        }
+        for (const [at, name] of this.#names.entries()) open.group.accumulators[at]?.add(inputs.get(name));
+        if (held.bytes > MEMORY_BYTES_MAX)
+          fail(
+            'ExceededMemoryLimit',
+            'One group exceeded the memory limit of 100 MiB, and cannot spill to disk',
+          );
+      }
+    }
+    if (open) yield this.resultOf(open.group);
+    for (const group of groups.values()) yield this.resultOf(group);
+  }
+}

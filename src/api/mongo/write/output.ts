@@ -1,0 +1,152 @@
+/** `$out` fills a temporary collection, which then takes the place of the target in one step. */
+import { hasFeature, securityOf, servingRegions } from '../../../account/index.ts';
+import { keyOf, MongoError } from '../bson/index.ts';
+import { type Collection, DEFAULT_SCHEMA, type Namespace, nameOf, UNSHARDED } from '../catalog/collection.ts';
+import { checkNewName } from '../catalog/namespace.ts';
+import { toMongoError } from '../error-reply.ts';
+import type { Operation } from '../operation.ts';
+import type { Batches } from '../pipeline/index.ts';
+import { Query } from '../query/query.ts';
+import { type Insertion, insertInto, putOf, withId } from './documents.ts';
+import { onceReplicated } from './write-concern.ts';
+
+const CHUNK_BYTES = 1 << 20;
+/** The most that replaces a collection's documents in one log entry, with some bytes for each change. */
+const IN_PLACE_BYTES_MAX = 12 << 20;
+const CHANGE_BYTES = 300;
+/** How long the switch waits for other regions, so that their readers find the new documents at once. */
+const REPLICATION_MS_MAX = 30_000;
+
+/** Replaces the documents of a collection. A failure leaves those that it had. */
+export async function replaceAll(operation: Operation, namespace: Namespace, input: Batches): Promise<void> {
+  const { catalog, engine } = operation.services;
+  checkNewName(namespace);
+  const target = catalog.find(namespace);
+  if (target?.shardKey !== undefined) throw new MongoError(28769, 'The target of $out cannot be sharded');
+  if (target?.options.get('capped') === true)
+    throw new MongoError(17152, `namespace '${nameOf(namespace)}' is capped so it can't be used for $out`);
+  const { account } = engine;
+  if (hasFeature(account, 'mongoCatalog') && !securityOf(account).disableKeyBasedMetadataWriteAccess)
+    await replaceByRename(operation, namespace, target, input);
+  else await replaceInPlace(operation, await catalog.ensure(namespace), input);
+}
+
+async function replaceByRename(
+  operation: Operation,
+  namespace: Namespace,
+  target: Collection | undefined,
+  input: Batches,
+): Promise<void> {
+  const { services } = operation;
+  const { catalog, engine, temporaries } = services;
+  const { options, indexes } = target ?? DEFAULT_SCHEMA;
+  const offer = Object.values(engine.account.offers).find(
+    ({ resourceRid }) => resourceRid === target?.record.rid,
+  );
+  const path = temporaries.reserve(namespace.database);
+  try {
+    const temporary = await catalog.ensure(
+      path,
+      { options, indexes, shardKey: undefined },
+      offer?.throughput,
+    );
+    for await (const chunk of chunksOf(operation, temporary, input))
+      await commit(operation, temporary, [], chunk);
+    const replicas = servingRegions(engine.account).length - 1;
+    if (replicas > 0) await onceReplicated(operation, { replicas, timeoutMs: REPLICATION_MS_MAX }, new Map());
+    const current = catalog.find(namespace);
+    if (current && schemaTextOf(current) !== schemaTextOf(target ?? temporary))
+      throw new MongoError(
+        125,
+        `The options or indexes of ${nameOf(namespace)} changed while $out was running`,
+      );
+    await catalog.rename(temporary, namespace.container, { dropsTarget: true });
+    // The write concern looks for the documents under their new name.
+    const { path: renamed } = catalog.require(namespace);
+    for (const [key, { scope, head }] of operation.written)
+      operation.written.set(key, { scope: { ...scope, path: renamed }, head });
+  } catch (error) {
+    const left = catalog.find(path);
+    // If this fails too, the collection is dropped later, as after a crash.
+    if (left) await catalog.drop(left).catch((failure: unknown) => toMongoError(failure, services));
+    throw error;
+  } finally {
+    temporaries.release(path);
+  }
+}
+
+const schemaTextOf = ({ options, indexes, shardKey }: Collection): string =>
+  keyOf([options, indexes.map(({ spec }) => spec), shardKey ?? null]);
+
+/** For an account in which no collection can be renamed. */
+async function replaceInPlace(operation: Operation, collection: Collection, input: Batches): Promise<void> {
+  let bytes = 0;
+  const reserve = (size: number) => {
+    bytes += size + CHANGE_BYTES;
+    if (bytes > IN_PLACE_BYTES_MAX)
+      throw new MongoError(
+        'TransactionTooLarge',
+        'While renames are off, $out replaces at most 12 MiB: empty the target first, or use $merge',
+      );
+  };
+  const everything = {
+    filter: new Map(),
+    context: operation.contextFor(collection),
+    fields: new Set(['_id']),
+  };
+  const oldIds: string[] = [];
+  for await (const batch of new Query(operation, collection, everything).batches()) {
+    oldIds.push(...batch.map((document) => collection.keyOf(document).id));
+    reserve(batch.length * 100);
+  }
+  const puts: Insertion[] = [];
+  for await (const chunk of chunksOf(operation, collection, input)) {
+    if (oldIds.length === 0) await commit(operation, collection, [], chunk);
+    else {
+      for (const { change } of chunk) reserve(change.body.length);
+      puts.push(...chunk);
+    }
+  }
+  if (oldIds.length > 0) await commit(operation, collection, oldIds, puts);
+}
+
+async function* chunksOf(
+  operation: Operation,
+  collection: Collection,
+  input: Batches,
+): AsyncGenerator<Insertion[]> {
+  const chunk: Insertion[] = [];
+  let bytes = 0;
+  for await (const batch of input) {
+    for (const given of batch) {
+      const document = withId(operation, given);
+      const change = putOf(operation, collection, { document });
+      chunk.push({ key: collection.keyOf(document), document, change });
+      bytes += change.body.length + CHANGE_BYTES;
+      if (bytes < CHUNK_BYTES) continue;
+      yield chunk.splice(0);
+      bytes = 0;
+    }
+  }
+  if (chunk.length > 0) yield chunk;
+}
+
+async function commit(
+  operation: Operation,
+  collection: Collection,
+  deletedIds: readonly string[],
+  puts: readonly Insertion[],
+): Promise<void> {
+  const scope = {
+    path: collection.path,
+    partitionKey: UNSHARDED,
+    intendedContainerRid: collection.record.rid,
+  };
+  const head = await operation.services.engine.items.transact(scope, (items) => {
+    for (const id of deletedIds) items.write(id, { kind: 'delete' });
+    for (const put of puts) insertInto(items, collection, put);
+  });
+  operation.recordWrite(scope, head);
+  operation.noteProgress();
+  await operation.pause();
+}
