@@ -24,7 +24,20 @@ export function targetOf(values: Values<typeof CLIENT_OPTIONS>): ManagementTarge
   return { base: managementUrl(values), key: values.key };
 }
 
+/** The management listener of the server at a global endpoint, which redirects browsers to it. */
+export async function findManagement(endpoint: string): Promise<string> {
+  const base = endpoint.replace(/\/+$/, '');
+  const { headers } = await fetchManagement(base, '/_explorer', { method: 'GET', redirect: 'manual' });
+  const location = headers.get('location');
+  if (location === null)
+    throw new ManagementError(
+      `${base} names no management endpoint; give the global endpoint, --management or --cluster`,
+    );
+  return location.replace(/\/+$/, '');
+}
+
 interface Sent {
+  readonly redirect?: 'manual';
   readonly method: string;
   readonly body?: string;
   readonly signal?: AbortSignal;
@@ -82,10 +95,14 @@ export async function fetchManagement(
   base: string,
   path: string,
   request: Sent,
-): Promise<{ readonly status: number; readonly bytes: Buffer }> {
+): Promise<{ readonly status: number; readonly headers: Headers; readonly bytes: Buffer }> {
   try {
     const response = await send(base, path, request);
-    return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
+    return {
+      status: response.status,
+      headers: response.headers,
+      bytes: Buffer.from(await response.arrayBuffer()),
+    };
   } catch (error) {
     throw new ManagementError(`no server answers at ${base} (${reasonOf(error)}); is it running there?`);
   }

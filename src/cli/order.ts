@@ -1,5 +1,5 @@
 import type { CLIENT_OPTIONS, Values } from '../config/index.ts';
-import { demandManagement, ManagementError, targetOf } from './management-client.ts';
+import { demandManagement, findManagement, ManagementError, targetOf } from './management-client.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
 /** One request to the management listener, and the lines that tell a person what came of it. */
@@ -10,12 +10,14 @@ export interface Order {
   tell(answer: unknown): string[];
 }
 
-type Client = Values<typeof CLIENT_OPTIONS>;
+type Client = Values<typeof CLIENT_OPTIONS> & { readonly endpoint?: string | undefined };
 
 /** Has a running server do it. Gives the exit code: 0, or 1 when it was refused or nobody answers. */
 export async function carryOut(order: Order, client: Client, terminal: Terminal): Promise<number> {
   try {
-    const answer = await demandManagement(targetOf(client), order.method, order.path, order.body);
+    const { endpoint, key } = client;
+    const target = endpoint === undefined ? targetOf(client) : { base: await findManagement(endpoint), key };
+    const answer = await demandManagement(target, order.method, order.path, order.body);
     if (client.json) terminal.out(JSON.stringify(answer ?? {}));
     else for (const line of order.tell(answer)) terminal.out(line);
     return 0;

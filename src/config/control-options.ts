@@ -109,6 +109,13 @@ export const REGION_OPTIONS = {
 /** What `orrery split`, `merge` and `move` take. */
 export const RANGE_OPTIONS = {
   ...CLIENT_OPTIONS,
+  endpoint: {
+    type: 'text',
+    placeholder: 'URL',
+    default: undefined,
+    variable: false,
+    help: 'Global endpoint of the NoSQL API, which names the management endpoint.',
+  },
   range: {
     type: 'text',
     placeholder: 'ID',

@@ -18,7 +18,7 @@ import type { Terminal } from '../../../src/cli/terminal.ts';
 
 // A management listener that notes what it is asked and answers what the test says.
 const asked: string[] = [];
-let answers: Record<string, { status: number; body?: unknown }> = {};
+let answers: Record<string, { status: number; body?: unknown; headers?: Record<string, string> }> = {};
 let server: Server;
 let management = '';
 
@@ -32,7 +32,9 @@ beforeAll(async () => {
       const key = `${request.method} ${request.url}`;
       asked.push(body === '' ? key : `${key} ${body}`);
       const answer = answers[key] ?? { status: 200, body: { id: '7' } };
-      response.writeHead(answer.status).end(answer.body === undefined ? '' : JSON.stringify(answer.body));
+      response
+        .writeHead(answer.status, answer.headers)
+        .end(answer.body === undefined ? '' : JSON.stringify(answer.body));
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -197,6 +199,14 @@ describe('orrery split', () => {
       'POST /split {"container":"shop/orders"}',
       'POST /split {"container":"shop/orders","range":"0"}',
     ]);
+  });
+
+  test('finds the management endpoint from --endpoint, or says which flag to give', async () => {
+    const splitAt = () => run(split, ['shop/orders', '--endpoint', `${management}/`]);
+    expect(await splitAt()).toMatchObject({ code: 1, err: [expect.stringContaining('--management')] });
+    answers['GET /_explorer'] = { status: 302, headers: { location: `${management}/behind/` } };
+    answers['POST /behind/split'] = { status: 200, body: { range: '0', into: ['1', '2'], isDone: true } };
+    expect(await splitAt()).toMatchObject({ code: 0, out: ['range 0 was split into 1 and 2'] });
   });
 
   test('exits with 1 when the server says no, and with 2 without a container', async () => {
