@@ -10,9 +10,12 @@ import {
 } from '../protocol/index.ts';
 import type { CqlNode } from './cql-node.ts';
 import { CqlError, refuse } from './errors.ts';
+import { STATIC_ID } from './rows/keys.ts';
+import { liveItem, parseItem } from './rows/row.ts';
+import type { Table } from './schema/table.ts';
 import { noteIfSlow } from './slow-report.ts';
 import type { CqlType } from './types/cql-type.ts';
-import { toJson } from './types/json.ts';
+import { toJson, toJsonObject } from './types/json.ts';
 
 const PAGE_SIZE = 100;
 
@@ -23,11 +26,28 @@ function displayed(type: CqlType, value: Json | undefined): Json {
   ) as Json;
 }
 
+/** As `SELECT JSON`, with only the columns that the item holds: static columns have an item of their own. */
+function storedRows(node: CqlNode, table: Table, text: string): Json[] {
+  const stored = parseItem(Buffer.from(text));
+  const item = liveItem(table, stored, Math.floor(node.context.runtime.nowMs() / 1000));
+  const isStatic = stored.id === STATIC_ID;
+  const columns = table.columns.filter(
+    ({ kind }) => kind === 'partition_key' || (kind === 'static') === isStatic,
+  );
+  if (item === undefined) return [];
+  const values = columns.map(({ property }) => item[property] ?? null);
+  return [{ '[json]': toJsonObject(columns, values) }];
+}
+
 export async function runStatement(
   node: CqlNode,
-  { database, text, continuation, isReadOnly = false }: Statement,
+  { database, container, text, continuation, isStored, isReadOnly = false }: Statement,
 ): Promise<StatementResult> {
   try {
+    if (isStored) {
+      const table = node.catalog.table({ keyspace: database, name: container }, undefined);
+      return { rows: storedRows(node, table, text), charge: 0 };
+    }
     const session = {
       host: '',
       port: 0,

@@ -1,4 +1,4 @@
-import type { Json } from '../../base/index.ts';
+import { type Json, type JsonObject, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   type ApiContext,
@@ -9,9 +9,10 @@ import {
   StatementWriteError,
 } from '../protocol/index.ts';
 import { GremlinError } from './errors.ts';
+import { Layout } from './graph/layout.ts';
 import { Locks } from './graph/locks.ts';
 import { ScanScheduler } from './graph/scan-scheduler.ts';
-import { checkValueSize, weigh } from './language/values.ts';
+import { checkValueSize, Edge, Vertex, weigh } from './language/values.ts';
 import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
 import { Execution } from './traversal/execution.ts';
 import { untypedWriter } from './wire/graphson-writer.ts';
@@ -45,6 +46,20 @@ async function runStatement(execution: Execution, statement: Statement): Promise
   return { rows, charge: execution.charge };
 }
 
+/** The vertex or edge of an item, with its `_etag` as a property. A tombstone is neither. */
+function storedRows({ engine }: ApiContext, { database, container, text }: Statement): Json[] {
+  const layout = new Layout(engine.resources.containerOf({ database, container }).definition.partitionKey);
+  layout.systemProperties.add('_etag');
+  const item = parseWithLongs(text) as JsonObject;
+  if (item._isEdge === false) return [];
+  const key = layout.partitionKeyOf(item);
+  const end = (id: Json = '', label: Json = ''): Vertex => new Vertex({ id, label }, []);
+  const element = item._isEdge
+    ? new Edge(item, key, end(item._vertexId, item._vertexLabel), end(item._sink, item._sinkLabel))
+    : new Vertex(item, key);
+  return [untypedWriter(layout)(element)];
+}
+
 /** The Gremlin API of one region. */
 export function createGremlinApi(context: ApiContext): ConnectionApi {
   const pool: MemoryPool = { bytes: 0 };
@@ -55,6 +70,7 @@ export function createGremlinApi(context: ApiContext): ConnectionApi {
   return {
     accept: (connection) => new Session(context, connection, createExecution),
     async runStatement(statement) {
+      if (statement.isStored) return { rows: storedRows(context, statement), charge: 0 };
       const execution = createExecution();
       statements.add(execution);
       try {

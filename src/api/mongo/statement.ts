@@ -11,6 +11,7 @@ import {
   doc,
   encodeDocument,
   firstName,
+  fromItemText,
   isDoc,
   MongoError,
   parseExtendedJson,
@@ -23,7 +24,9 @@ import { Fields } from './fields.ts';
 import { Operation, type Services } from './operation.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
+  const show = statement.isTyped ? toTypedText : toExtendedJson;
   try {
+    if (statement.isStored) return { rows: [show(fromItemText(statement.text))], charge: 0 };
     const body = commandOf(statement)
       .set('$db', statement.database || 'admin')
       .set('$readPreference', doc({ mode: 'nearest' }));
@@ -41,7 +44,7 @@ export async function runStatement(services: Services, statement: Statement): Pr
     const cursor = reply.nested('cursor');
     const rows = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [reply.body.set('ok', 1)];
     const continuation = cursor?.count('id') ? `${cursor.count('id')}:${cursor.string('ns')}` : undefined;
-    const shown = rows.map((row) => (statement.isTyped ? toTypedText(row) : toExtendedJson(row)));
+    const shown = rows.map((row) => show(row));
     return { rows: shown, charge: operation.charge, continuation };
   } catch (error) {
     if (!(error instanceof MongoError || error instanceof SyntaxError)) throw error;

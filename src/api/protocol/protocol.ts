@@ -52,7 +52,9 @@ export interface Statement {
   readonly isReadOnly?: boolean;
   /** MongoDB and Table only: each row is a JSON text that keeps the types and the order of its fields. */
   readonly isTyped?: boolean;
-  /** Table only: the text is not a filter, but the entities to write, one on each line. */
+  /** The text is an item in stored form. The result is that item as the API shows it, if it does. */
+  readonly isStored?: boolean;
+  /** Table only: the text is not a filter, but entities to write, or the throughput of a new table. */
   readonly write?: string | undefined;
 }
 

@@ -1,5 +1,6 @@
 /** Filters and writes over `POST /_statements/table`. The statement's container is the table. */
 import { isJsonObject, type Json } from '../../base/index.ts';
+import { checkThroughput, type Throughput } from '../../resource/index.ts';
 import {
   type ApiContext,
   type Statement,
@@ -17,7 +18,7 @@ import { entityMembers } from './odata-writer.ts';
 import { queryPage } from './query.ts';
 import { keyOfTokens } from './reads.ts';
 import { noteIfSlow } from './slow-report.ts';
-import { pathOf } from './tables.ts';
+import { addTable, pathOf } from './tables.ts';
 import { decide, type Write } from './writes.ts';
 
 const PAGE_SIZE = 100;
@@ -25,13 +26,37 @@ const WRITES_MAX = 100;
 
 export async function runStatement(context: ApiContext, statement: Statement): Promise<StatementResult> {
   try {
-    const result = await (statement.write === undefined ? runFilter : runWrites)(context, statement);
+    const result = await runnerOf(statement)(context, statement);
     return statement.isTyped
       ? result
       : { ...result, rows: result.rows.map((row) => JSON.parse(String(row))) };
   } catch (error) {
     throw error instanceof TableError ? new StatementError(error.message, error.position) : error;
   }
+}
+
+function runnerOf({ isStored, write }: Statement): typeof runFilter {
+  if (isStored) return showStored;
+  if (write === undefined) return runFilter;
+  return write === 'create' ? runCreate : runWrites;
+}
+
+async function showStored(_context: ApiContext, statement: Statement): Promise<StatementResult> {
+  const entity = new Entity(Buffer.from(statement.text));
+  if (typeof entity.partitionKey !== 'string') throw new StatementError("A stored entity has a '$pk'.");
+  return { rows: [textOf(entity, statement)], charge: 0 };
+}
+
+async function runCreate({ engine }: ApiContext, statement: Statement): Promise<StatementResult> {
+  if (statement.isReadOnly) throw new StatementWriteError('A read-only request cannot create a table.');
+  const [match, kind, units] = /^(?:(manual|autoscale) (\d{1,9}))?$/.exec(statement.text) ?? [];
+  if (match === undefined)
+    throw new StatementError("The text must be empty, 'manual N' or 'autoscale N', with N in RU/s.");
+  const rate = Number(units);
+  const throughput: Throughput =
+    kind === 'manual' ? { kind, throughput: rate } : { kind: 'autoscale', maxThroughput: rate };
+  await addTable(engine, statement.container, kind === undefined ? undefined : checkThroughput(throughput));
+  return { rows: [], charge: 0 };
 }
 
 function textOf(entity: Entity, { isTyped }: Statement): string {
@@ -80,7 +105,7 @@ function readWrite(kind: Write['kind'], line: string, strict: boolean): Omit<Wri
 async function runWrites({ engine, strict }: ApiContext, statement: Statement): Promise<StatementResult> {
   const { write: kind, container, text } = statement;
   if (kind !== 'insert' && kind !== 'replace' && kind !== 'delete')
-    throw new StatementError("The body's 'write' must be insert, replace or delete.");
+    throw new StatementError("The body's 'write' must be insert, replace, delete or create.");
   if (statement.isReadOnly) throw new StatementWriteError('A read-only request cannot write entities.');
   const lines = text.trim().split('\n', WRITES_MAX + 1);
   if (lines.length > WRITES_MAX)

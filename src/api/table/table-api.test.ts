@@ -183,7 +183,7 @@ test('a statement writes entities with their types, and checks the ETag', async 
   expect(rows[0]).toContain('"share@odata.type":"Edm.Double","share":3.0');
   for (const kind of ['replace', 'delete']) await expect(write(kind, first)).rejects.toThrow('condition');
   await expect(write('delete', KEY)).rejects.toThrow('odata.etag');
-  await expect(write('merge', KEY)).rejects.toThrow('insert, replace or delete');
+  await expect(write('merge', KEY)).rejects.toThrow('insert, replace, delete or create');
   await expect(write('insert', [KEY])).rejects.toThrow('JSON object');
   await write('delete', JSON.parse(rows[0]));
   expect((await run('')).rows).toEqual([]);

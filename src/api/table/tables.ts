@@ -1,6 +1,7 @@
 /** Tables: the containers of one database. */
 
 import type { ContainerPath, Engine } from '../../engine/index.ts';
+import type { Throughput } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { TABLE_LAYOUT } from '../protocol/index.ts';
 import { decodeToken, encodeToken } from './continuation.ts';
@@ -32,18 +33,21 @@ export async function createTable({ context, request, grant, writer }: Exchange)
   authorize(grant, 'c', 'acw');
   const id = readJsonBody(request.http).TableName;
   if (typeof id !== 'string') throw new TableError('PropertiesNeedValue', 'The body needs a TableName.');
+  await addTable(context.engine, id);
+  return writer.created('Tables', `Tables('${id}')`, () => writer.table(id));
+}
+
+export async function addTable({ resources }: Engine, id: string, throughput?: Throughput): Promise<void> {
   if (id.length < 3 || id.length > 63) throw new TableError('OutOfRangeInput');
   if (!TABLE_LAYOUT.name.test(id)) throw new TableError('InvalidResourceName');
-  const { resources } = context.engine;
   await resources.createDatabase({ id: DATABASE }, undefined, MODEL).catch((error: unknown) => {
     if (!hasCode(error, 'Conflict')) throw error;
   });
   await resources
-    .createContainer(DATABASE, { id, ...TABLE_LAYOUT.definition }, undefined, MODEL)
+    .createContainer(DATABASE, { id, ...TABLE_LAYOUT.definition }, throughput, MODEL)
     .catch((error: unknown) => {
       throw hasCode(error, 'Conflict') ? new TableError('TableAlreadyExists') : error;
     });
-  return writer.created('Tables', `Tables('${id}')`, () => writer.table(id));
 }
 
 export function readTable({ context, request, grant, writer }: Exchange): HttpResponse {

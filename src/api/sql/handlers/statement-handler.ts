@@ -13,7 +13,13 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (run === undefined) throw new DatabaseError('NotFound', 'This endpoint runs no statements.');
   if (request.method !== 'POST') throw methodNotAllowed(request);
   try {
-    const result = await run(route.id, readStatement(route.id, request.body, isReadOnly));
+    const statement = readStatement(route.id, request.body, isReadOnly);
+    const result = await run(route.id, statement).catch((error: unknown) => {
+      // An API's decoder trusts its own layout, but here the client supplies the item.
+      const isExpected = error instanceof StatementError || error instanceof DatabaseError;
+      if (isExpected || !statement.isStored) throw error;
+      throw new StatementError("The item is not in this API's stored form.");
+    });
     return { status: 200, headers: commonHeaders(exchange, result.charge), body: stringifyWithLongs(result) };
   } catch (error) {
     if (!(error instanceof StatementError)) throw error;
@@ -48,7 +54,13 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
   if (isTyped && api !== 'mongo' && api !== 'table')
     throw new StatementError("Only MongoDB and Table statements take 'typed'.");
   if (write !== undefined && api !== 'table') throw new StatementError("Only Table statements take 'write'.");
+  const isStored = flag('stored');
+  if (isStored && write !== undefined)
+    throw new StatementError("A statement takes 'stored' or 'write', not both.");
+  if (isStored && !isStoredItem(field('text')))
+    throw new StatementError("With 'stored', the text must be an item with its 'id' and '_etag'.");
   return {
+    isStored,
     isReadOnly: flag('readOnly') || isKeyReadOnly,
     isTyped,
     write,
@@ -57,4 +69,13 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
     container: field('container', ''),
     continuation: field('continuation', '') || undefined,
   };
+}
+
+function isStoredItem(text: string): boolean {
+  try {
+    const item = JSON.parse(text) as Json;
+    return isJsonObject(item) && typeof item.id === 'string' && typeof item._etag === 'string';
+  } catch {
+    return false;
+  }
 }
