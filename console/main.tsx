@@ -49,6 +49,8 @@ function Console() {
   useLayoutEffect(() => {
     document.title = `${shown?.title ?? 'Not found'} · Orrery`;
     scrollTo(0, 0);
+    // On a narrow page, only the main part scrolls.
+    document.querySelector('main')?.scrollTo(0, 0);
     recover();
   }, [page]);
   return (

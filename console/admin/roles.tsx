@@ -142,7 +142,7 @@ export function Roles({ overview }: PageProps) {
             {assignments.length === 0 ? (
               <Empty
                 title="Nobody holds a role"
-                text="A role gives the holder of a bearer token access to the SQL API."
+                text="A role gives the holder of a bearer token access to the NoSQL API."
               />
             ) : (
               <Table

@@ -8,9 +8,12 @@ const { rawJSON, isRawJSON } = JSON as {
 };
 const SYSTEM_PROPERTIES = new Set(['_rid', '_self', '_etag', '_ts', '_attachments']);
 
-/** Like JSON.parse, but numbers that a double would round keep their digits through JSON.stringify. */
-export function parseJson<T>(text: string): T {
-  if (rawJSON === undefined || !/[\d.]{16}/.test(text)) return JSON.parse(text);
+/**
+ * Like JSON.parse, but numbers that a double would round keep their digits through JSON.stringify.
+ * With `isExact` all numbers do, such as the decimal 1.50.
+ */
+export function parseJson<T>(text: string, isExact = false): T {
+  if (rawJSON === undefined || !(isExact || /[\d.]{16}/.test(text))) return JSON.parse(text);
   return JSON.parse(text, (_name, value, context?: { source: string }) =>
     typeof value === 'number' && context && context.source !== String(value)
       ? rawJSON(context.source)
@@ -22,8 +25,8 @@ export function isItem(value: unknown): value is Item {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !isRawJSON?.(value);
 }
 
-export function parseItem(text: string): Item {
-  const value = parseJson(text);
+export function parseItem(text: string, isExact = false): Item {
+  const value = parseJson(text, isExact);
   if (!isItem(value)) throw new Error('Expected a JSON object.');
   return value;
 }
@@ -60,7 +63,7 @@ export function etagOf(item: Item): string | undefined {
   return originals.has(item) ? originals.get(item)?.etag : (item._etag as string | undefined);
 }
 
-/** A row's properties. Whole SQL items hide their system properties; a projection shows all that it names. */
+/** A row's properties. Whole NoSQL items hide their system properties; a projection shows all that it names. */
 export function fieldsOf(row: unknown): Item {
   if (!isItem(row)) return { value: row };
   return '_attachments' in row && !originals.has(row) ? withoutSystemProperties(row) : row;

@@ -1,4 +1,4 @@
-/** The SQL API of each region, signed in the browser. */
+/** The NoSQL API of each region, signed in the browser. */
 // Browsers offer Web Crypto only over HTTPS or on localhost.
 import { hmac } from '@noble/hashes/hmac';
 import { sha256 } from '@noble/hashes/sha2';
@@ -103,7 +103,8 @@ export interface StatementOptions {
   continuation?: string;
   readOnly?: boolean;
   typed?: boolean;
-  write?: 'insert' | 'replace' | 'delete';
+  stored?: boolean;
+  write?: 'insert' | 'replace' | 'delete' | 'create';
 }
 
 /** Runs a statement in the language of one of the other four APIs. */

@@ -1,7 +1,7 @@
 /** Responses of the management API; see docs/management-routes.md. */
 
 export const API_NAMES = {
-  sql: 'SQL',
+  sql: 'NoSQL',
   mongo: 'MongoDB',
   cassandra: 'Cassandra',
   gremlin: 'Gremlin',

@@ -1,26 +1,20 @@
 import { useState } from 'preact/hooks';
-import { tolerate } from '../api/http.ts';
-import { deleteItem, keyHeader, keyOf, readItem, type Scope, saveItem } from '../api/items.ts';
 import { type Item, itemText, parseItem } from '../api/json.ts';
-import { pathOf, sql } from '../api/sql.ts';
+import type { ItemSource } from '../explorer/item-source.ts';
 import { ask } from '../ui/dialog.tsx';
 import { Diff } from '../ui/diff.tsx';
 import { Editor } from '../ui/editor.tsx';
 import { formatMs, formatTime } from '../ui/format.ts';
-import { Badge, Button, Card, Empty, type Tone } from '../ui/parts.tsx';
-
-interface Source {
-  region: string | null;
-  timeMs: number;
-}
-
-/** An entry of the conflicts feed with its details; see docs/conflicts.md. */
-export interface Conflict {
-  id: string;
-  content: string;
-  operationType: string;
-  details: Source & { rule: string; winner: (Source & { content: string }) | null };
-}
+import { Badge, Button, Card, Empty, Loaded, type Tone } from '../ui/parts.tsx';
+import { useLoad } from '../ui/state.ts';
+import {
+  type Conflict,
+  decodeVersions,
+  draftMerge,
+  type Origin,
+  resolve,
+  type Versions,
+} from './versions.ts';
 
 function explain({ rule, timeMs, winner }: Conflict['details'], path: string): string {
   const reasons: Record<string, string> = {
@@ -35,36 +29,53 @@ function explain({ rule, timeMs, winner }: Conflict['details'], path: string): s
   return reasons[rule] ?? rule;
 }
 
-/** Makes `text` the item (empty: no item), unless `winner` has changed meanwhile. Then ends the conflict. */
-async function resolve(scope: Scope, conflict: Conflict, winner: Item | null, text: string): Promise<void> {
-  const { writer } = scope;
-  const loser = parseItem(conflict.content);
-  const key = keyOf(scope, loser);
-  // Even an unchanged winner is written: a disconnected region may be discarding it as its own loser.
-  if (text) await saveItem(writer, scope, parseItem(text), winner);
-  else if (winner) await deleteItem(writer, scope, winner);
-  else if (await readItem(writer, scope, String(loser.id), key))
-    throw new Error('The item was created again. Review the conflict first.');
-  await sql(writer, 'DELETE', pathOf(scope, 'conflicts', conflict.id), undefined, keyHeader(key)).catch(
-    tolerate(404),
+interface Props {
+  source: ItemSource;
+  conflict: Conflict;
+  path: string;
+}
+
+export function ConflictCard(props: Props) {
+  const { source, conflict } = props;
+  const [merge, setMerge] = useState<Merge>();
+  const loading = useLoad(() => decodeVersions(source, conflict), [conflict.details.winner?.content]);
+  return (
+    <Loaded from={loading}>
+      {(versions) => <Comparison {...props} versions={versions} merge={merge} setMerge={setMerge} />}
+    </Loaded>
   );
 }
 
-export function ConflictCard({ scope, conflict, path }: { scope: Scope; conflict: Conflict; path: string }) {
+/** A merge in the editor, and the versions that the user began it from. */
+interface Merge {
+  text: string;
+  from: Versions;
+}
+
+interface ComparisonProps extends Props {
+  versions: Versions;
+  merge: Merge | undefined;
+  setMerge(merge: Merge | undefined): void;
+}
+
+function Comparison({ source, conflict, path, versions, merge, setMerge }: ComparisonProps) {
   const { details } = conflict;
-  const loser = parseItem(conflict.content);
-  const winner = details.winner && parseItem(details.winner.content);
-  const [winning, losing] = [itemText(winner), conflict.operationType === 'delete' ? '' : itemText(loser)];
-  const [merge, setMerge] = useState<{ text: string; base: Item | null }>();
+  const { api } = source.scope;
+  const { winner, loser } = versions;
+  const [winning, losing] = [itemText(winner), itemText(loser)];
+  const shown = winner ?? loser ?? (api === 'sql' ? parseItem(conflict.content) : null);
+  const { id, key } = shown ? source.addressOf(shown) : { id: 'Deleted item', key: '' };
   const choice =
-    (action: string, warning: string, text: string, base = winner) =>
+    (action: string, warning: string, outcome: Item | string | null, from = versions) =>
     () =>
-      ask({ title: `${action}?`, text: warning, action, run: () => resolve(scope, conflict, base, text) });
+      ask({
+        title: `${action}?`,
+        text: warning,
+        action,
+        run: () => resolve(source, conflict, from, outcome),
+      });
   return (
-    <Card
-      title={String(loser.id)}
-      actions={<small class="muted">Partition key {keyOf(scope, loser).slice(1, -1)}</small>}
-    >
+    <Card title={id} actions={api === 'sql' && <small class="muted">Partition key {key.slice(1, -1)}</small>}>
       <p>{explain(details, path)}</p>
       <div class="columns">
         <Version
@@ -92,7 +103,7 @@ export function ConflictCard({ scope, conflict, path }: { scope: Scope; conflict
                 'Save the merge',
                 'It replaces both versions in every region.',
                 merge.text,
-                merge.base,
+                merge.from,
               )}
             >
               Save the merge
@@ -103,24 +114,18 @@ export function ConflictCard({ scope, conflict, path }: { scope: Scope; conflict
       ) : (
         <div class="row">
           <Button
-            onClick={choice('Keep the winner', 'The losing version is discarded in every region.', winning)}
+            onClick={choice('Keep the winner', 'The losing version is discarded in every region.', winner)}
           >
             Keep the winner
           </Button>
           <Button
-            onClick={choice('Restore the loser', 'It replaces the current version in every region.', losing)}
+            onClick={choice('Restore the loser', 'It replaces the current version in every region.', loser)}
           >
             Restore the loser
           </Button>
-          {scope.api === 'sql' ? (
-            <Button onClick={() => setMerge({ text: itemText({ ...loser, ...winner }), base: winner })}>
-              Edit a merge
-            </Button>
-          ) : (
-            <small class="muted">
-              These are the stored versions. To merge them, keep one and edit it in the explorer.
-            </small>
-          )}
+          <Button onClick={() => setMerge({ text: draftMerge(api, versions), from: versions })}>
+            Edit a merge
+          </Button>
         </div>
       )}
     </Card>
@@ -130,7 +135,7 @@ export function ConflictCard({ scope, conflict, path }: { scope: Scope; conflict
 interface VersionProps {
   label: string;
   tone: Tone;
-  source: Source | null;
+  source: Origin | null;
   text: string;
   other: string;
 }

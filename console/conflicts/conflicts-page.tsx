@@ -4,10 +4,12 @@ import type { Scope } from '../api/items.ts';
 import { chooseRegions, pathOf, readPage, sql } from '../api/sql.ts';
 import type { Overview, Topology } from '../api/types.ts';
 import { startTour } from '../connect/tour.tsx';
+import { apiOf, useSource } from '../explorer/open-source.ts';
 import { formatCount } from '../ui/format.ts';
 import { Button, Empty, Heading, Loaded, type Option, Pager, Select } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
-import { type Conflict, ConflictCard } from './conflict-card.tsx';
+import { ConflictCard } from './conflict-card.tsx';
+import type { Conflict } from './versions.ts';
 
 interface Policy {
   mode: string;
@@ -44,7 +46,7 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
   const options = containers.map(
     ({ rid, database, container, count }): Option => [
       rid,
-      `${database} / ${container}${count > 0 ? ` (${count})` : ''}`,
+      `${count > 0 ? `(${count}) ` : ''}${database} / ${container}`,
     ],
   );
   const choose = (rid: string) => {
@@ -68,7 +70,7 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
         />
       </Heading>
       {chosen ? (
-        <Feed key={chosen.rid + regions.reader} scope={{ ...chosen, ...regions }} />
+        <Feed key={chosen.rid + regions.reader} scope={{ ...chosen, ...regions, api: apiOf(chosen) }} />
       ) : (
         <Loaded from={counts}>
           {() => (
@@ -97,6 +99,7 @@ function describePolicy({ mode, loserRetentionSeconds: seconds }: Policy): strin
 
 function Feed({ scope }: { scope: Scope }) {
   const [trail, setTrail] = useState<string[]>([]);
+  const source = useSource(scope, false);
   const definition = useLoad(
     () => sql<{ conflictResolutionPolicy: Policy }>(scope.reader, 'GET', pathOf(scope)),
     [],
@@ -117,14 +120,18 @@ function Feed({ scope }: { scope: Scope }) {
               <Empty title="No open conflicts" />
             </div>
           )}
-          {rows.map((conflict) => (
-            <ConflictCard
-              key={conflict.id}
-              scope={scope}
-              conflict={conflict}
-              path={policy?.conflictResolutionPath ?? 'the resolution path'}
-            />
-          ))}
+          <Loaded from={source}>
+            {(items) =>
+              rows.map((conflict) => (
+                <ConflictCard
+                  key={conflict.id}
+                  source={items}
+                  conflict={conflict}
+                  path={policy?.conflictResolutionPath ?? 'the resolution path'}
+                />
+              ))
+            }
+          </Loaded>
           <Pager trail={trail} next={continuation} onChange={setTrail} />
           {policy && <p class="muted">{describePolicy(policy)}</p>}
         </>

@@ -4,6 +4,7 @@ import { upsertItem } from '../api/items.ts';
 import { runStatement } from '../api/sql.ts';
 import { API_NAMES, type Api, type Endpoints } from '../api/types.ts';
 import { createContainer } from '../explorer/catalog-actions.ts';
+import { runOnTable } from '../explorer/table-entities.ts';
 import { navigate } from '../ui/state.ts';
 import type { Report } from '../ui/tasks.tsx';
 
@@ -54,11 +55,9 @@ async function loadInto(region: string, api: Api): Promise<void> {
         for (const moon of moons) await run(orbit('moon', moon, id));
         break;
       case 'table':
-        await upsertItem(
-          region,
-          { ...name, partitionKey: ['/$pk'] },
-          { id, $pk: kind, $id: id, radius: { $t: 16, $v: radius } },
-        );
+        await runOnTable(region, name, JSON.stringify({ PartitionKey: kind, RowKey: id, radius }), {
+          write: 'replace',
+        });
     }
   }
 }

@@ -26,14 +26,6 @@ const DEFAULTS = {
 type Form = typeof DEFAULTS;
 
 export const TABLE_DATABASE = 'TablesDB';
-/** See docs/table.md. */
-const TABLE_DEFINITION = {
-  partitionKey: { paths: ['/$pk'], kind: 'Hash', version: 2 },
-  indexingPolicy: {
-    includedPaths: [{ path: '/*' }],
-    compositeIndexes: [[{ path: '/"$pk"' }, { path: '/id' }]],
-  },
-};
 const CONFLICT_MODES = {
   discard: 'Last writer wins, losers are discarded',
   keep: 'Last writer wins, losers are kept for a time',
@@ -151,7 +143,7 @@ const CREATORS: Record<Api, (region: string, form: Form) => Promise<unknown>> = 
     await run(`CREATE TABLE ${cqlName(database)}.${cqlName(container)} (${columns})${offer ?? ''}`);
   },
   async gremlin(region, form) {
-    // Any SQL container can serve as a graph.
+    // Any NoSQL container can serve as a graph.
     if ((await resourceId()) === undefined) return CREATORS.sql(region, form);
     await provide('/gremlinDatabases', form.database);
     const definition = { partitionKey: partitionKeyOf(form) };
@@ -163,14 +155,12 @@ const CREATORS: Record<Api, (region: string, form: Form) => Promise<unknown>> = 
   },
   async table(region, form) {
     if ((await resourceId()) !== undefined) return provideContainer('/tables', form);
-    await sql(region, 'POST', ['dbs'], { id: TABLE_DATABASE }).catch(tolerate(409));
-    return sql(
-      region,
-      'POST',
-      ['dbs', TABLE_DATABASE, 'colls'],
-      { id: form.container, ...TABLE_DEFINITION },
-      offerHeadersOf(form),
+    const offer = throughputOf(
+      form,
+      (units) => `manual ${units}`,
+      (units) => `autoscale ${units}`,
     );
+    return runStatement(region, 'table', form, offer ?? '', { write: 'create' });
   },
 };
 

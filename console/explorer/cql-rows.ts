@@ -12,6 +12,10 @@ const jsonText = (value: unknown) => cqlText(JSON.stringify(value ?? null));
 const jsonName = (column: string) => (/^[a-z][a-z\d_]*$/.test(column) ? column : cqlName(column));
 const valueIn = (row: Item, column: string) => row[jsonName(column)];
 
+/** A decimal's trailing zeros are part of its value. */
+const parseRow = (text: string) => parseItem(text, true);
+const rowIn = (result: Item) => parseRow(String(result['[json]']));
+
 function equations(columns: string[], row: Item, separator = ' AND '): string {
   return columns
     .map((name) => `${cqlName(name)} = fromJson(${jsonText(valueIn(row, name))})`)
@@ -57,14 +61,18 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
       `SELECT JSON * FROM ${table} ${clauses} ALLOW FILTERING`,
       continuation,
     );
-    return { ...page, rows: page.rows.map((row) => parseItem(String(row['[json]']))) };
+    return { ...page, rows: page.rows.map(rowIn) };
   };
+  // A version in a conflict has either a partition's static columns, without a clustering key, or the others.
+  const keysIn = (row: Item) => keys.filter((name) => (valueIn(row, name) ?? null) !== null);
+  const othersIn = (row: Item) => others.filter((name) => valueIn(row, name) !== undefined);
   const find = async (region: string, row: Item) =>
-    (await select(region, `WHERE ${equations(keys, row)}`)).rows[0] ?? null;
+    (await select(region, `WHERE ${equations(keysIn(row), row)}`)).rows[0] ?? null;
   const write = async (text: string, refusal = STALE_MESSAGE) => {
     if ((await run(scope.writer, scope, text)).rows[0]?.['[applied]'] === false) throw new Error(refusal);
   };
-  const ifCurrent = (row: Item) => `WHERE ${equations(keys, row)} IF ${equations(others, row) || 'EXISTS'}`;
+  const ifCurrent = (row: Item) =>
+    `WHERE ${equations(keysIn(row), row)} IF ${equations(othersIn(row), row) || 'EXISTS'}`;
   const update = async (row: Item, base: Item) => {
     const isChanged = (name: string) => jsonText(valueIn(row, name)) !== jsonText(valueIn(base, name));
     const unknown = Object.keys(row).find((name) => !Object.hasOwn(template, name));
@@ -80,7 +88,7 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
     keyText: `primary key ${keys.join(', ')}`,
     exampleFilter: 'price > 10',
     addressOf(row) {
-      const values = keys.map((name) => valueIn(row, name));
+      const values = keysIn(row).map((name) => valueIn(row, name));
       const last = values.at(-1);
       return { id: (typeof last === 'string' && last) || JSON.stringify(last), key: JSON.stringify(values) };
     },
@@ -91,24 +99,32 @@ export async function cqlRows(scope: Scope): Promise<ItemSource> {
       const text = `SELECT COUNT(*) FROM ${table} ${condition} ALLOW FILTERING`;
       return Number((await run(scope.reader, scope, text)).rows[0]?.count);
     },
-    read: async (region, { key }) => find(region, rowOf(parseJson(key))),
+    read: async (region, { key }) => find(region, rowOf(parseJson(key, true))),
     async save(text, base) {
-      const row = parseItem(text);
+      const row = parseRow(text);
       if (base) await update(row, base);
       else
         await write(
-          `INSERT INTO ${table} JSON ${jsonText(row)} IF NOT EXISTS`,
+          `INSERT INTO ${table} JSON ${jsonText(row)} DEFAULT UNSET IF NOT EXISTS`,
           'A row with this key exists.',
         );
       return (await find(scope.writer, row)) ?? row;
     },
-    prepare: (text) => JSON.stringify(parseItem(text)),
+    async decode(stored) {
+      const { rows } = await runStatement(scope.reader, 'cassandra', scope, stored, { stored: true });
+      return (rows as Item[]).map(rowIn)[0] ?? null;
+    },
+    prepare: (text) => JSON.stringify(parseRow(text)),
     upsert(texts) {
       // The statements of a batch share a timestamp, so the order would not decide between two rows of one key.
-      const latest = new Map(texts.map((text) => [equations(keys, parseItem(text)), text]));
+      const latest = new Map(texts.map((text) => [equations(keys, parseRow(text)), text]));
       const inserts = [...latest.values()].map((text) => `INSERT INTO ${table} JSON ${cqlText(text)};`);
       return write(`BEGIN UNLOGGED BATCH ${inserts.join(' ')} APPLY BATCH`);
     },
-    remove: (row) => write(`DELETE FROM ${table} ${ifCurrent(row)}`),
+    remove(row) {
+      // Without a clustering key, a DELETE that names no column would take the whole partition.
+      const columns = keysIn(row).length < keys.length ? othersIn(row).map(cqlName).join() : '';
+      return write(`DELETE ${columns} FROM ${table} ${ifCurrent(row)}`);
+    },
   };
 }

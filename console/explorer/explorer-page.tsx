@@ -1,16 +1,16 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Scope } from '../api/items.ts';
 import { chooseRegions } from '../api/sql.ts';
-import { API_NAMES, type Api, type Container, type Overview, type Topology } from '../api/types.ts';
+import { API_NAMES, type Overview, type Topology } from '../api/types.ts';
 import { Welcome } from '../connect/welcome.tsx';
 import { QueryTab } from '../query/query-tab.tsx';
 import { Button, Empty, Heading, Loaded, Select, Tabs } from '../ui/parts.tsx';
 import { route, setParams, useStore } from '../ui/state.ts';
-import { askToCreateContainer, askToDeleteDatabase, TABLE_DATABASE } from './catalog-actions.ts';
+import { askToCreateContainer, askToDeleteDatabase } from './catalog-actions.ts';
 import { ContainerTree } from './container-tree.tsx';
 import { ItemsTab } from './items-tab.tsx';
 import { IndexesTab, SchemaTab } from './mongo-tabs.tsx';
-import { useSource } from './open-source.ts';
+import { apiOf, useSource } from './open-source.ts';
 import { ScriptsTab } from './scripts-tab.tsx';
 import { SettingsTab, Throughput } from './settings-tab.tsx';
 
@@ -23,11 +23,6 @@ const MONGO_TABS = {
   scripts: 'Scripts',
   settings: 'Settings',
 };
-
-/** Table clients also see a container that the SQL API created in their layout. */
-function apiOf({ api, database, partitionKey }: Container): Api {
-  return database === TABLE_DATABASE && /^\/["']?\$pk["']?$/.test(partitionKey.join()) ? 'table' : api;
-}
 
 export function ExplorerPage({ topology, overview }: { topology: Topology; overview: Overview }) {
   const { database = '', container, region } = useStore(route).params;

@@ -15,8 +15,17 @@ const MEMBERS = ['id', 'label', 'outV', 'inV', 'properties'];
 /** Under `--strict`, a request may have 400 steps. */
 const STEPS_MAX = 350;
 
-/** The keys that have meta-properties, which the editor does not show. */
-const keysWithMeta = new WeakMap<Item, string[]>();
+/** A vertex's values with their meta-properties, which the editor does not show. */
+const vertexEntries = new WeakMap<Item, Map<string, Entry[]>>();
+
+/** The arguments that give `property()` the meta-properties of one value. */
+function metaOf(item: Item | undefined, name: string, at: number): string {
+  const meta = (item && vertexEntries.get(item)?.get(name)?.[at]?.properties) ?? {};
+  return Object.entries(meta)
+    .flat()
+    .map((one) => `,${literal(one)}`)
+    .join('');
+}
 
 function literal(value: unknown): string {
   if (typeof value === 'string') return `'${JSON.stringify(value).slice(1, -1).replaceAll("'", "\\'")}'`;
@@ -39,10 +48,7 @@ function itemOf(row: unknown): Item {
     { ...head, ...own, ...head },
     { json: JSON.stringify({ ...head, properties: own }), etag: String(_etag) },
   );
-  keysWithMeta.set(
-    item,
-    entries?.filter(([, list]) => list.some((one) => one.properties)).map(([key]) => key) ?? [],
-  );
+  vertexEntries.set(item, new Map(entries));
   return item;
 }
 
@@ -73,7 +79,7 @@ function traversalsOf(keyNames: string[]) {
     );
     return `V(${literal(id)})${conditions.join('')}`;
   };
-  const set = ({ outV, properties }: Element, names: string[]) =>
+  const set = ({ outV, properties }: Element, names: string[], version?: Item) =>
     names
       .flatMap((name) => {
         const value = properties[name] ?? null;
@@ -81,17 +87,20 @@ function traversalsOf(keyNames: string[]) {
         if (value === null || values.length === 0) return `.sideEffect(properties(${literal(name)}).drop())`;
         const cardinality = (at: number) =>
           outV === undefined && !keyNames.includes(name) ? (at ? 'list,' : 'single,') : '';
-        return values.map((one, at) => `.property(${cardinality(at)}${literal(name)},${literal(one)})`);
+        return values.map(
+          (one, at) =>
+            `.property(${cardinality(at)}${literal(name)},${literal(one)}${metaOf(version, name, at)})`,
+        );
       })
       .join('');
-  const add = (element: Element) => {
+  const add = (element: Element, version?: Item) => {
     const { id, label, outV, inV, properties } = element;
     const start =
       outV === undefined
         ? `addV(${literal(label)})`
         : `V(${literal(outV)}).addE(${literal(label)}).to(V(${literal(inV)}))`;
     const names = Object.keys(properties).filter((name) => properties[name] !== null);
-    return `${start}.property('id',${literal(id)})${set(element, names)}`;
+    return `${start}.property('id',${literal(id)})${set(element, names, version)}`;
   };
   const upsert = (element: Element) => {
     const names = Object.keys(element.properties).filter((name) => !keyNames.includes(name));
@@ -118,20 +127,37 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     const current = `${WITH_ETAGS}.${find(keyOf(parseElement(jsonOf(base))))}.has('_etag',${literal(etagOf(base))})`;
     if ((await count(scope.writer, current + steps)) === 0) throw new Error(STALE_MESSAGE);
   };
-  const update = (element: Element, base: Item) => {
+  /** With a `version`, writes all properties, and takes their meta-properties from it. */
+  const update = (element: Element, base: Item, version?: Item) => {
     const old = parseElement(jsonOf(base));
     if (
       JSON.stringify([keyOf(old), old.label, old.inV]) !==
       JSON.stringify([keyOf(element), element.label, element.inV])
     )
       throw new Error('The id, label, partition key and ends of an element cannot be changed.');
-    const changed = Object.keys({ ...old.properties, ...element.properties }).filter(
+    const names = Object.keys({ ...old.properties, ...element.properties });
+    if (version) {
+      const own = names.filter((name) => !keyNames.includes(name));
+      return writeIfCurrent(base, set(element, own, version));
+    }
+    const changed = names.filter(
       (name) => JSON.stringify(old.properties[name]) !== JSON.stringify(element.properties[name]),
     );
-    const withMeta = changed.find((name) => keysWithMeta.get(base)?.includes(name));
+    const withMeta = changed.find((name) =>
+      vertexEntries
+        .get(base)
+        ?.get(name)
+        ?.some((one) => one.properties),
+    );
     if (withMeta !== undefined)
       throw new Error(`"${withMeta}" has meta-properties. Change it in the Query tab.`);
     return writeIfCurrent(base, set(element, changed));
+  };
+  const save = async (element: Element, base?: Item, version?: Item) => {
+    await (base ? update(element, base, version) : run(scope.writer, add(element, version)));
+    const [saved] = (await run(scope.writer, find(keyOf(element)))).rows;
+    if (saved === undefined) throw new Error('The element, or the vertex at "outV", does not exist.');
+    return saved;
   };
   const properties = Object.fromEntries(keyNames.map((name) => [name, '']));
   return {
@@ -148,12 +174,11 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
       run(scope.reader, `${matching(filter)}.where(label())`, { continuation, readOnly: true }),
     count: (filter) => count(scope.reader, `g.${matching(filter)}`, { readOnly: true }),
     read: async (region, { key }) => (await run(region, find(parseJson(key)))).rows[0] ?? null,
-    async save(text, base) {
-      const element = parseElement(text);
-      await (base ? update(element, base) : run(scope.writer, add(element)));
-      const [saved] = (await run(scope.writer, find(keyOf(element)))).rows;
-      if (saved === undefined) throw new Error('The element, or the vertex at "outV", does not exist.');
-      return saved;
+    save: (text, base) => save(parseElement(text), base),
+    restore: (version, base) => save(parseElement(jsonOf(version)), base, version),
+    async decode(stored) {
+      const { rows } = await runStatement(scope.reader, 'gremlin', scope, stored, { stored: true });
+      return rows.map(itemOf)[0] ?? null;
     },
     prepare: (text) => JSON.stringify(parseElement(text)),
     async upsert(texts) {

@@ -68,7 +68,8 @@ export function ItemEditor({
   // On a narrow page the editor opens above the grid.
   useLayoutEffect(() => {
     const card = buttons.current?.parentElement;
-    if (card && card.getBoundingClientRect().top < 0) card.scrollIntoView();
+    const visibleTop = Math.max(0, card?.closest('main')?.getBoundingClientRect().top ?? 0);
+    if (card && card.getBoundingClientRect().top < visibleTop) card.scrollIntoView();
   }, []);
   const isDirty = text !== savedText;
   useUnsaved(isDirty, 'id', 'key', 'view', 'elements');

@@ -25,6 +25,10 @@ export interface ItemSource {
   read(region: string, address: ItemAddress): Promise<Item | null>;
   /** Replaces `base` if it is still current; without a base, creates the item. */
   save(text: string, base?: Item): Promise<Item>;
+  /** A version from the conflicts feed, which has the stored form. Null if the API shows no item for it. */
+  decode(stored: string): Promise<Item | null>;
+  /** Like `save`, for a decoded version that has more than its text shows. */
+  restore?(version: Item, base?: Item): Promise<unknown>;
   /** Checks an item's text, and puts it in the form that `upsert` takes. */
   prepare(text: string): string;
   /** Writes up to 100 items in bulk. Repeating the call is harmless. */
@@ -94,12 +98,18 @@ export function sqlItems(scope: Scope): ItemSource {
     },
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
     save: (text, base) => saveItem(scope.writer, scope, parseItem(text), base),
+    decode: async (stored) => parseItem(stored),
     prepare(text) {
       const item = parseItem(text);
       if (typeof item.id !== 'string') throw new Error('An item needs an "id" that is a string.');
       return JSON.stringify(item);
     },
-    upsert: (texts) => upsertItems(scope.writer, scope, texts.map(parseItem)),
+    upsert: (texts) =>
+      upsertItems(
+        scope.writer,
+        scope,
+        texts.map((text) => parseItem(text)),
+      ),
     remove: (item) => deleteItem(scope.writer, scope, item),
   };
 }

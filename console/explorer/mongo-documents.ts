@@ -25,6 +25,11 @@ function plainValue(value: unknown): unknown {
   return Object.fromEntries(entries.map(([field, member]) => [field, plainValue(member)]));
 }
 
+function itemOf(row: unknown): Item {
+  const json = String(row);
+  return standFor(plainValue(JSON.parse(json)) as Item, { json });
+}
+
 /** Without a container, the server takes every document as a command and guesses nothing. */
 export async function runCommand(
   region: string,
@@ -37,10 +42,7 @@ export async function runCommand(
     ...options,
     typed: true,
   });
-  const rows = (page.rows as string[]).map((json) =>
-    standFor(plainValue(JSON.parse(json)) as Item, { json }),
-  );
-  return { ...page, rows };
+  return { ...page, rows: page.rows.map(itemOf) };
 }
 
 export async function listIndexes(scope: Scope): Promise<Item[]> {
@@ -131,6 +133,10 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
       if (saved === null) throw new Error('The document was saved, and has since been deleted.');
       return saved;
     },
+    decode: async (stored) =>
+      itemOf(
+        (await runStatement(scope.reader, 'mongo', scope, stored, { stored: true, typed: true })).rows[0],
+      ),
     prepare: (text) => documentOf(text),
     // The server runs inserts side by side, but upserts one after another.
     upsert: (texts) =>

@@ -12,6 +12,7 @@ import {
 } from '../api/json.ts';
 import { compact } from '../api/json-text.ts';
 import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
+import type { ContainerName } from '../api/types.ts';
 import type { ItemSource } from './item-source.ts';
 
 const ANNOTATION = '@odata.type';
@@ -31,7 +32,7 @@ function entityOf(text: string): Item {
 
 export async function runOnTable(
   region: string,
-  scope: Scope,
+  scope: ContainerName,
   text: string,
   options?: StatementOptions,
 ): Promise<Page<Item>> {
@@ -82,6 +83,8 @@ export function tableEntities(scope: Scope): ItemSource {
         : runOnTable(scope.writer, scope, json, { write: 'insert' });
       return (await saving).rows[0] as Item;
     },
+    decode: async (stored) =>
+      (await runOnTable(scope.reader, scope, stored, { stored: true })).rows[0] ?? null,
     prepare,
     upsert: (texts) => runOnTable(scope.writer, scope, texts.join('\n'), { write: 'replace' }),
     remove: (entity) => writeIfCurrent('delete', jsonOf(entity), entity),

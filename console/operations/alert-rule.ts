@@ -76,6 +76,7 @@ export function askForRule({ metrics, rules }: AlertList, containers: Container[
     title: rule ? `Edit the rule ${rule.name}` : 'New alert rule',
     text: noteOn(rule),
     action: rule ? 'Save' : 'Create',
+    isWide: true,
     initial: {
       name: rule?.name ?? '',
       metric: first?.metric ?? 'ThrottledRequests',

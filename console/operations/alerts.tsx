@@ -28,7 +28,7 @@ function ruleRow({ name, enabled, state, conditions, windowSeconds, values }: Ru
     enabled ? badge : <Badge>Disabled</Badge>,
     <span class="wrapping">{conditions.map(conditionText).join(' and ')}</span>,
     formatNumber(windowSeconds, 's'),
-    values.map((value) => formatNumber(value, '', 3)).join(', '),
+    values.map((value) => formatNumber(value, '', 3)).join(' and '),
     <div class="row compact">
       <Button label={`Edit ${name}`} onClick={edit}>
         Edit

@@ -27,7 +27,7 @@ function download(result: Result): void {
   });
 }
 
-/** Unlike the table and a download, the JSON of a SQL item has its system properties. */
+/** Unlike the table and a download, the JSON of a NoSQL item has its system properties. */
 function textOf({ language }: Result, row: unknown): string {
   return language === 'sql' ? JSON.stringify(row) : jsonOf(row);
 }

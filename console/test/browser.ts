@@ -56,7 +56,9 @@ export async function inspect(page: Page, name: string): Promise<void> {
     const found = violations
       .filter(({ impact }) => impact === 'serious' || impact === 'critical')
       .map(({ id, nodes }) => `${id}: ${nodes[0].html}`);
-    if (document.documentElement.scrollWidth > innerWidth) found.push('the page overflows');
+    const { scrollWidth, clientWidth } = document.querySelector('main');
+    if (document.documentElement.scrollWidth > innerWidth || scrollWidth > clientWidth)
+      found.push('the page overflows');
     if (document.querySelector('img[onerror]')) found.push('text became markup');
     return found;
   });

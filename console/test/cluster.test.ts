@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LAUNCH, ServerProcess } from '../../test/e2e/kit/server-process.ts';
+import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage } from './browser.ts';
 
 test("a cluster's console shows nodes and shards, reaches the data, and says what it lacks", async () => {
@@ -29,6 +30,7 @@ test("a cluster's console shows nodes and shards, reaches the data, and says wha
     '--json',
     '--port=0',
     '--slow-ms=0',
+    '--strict',
     '--log=file',
     `--advertise=${address}`,
     `--cluster=${root}/A.json`,
@@ -44,8 +46,14 @@ test("a cluster's console shows nodes and shards, reaches the data, and says wha
   await inspect(page, 'cluster');
   await page.getByRole('button', { name: 'Load sample data' }).click();
   await page.getByText('Neptune').waitFor();
+  const { act, see } = actionsOn(() => page);
+  await act('New container', { API: ['table'], Name: 'moons', Scaling: ['autoscale'], Maximum: '2000' });
+  await see('TablesDB / moons');
+  await see('Table API · keys PartitionKey and RowKey');
+  await page.getByRole('button', { name: 'Settings' }).click();
+  await see('Autoscale up to 2,000 RU/s');
   await page.getByRole('link', { name: 'Operations' }).click();
-  await page.getByText('SQL query').first().waitFor();
+  await page.getByText('NoSQL query').first().waitFor();
   await page.getByRole('button', { name: 'Events' }).click();
   await page.getByText('No events').waitFor();
   await page.getByRole('button', { name: 'Audit log' }).click();

@@ -4,6 +4,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { start } from '../../dist/cli/library.js';
 import type { Orrery } from '../../src/cli/library/types.d.ts';
+import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage, screenshot } from './browser.ts';
 
 const REGIONS = ['West US', 'North Europe', 'Southeast Asia'];
@@ -33,33 +34,10 @@ afterEach(async ({ task }) => {
 
 afterAll(() => Promise.all([browser?.close(), server?.stop()]));
 
-const visit = (name, params = {}, tab = page) =>
-  tab.goto(`${server.management}#/${name}?${new URLSearchParams(params)}`);
-const click = (name, tab = page) => tab.getByRole('button', { name, exact: true }).first().click();
-const see = (text, tab = page) => tab.getByText(text).filter({ visible: true }).first().waitFor();
+const visit = (name, params = {}) =>
+  page.goto(`${server.management}#/${name}?${new URLSearchParams(params)}`);
+const { click, see, type, confirm, act } = actionsOn(() => page);
 const managed = async (path) => (await fetch(server.management + path)).json();
-
-async function type(name, text, tab = page) {
-  await tab.getByRole('textbox', { name, exact: true }).press('ControlOrMeta+a');
-  await tab.keyboard.insertText(text);
-}
-
-/** Fills the dialog and confirms it by keyboard. */
-async function confirm(fields = {}) {
-  const dialog = page.locator('dialog');
-  for (const [label, value] of Object.entries(fields)) {
-    const field = dialog.getByLabel(label);
-    await (Array.isArray(value) ? field.selectOption(value) : field.fill(value));
-  }
-  await dialog.locator('[type=submit]').press('Enter');
-  await page.locator('dialog:not(:has([role=alert]))').waitFor({ state: 'detached' });
-  expect(await dialog.getByRole('alert').allTextContents()).toEqual([]);
-}
-
-async function act(name, fields?) {
-  await click(name);
-  await confirm(fields);
-}
 
 async function query(database, text) {
   await visit('data', { database, container: 'planets', tab: 'query' });
@@ -181,8 +159,9 @@ test('an edit keeps markup as text, keeps long integers, and checks the ETag', a
   const other = await openPage(browser, problems);
   onTestFinished(() => other.close());
   await other.goto(page.url());
-  await type('Item', item('from another tab'), other);
-  await click('Save in West US', other);
+  const inOther = actionsOn(() => other);
+  await inOther.type('Item', item('from another tab'));
+  await inOther.click('Save in West US');
   await other.getByText(await page.getByText('ETag').textContent()).waitFor({ state: 'detached' });
   await type('Item', item('stale'));
   await click('Save in West US');

@@ -8,6 +8,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { start } from '../../dist/cli/library.js';
 import type { Orrery } from '../../src/cli/library/types.d.ts';
 import { SqlClient } from '../../test/e2e/kit/sql-client.ts';
+import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage, screenshot } from './browser.ts';
 
 const MONGO = { database: 'sample_mongo', container: 'planets' };
@@ -45,34 +46,12 @@ afterEach(async ({ task }) => {
 
 afterAll(() => Promise.all([client?.close(), browser?.close(), server?.stop()]));
 
-const click = (name) => page.getByRole('button', { name, exact: true }).first().click();
-const see = (text) => page.getByText(text).filter({ visible: true }).first().waitFor();
+const { click, see, type, confirm, act } = actionsOn(() => page);
 const link = (name) => page.getByRole('link', { name }).first();
 
 async function visit(params) {
   await page.goto(`${server.management}#/data?${new URLSearchParams(params)}`);
   await see(`${params.database} / ${params.container}`);
-}
-
-async function type(name, text) {
-  await page.getByRole('textbox', { name, exact: true }).press('ControlOrMeta+a');
-  await page.keyboard.insertText(text);
-}
-
-async function confirm(fields = {}) {
-  const dialog = page.locator('dialog');
-  for (const [label, value] of Object.entries(fields)) {
-    const field = dialog.getByLabel(label);
-    await (Array.isArray(value) ? field.selectOption(value) : field.fill(value));
-  }
-  await dialog.locator('[type=submit]').press('Enter');
-  await page.locator('dialog:not(:has([role=alert]))').waitFor({ state: 'detached' });
-  expect(await dialog.getByRole('alert').allTextContents()).toEqual([]);
-}
-
-async function act(name, fields?) {
-  await click(name);
-  await confirm(fields);
 }
 
 async function upload(text) {
@@ -503,4 +482,17 @@ test('at 720 px the list of containers folds', async () => {
   await link('many').click();
   await see('shop / many');
   await link('many').waitFor({ state: 'detached' });
+});
+
+test('at 720 px a notice covers no part of the page', async () => {
+  await page.setViewportSize({ width: 720, height: 500 });
+  await visit({ ...SQL, view: 'new' });
+  await save('{"id": "Mars", "kind": "rocky"}');
+  await see('Dismiss');
+  await inspect(page, 'notice-720');
+  const [main, notice] = await Promise.all(
+    ['main', '.tasks'].map((part) => page.locator(part).boundingBox()),
+  );
+  expect(notice.y).toBeGreaterThanOrEqual(main.y + main.height);
+  expect(notice.y + notice.height).toBeLessThanOrEqual(500);
 });

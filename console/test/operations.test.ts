@@ -9,6 +9,7 @@ import { start } from '../../dist/cli/library.js';
 import { REGION_NAMES } from '../../src/account/index.ts';
 import type { Orrery } from '../../src/cli/library/types.d.ts';
 import { SqlClient } from '../../test/e2e/kit/sql-client.ts';
+import { actionsOn } from './actions.ts';
 import { inspect, launchBrowser, openPage, screenshot } from './browser.ts';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
@@ -40,8 +41,7 @@ afterAll(() => Promise.all([browser?.close(), server?.stop()]));
 
 const visit = (name, params = {}, { management } = server) =>
   page.goto(`${management}#/${name}?${new URLSearchParams(params)}`);
-const click = (name) => page.getByRole('button', { name, exact: true }).first().click();
-const see = (text) => page.getByText(text).filter({ visible: true }).first().waitFor();
+const { click, see, fill, submit } = actionsOn(() => page);
 const managed = async (path, method = 'GET', body?) =>
   (await fetch(server.management + path, { method, body: JSON.stringify(body) })).json();
 const provided = async (path = '') =>
@@ -50,15 +50,11 @@ const provided = async (path = '') =>
 /** Opens a dialog, fills it and confirms it. Gives the error that the dialog then shows, if any. */
 async function attempt(name, fields = {}) {
   await click(name);
-  const dialog = page.locator('dialog');
-  for (const [label, value] of Object.entries(fields)) {
-    const field = dialog.getByLabel(label).first();
-    await (Array.isArray(value) ? field.selectOption(value) : field.fill(value));
-  }
-  await screenshot(page, `dialog-${name.replace(/\W+/g, '-')}`);
-  await dialog.locator('[type=submit]').press('Enter');
-  await page.locator('dialog:not(:has([role=alert]))').waitFor({ state: 'detached' });
-  const [error] = await dialog.getByRole('alert').allTextContents();
+  await fill(fields);
+  const title = await page.locator('dialog h2').textContent();
+  await inspect(page, `dialog-${title.replace(/\W+/g, '-')}`);
+  const error = await submit();
+  if (error !== undefined) await screenshot(page, `refused-${name.replace(/\W+/g, '-')}`);
   if (error !== undefined) await click('Cancel');
   return error;
 }
@@ -70,7 +66,11 @@ async function inspectWidths(name, check = async () => {}) {
   await inspect(page, name);
   await check();
   await page.setViewportSize({ width: 720, height: 800 });
-  await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
+  await page.waitForFunction(() =>
+    [document.documentElement, document.querySelector('main')].every(
+      (part) => part.scrollWidth <= innerWidth,
+    ),
+  );
   await screenshot(page, `${name}-720`);
   await check();
   await page.setViewportSize(WIDE);
@@ -165,6 +165,9 @@ test('an alert rule is confined to a container, edited, and shown on every page'
   await page.getByRole('link', { name: 'Show alerts' }).click();
   await act(`Edit ${MARKUP}`, { State: ['Disabled'] });
   await page.getByText('alert firing').waitFor({ state: 'detached' });
+  await act('New rule', { Name: 'spare', Threshold: '1000000' });
+  await act('Delete spare');
+  expect((await managed('alerts')).rules).toHaveLength(1);
 });
 
 test('the events name failovers, region changes, splits and alerts', async () => {
@@ -211,6 +214,7 @@ test('IP rules and network access change after a warning', async () => {
     publicNetworkAccess: 'Disabled',
   });
   await act('Enable network access');
+  await act('Add a rule', { IPv4: '192.168.0.0/16' });
 });
 
 test('a geo-fence limits a new account, which is deleted only by its name', async () => {
