@@ -41,17 +41,17 @@ export function slowThresholdMs(settings: Settings | undefined): number {
 /** The latest slow operations of the APIs that one process serves for a region. */
 export class SlowLog {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
-  readonly #thresholdMs: number;
+  readonly thresholdMs: number;
   readonly #operations: SlowOperation[] = [];
 
   constructor(runtime: Pick<Runtime, 'nowMs'>, settings: Settings | undefined) {
     this.#runtime = runtime;
-    this.#thresholdMs = slowThresholdMs(settings);
+    this.thresholdMs = slowThresholdMs(settings);
   }
 
   /** An API asks this before it builds a report, so that a fast operation costs one comparison. */
   isSlow(durationMs: number): boolean {
-    return durationMs >= this.#thresholdMs;
+    return durationMs >= this.thresholdMs;
   }
 
   add(durationMs: number, report: OperationReport): void {

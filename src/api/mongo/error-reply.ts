@@ -55,7 +55,8 @@ export function toMongoError(error: unknown, sink: FaultSink): MongoError {
 /** Whether the error fails a whole write command instead of one of its statements. */
 export function isCommandError({ codeName }: MongoError): boolean {
   return (
-    RETRYABLE.has(codeName) || ['MaxTimeMSExpired', 'WriteConflict', 'TransactionTooOld'].includes(codeName)
+    RETRYABLE.has(codeName) ||
+    ['MaxTimeMSExpired', 'Interrupted', 'WriteConflict', 'TransactionTooOld'].includes(codeName)
   );
 }
 

@@ -1,6 +1,8 @@
 import { type Cancel, CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
+import { Activity } from './activity.ts';
 import { ObjectId } from './bson/index.ts';
+import { CappedTrimmer } from './capped/capped-trimmer.ts';
 import { Catalog } from './catalog/catalog.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
@@ -20,15 +22,18 @@ const EXPIRY_INTERVAL_MS = 2000;
 export function createMongoApi(context: ApiContext): ConnectionApi {
   const { runtime } = context;
   const newObjectId = objectIdGenerator(runtime);
+  const processId = newObjectId();
   const catalog = new Catalog(context.engine);
   const services: Services = {
     ...context,
     catalog,
     temporaries: new Temporaries(catalog, runtime),
+    activity: new Activity(Number.parseInt(processId.hex.slice(8, 15), 16)),
+    capped: new CappedTrimmer(),
     cursors: new Cursors(),
     sessions: new Sessions(),
     scram: new Scram(context),
-    topology: new Topology(context, newObjectId()),
+    topology: new Topology(context, processId),
     scheduler: new CooperativeScheduler(runtime),
     startedMs: runtime.nowMs(),
     connections: { current: 0, totalCreated: 0 },
@@ -66,6 +71,8 @@ function startExpiry(services: Services): Cancel {
   const expire = () => {
     cursors.expire(runtime.nowMs());
     sessions.expire(runtime.nowMs());
+    services.capped.forgetDropped(services);
+    services.activity.forgetDropped(services);
     cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);
     if (!isSweeping) void sweep();
     if (isDeleting) return;

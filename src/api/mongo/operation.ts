@@ -1,13 +1,16 @@
 import type { PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
+import type { Activity } from './activity.ts';
 import { type Doc, MongoError, type ObjectId, parseCollation } from './bson/index.ts';
+import type { CappedTrimmer } from './capped/capped-trimmer.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { Collection, Namespace } from './catalog/collection.ts';
 import { namespaceOf } from './catalog/namespace.ts';
 import type { Temporaries } from './catalog/temporaries.ts';
 import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
+import { Interruption, interrupted } from './interruption.ts';
 import type { Query } from './query/query.ts';
 import { timestampAt } from './session/cluster-time.ts';
 import type { Cursors } from './session/cursors.ts';
@@ -20,6 +23,8 @@ const TIMEOUT_MS_DEFAULT = 60_000;
 
 /** What all connections to one region share. */
 export interface Services extends ApiContext {
+  readonly activity: Activity;
+  readonly capped: CappedTrimmer;
   readonly catalog: Catalog;
   readonly cursors: Cursors;
   readonly temporaries: Temporaries;
@@ -82,7 +87,7 @@ export class Operation extends Fields {
   readonly queries: Query[] = [];
   /** For a `getMore`: the operation that opened the cursor. */
   continued: Operation | undefined;
-  /** Whether the operation is a change stream, which waits on purpose. */
+  /** Whether the operation is a change stream or a tailable cursor, which waits on purpose. */
   isAwaiting = false;
   /** The size of the stored documents that matched so far. */
   matchedBytes = 0;
@@ -95,6 +100,8 @@ export class Operation extends Fields {
   retry: Omit<RetryKey, 'statement'> | undefined;
   /** The last write to each physical partition, including those of earlier attempts. */
   written = new Map<string, WritePosition>();
+  /** An operation that works for another shares the other's. */
+  interruption = new Interruption();
   #deadlineMs = 0;
   #yield: (() => Promise<void>) | undefined;
 
@@ -135,10 +142,11 @@ export class Operation extends Fields {
     this.written.set(containerRid + rangeId, { scope, head: { rangeId, sessionToken } });
   }
 
-  /** Yields to other clients if due, and enforces the timeout. */
+  /** Yields to other clients if due, and enforces the timeout and `killOp`. */
   async pause(): Promise<void> {
     this.#yield ??= this.services.scheduler.begin();
     await this.#yield();
+    if (this.interruption.isRequested) throw interrupted();
     if (this.services.runtime.monotonicMs() > this.#deadlineMs)
       throw new MongoError('MaxTimeMSExpired', 'operation exceeded time limit');
   }

@@ -27,7 +27,8 @@ export function apiConnections(facts: ConnectionFacts): ApiConnections {
     const password = facts.key === undefined ? key : encodeURIComponent(key);
     const appName = facts.isGlobal ? '' : `&appName=${encodeURIComponent(`@${account}@${region}`)}`;
     const authority = `${account}:${password}@${host}:${ports.mongo}`;
-    connections.mongo = `mongodb://${authority}/?directConnection=true${appName}`;
+    // mongostat and mongotop refuse to start without `authSource`.
+    connections.mongo = `mongodb://${authority}/?directConnection=true&authSource=admin${appName}`;
   }
   if (ports.cassandra !== undefined) {
     const contactPoint = `${host}:${ports.cassandra}`;

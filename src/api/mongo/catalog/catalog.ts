@@ -1,16 +1,19 @@
-import type { AccountState } from '../../../account/index.ts';
+import { type AccountState, hasFeature } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
 import type { Throughput } from '../../../resource/index.ts';
-import { MongoError } from '../bson/index.ts';
+import { MongoError, unsupported } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
 import { containerBodyOf, containerModelOf } from './container-definition.ts';
 import { checkNewName, containerIdOf } from './namespace.ts';
+import { completeSchema } from './option-indexes.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
+/** An older node would take a collection with one of these for an ordinary one. */
+const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 
-/** The account's MongoDB collections. Containers of other APIs are invisible. */
+/** The account's MongoDB collections and views. Containers of other APIs are invisible. */
 export class Catalog {
   readonly #engine: Engine;
   #account: AccountState | undefined;
@@ -21,7 +24,23 @@ export class Catalog {
     this.#engine = engine;
   }
 
-  find({ database, container }: Namespace): Collection | undefined {
+  /** Refuses a view, so that only the callers of `findAny` have to know of views. */
+  find(namespace: Namespace): Collection | undefined {
+    const found = this.findAny(namespace);
+    if (found?.view === undefined) return found;
+    throw new MongoError(
+      'CommandNotSupportedOnView',
+      `Namespace ${nameOf(namespace)} is a view, not a collection`,
+    );
+  }
+
+  byRid(rid: string): Collection | undefined {
+    this.#refresh();
+    return this.#byRid.get(rid);
+  }
+
+  /** Finds a collection or a view. */
+  findAny({ database, container }: Namespace): Collection | undefined {
     this.#refresh();
     return this.#byDatabase.get(database)?.get(containerIdOf(container));
   }
@@ -34,6 +53,11 @@ export class Catalog {
 
   /** The collections of one database, or of all. */
   list(database?: string): Collection[] {
+    return this.listAll(database).filter(({ view }) => view === undefined);
+  }
+
+  /** The same with views. */
+  listAll(database?: string): Collection[] {
     this.#refresh();
     return [...((database === undefined ? this.#byRid : this.#byDatabase.get(database))?.values() ?? [])];
   }
@@ -48,14 +72,23 @@ export class Catalog {
 
   /** Returns the collection, creating it and its database if needed. An existing one keeps its schema. */
   async ensure(namespace: Namespace, schema = DEFAULT_SCHEMA, throughput?: Throughput): Promise<Collection> {
-    const existing = this.find(namespace);
-    if (existing !== undefined) return existing;
+    if (this.findAny(namespace) === undefined) await this.create(namespace, schema, throughput);
+    return this.require(namespace);
+  }
+
+  /** Returns the collection or view that has the name afterwards. A concurrent command may have made it. */
+  async create(namespace: Namespace, given: Schema, throughput?: Throughput): Promise<Collection> {
     const { database } = namespace;
-    const body = containerBodyOf(checkNewName(namespace), schema);
+    const id = checkNewName(namespace);
+    const gated = id.includes('$') ? 'This name' : GATED_OPTIONS.find((option) => given.options.has(option));
+    if (gated !== undefined && !hasFeature(this.#engine.account, 'mongoCatalog'))
+      throw unsupported(`${gated}, until every node of the cluster is upgraded,`);
+    const schema = completeSchema(given);
+    const body = containerBodyOf(id, schema);
     const model = containerModelOf(schema);
     await this.createDatabase(database);
     await succeeds(this.#engine.resources.createContainer(database, body, throughput, model), 'Conflict');
-    const created = this.find(namespace);
+    const created = this.findAny(namespace);
     if (created !== undefined) return created;
     throw new MongoError('NamespaceExists', `${nameOf(namespace)} is a container of another API`);
   }
@@ -64,8 +97,9 @@ export class Catalog {
   async alter(namespace: Namespace, change: (current: Collection) => Partial<Schema>): Promise<void> {
     const { resources } = this.#engine;
     for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
-      const current = this.require(namespace);
-      const schema = { ...current, ...change(current) };
+      const current = this.findAny(namespace) ?? this.require(namespace);
+      const schema = completeSchema({ ...current, ...change(current) });
+      if (current.view !== undefined && schema.indexes !== current.indexes) this.require(namespace);
       if (schema.indexes === current.indexes && schema.options === current.options) return;
       const body = containerBodyOf(current.path.container, schema);
       const replacement = resources.replaceContainer(
@@ -97,17 +131,26 @@ export class Catalog {
       const { account, resources } = this.#engine;
       if ([record, replaced?.record].some((one) => one && !Object.hasOwn(account.containers, one.rid)))
         throw new MongoError('NamespaceNotFound', 'The source collection was dropped');
-      const target = this.find(to);
       // A concurrent rename has given it the name.
-      if (target?.record.rid === record.rid) return;
-      if (target !== undefined && !dropsTarget)
-        throw new MongoError('NamespaceExists', 'target namespace exists');
-      const deleted = [target, replaced].flatMap((one) => one?.record.rid ?? []);
+      if (this.findAny(to)?.record.rid === record.rid) return;
+      const deleted = [this.checkRenameTarget(to, dropsTarget), replaced].flatMap(
+        (one) => one?.record.rid ?? [],
+      );
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
-      if (this.find(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
+      if (this.findAny(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
         throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);
     }
     throw new MongoError('ConflictingOperationInProgress', `${nameOf(to)} is being changed concurrently`);
+  }
+
+  /** Returns the collection that a rename to this name would drop. */
+  checkRenameTarget(to: Namespace, dropsTarget: boolean): Collection | undefined {
+    const target = this.findAny(to);
+    if (target?.view !== undefined)
+      throw new MongoError('NamespaceExists', `a view already exists with that name: ${nameOf(to)}`);
+    if (target !== undefined && !dropsTarget)
+      throw new MongoError('NamespaceExists', 'target namespace exists');
+    return target;
   }
 
   async drop({ path }: Collection): Promise<void> {
@@ -116,7 +159,7 @@ export class Catalog {
 
   /** Keeps a database that has containers of another API. */
   async dropDatabase(id: string): Promise<void> {
-    for (const collection of this.list(id)) await this.drop(collection);
+    for (const collection of this.listAll(id)) await this.drop(collection);
     const { account, resources } = this.#engine;
     const database = Object.values(account.databases).find((one) => one.id === id);
     if (database?.model?.api === 'mongo' && resources.listContainers(id).length === 0)

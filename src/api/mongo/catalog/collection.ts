@@ -19,6 +19,7 @@ import {
 import { Fields } from '../fields.ts';
 import { ID_INDEX, type Index, parseIndex } from './index-definition.ts';
 import { collectionNameOf, type Namespace } from './namespace.ts';
+import { type TimeSeries, timeSeriesOf } from './time-series.ts';
 
 export { type Namespace, nameOf } from './namespace.ts';
 
@@ -36,15 +37,36 @@ export interface Schema {
   readonly createdMs?: number;
 }
 
+/** The limits of a capped collection. */
+export interface Cap {
+  /** In BSON. */
+  readonly bytes: number;
+  readonly count: number;
+}
+
+export interface ViewDefinition {
+  readonly viewOn: string;
+  readonly pipeline: readonly Doc[];
+}
+
 export const DEFAULT_SCHEMA: Schema = { options: new Map(), indexes: [ID_INDEX], shardKey: undefined };
 export const UNSHARDED: PartitionKey = [undefined];
 
 /** Stored as BSON, because validators and key patterns depend on types and field order. */
 export function encodeSchema({ options, indexes, shardKey, createdMs }: Schema): JsonObject {
   const stored = doc({ options, indexes: indexes.map(({ spec }) => spec), shardKey, createdMs });
-  // Tells a region to load this API without waiting for a client.
-  const hasTtlIndex = indexes.some(({ expireAfterSeconds }) => expireAfterSeconds !== undefined);
+  // Tells a region to load this API, which deletes what is due, without waiting for a client.
+  const hasTtlIndex =
+    options.has('capped') ||
+    options.has('expireAfterSeconds') ||
+    indexes.some(({ expireAfterSeconds }) => expireAfterSeconds !== undefined);
   return { bson: encodeDocument(stored).toString('base64'), hasTtlIndex };
+}
+
+export function viewDefinitionOf(options: Doc): ViewDefinition | undefined {
+  const fields = new Fields('options', options);
+  const viewOn = fields.string('viewOn');
+  return viewOn === undefined ? undefined : { viewOn, pipeline: fields.documents('pipeline') ?? [] };
 }
 
 /** One immutable revision of a collection's definition. */
@@ -57,6 +79,11 @@ export class Collection implements Schema {
   readonly createdMs: number;
   readonly collation: Doc | undefined;
   readonly textIndex: Index | undefined;
+  readonly view: ViewDefinition | undefined;
+  readonly cap: Cap | undefined;
+  readonly timeSeries: TimeSeries | undefined;
+  /** For a time series or clustered collection: documents expire this long after the date in `field`. */
+  readonly expiry: { readonly field: string; readonly seconds: number } | undefined;
 
   constructor(path: Namespace, record: ContainerRecord) {
     this.path = path;
@@ -69,6 +96,13 @@ export class Collection implements Schema {
     this.createdMs = stored.count('createdMs') ?? record.ts * 1000;
     this.collation = stored.nested('options')?.document('collation');
     this.textIndex = this.indexes.find(({ weights }) => weights !== undefined);
+    const options = new Fields('options', this.options);
+    const [size, seconds] = [options.count('size'), options.count('expireAfterSeconds')];
+    const series = options.nested('timeseries');
+    this.view = viewDefinitionOf(this.options);
+    this.cap = size === undefined ? undefined : { bytes: size, count: options.count('max') ?? Infinity };
+    this.timeSeries = series && timeSeriesOf(series);
+    this.expiry = seconds === undefined ? undefined : { field: this.timeSeries?.timeField ?? '_id', seconds };
   }
 
   /** As clients see it. */

@@ -3,11 +3,12 @@ import type { JsonObject } from '../../../base/index.ts';
 import { Collection, encodeSchema } from './collection.ts';
 import { parseIndex } from './index-definition.ts';
 
-/** The collection's stored schema, with its TTL indexes turned into ordinary ones. */
+/** The collection's stored schema, without its own expiry and with ordinary indexes for TTL indexes. */
 export function schemaWithoutTtl(record: ContainerRecord): JsonObject {
   const collection = new Collection({ database: '', container: record.definition.id }, record);
   const indexes = collection.indexes.map(({ spec }) =>
     parseIndex(new Map([...spec].filter(([name]) => name !== 'expireAfterSeconds'))),
   );
-  return encodeSchema({ ...collection, indexes });
+  const options = new Map([...collection.options].filter(([name]) => name !== 'expireAfterSeconds'));
+  return encodeSchema({ ...collection, options, indexes });
 }

@@ -1,6 +1,6 @@
 /**
- * The temporary collections of `$out`. The process that fills one rewrites its definition now and then, and
- * any other drops one whose definition has stood still for long: its owner has crashed.
+ * The temporary collections of `$out` and of renames. The process that fills one rewrites its definition now
+ * and then, and any other drops one whose definition has stood still for long: its owner has crashed.
  */
 import type { Runtime } from '../../../runtime/index.ts';
 import { TEMPORARY_COLLECTION } from '../../protocol/index.ts';

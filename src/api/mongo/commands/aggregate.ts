@@ -8,8 +8,10 @@ import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf, planAggregation } from '../query/aggregation.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
-import { indexBuilds, storageStats } from './diagnostics.ts';
+import { planOnView, viewOf } from '../views/view-reads.ts';
+import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
+import { currentOperations } from './operations.ts';
 import { readCommand } from './reads.ts';
 
 async function aggregate(operation: Operation): Promise<Doc> {
@@ -22,6 +24,9 @@ async function aggregate(operation: Operation): Promise<Doc> {
       "The 'cursor' option is required, except for aggregate with explain",
     );
   const name = typeof operation.value('aggregate') === 'string' ? operation.namespace.container : undefined;
+  // Refuses a view.
+  if (name !== undefined && stages[0]?.has('$changeStream'))
+    operation.services.catalog.find(operation.namespace);
   const source = stages[0]?.has('$changeStream')
     ? await openChangeStream(operation, name, stages)
     : sourceOf(await resultsOf(operation, name !== undefined, stages));
@@ -41,6 +46,8 @@ async function resultsOf(operation: Operation, hasCollection: boolean, stages: D
       'InvalidNamespace',
       `{aggregate: 1} is not valid for '${firstName(first)}'; a collection is required.`,
     );
+  const view = hasCollection ? viewOf(operation) : undefined;
+  if (view !== undefined) return planOnView(operation, view).results;
   const collection = hasCollection ? operation.services.catalog.find(operation.namespace) : undefined;
   return planAggregation(operation, collection, stages).results;
 }
@@ -48,7 +55,7 @@ async function resultsOf(operation: Operation, hasCollection: boolean, stages: D
 async function reportOf(operation: Operation, stage: Doc): Promise<Doc[] | undefined> {
   const { services, startedMs } = operation;
   if (stage.has('$listLocalSessions')) throw unsupported('$listLocalSessions');
-  if (stage.has('$currentOp')) return indexBuilds(services);
+  if (stage.has('$currentOp')) return currentOperations(services);
   if (stage.has('$indexStats'))
     return services.catalog
       .require(operation.namespace)

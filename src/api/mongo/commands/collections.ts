@@ -1,38 +1,51 @@
 /** Creating, changing, listing and dropping collections and databases. */
-import { type Doc, doc, keyOf, MongoError } from '../bson/index.ts';
-import { DEFAULT_SCHEMA, nameOf } from '../catalog/collection.ts';
+import { type Doc, doc, firstName, keyOf, MongoError } from '../bson/index.ts';
+import { type Collection, nameOf, viewDefinitionOf } from '../catalog/collection.ts';
+import {
+  COLL_MOD_OPTIONS,
+  CREATE_OPTIONS,
+  changedOptions,
+  createdOptions,
+} from '../catalog/collection-options.ts';
 import { ID_INDEX } from '../catalog/index-definition.ts';
+import { initialIndexes } from '../catalog/option-indexes.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Commands, Operation } from '../operation.ts';
+import { runPipeline } from '../pipeline/index.ts';
+import { batchesOf } from '../query/aggregation.ts';
+import { pipelineContext } from '../query/pipeline-context.ts';
 import { sourceOf } from '../session/cursors.ts';
+import { checkViewGraph } from '../views/resolve-view.ts';
 import { withChangedIndex } from './indexes.ts';
 
-const OPTIONS = ['validator', 'validationLevel', 'validationAction', 'changeStreamPreAndPostImages'];
-const UNSUPPORTED_OPTIONS = [
-  ...['capped', 'size', 'max', 'viewOn', 'pipeline', 'timeseries', 'clusteredIndex', 'expireAfterSeconds'],
-  ...['encryptedFields', 'storageEngine', 'indexOptionDefaults'],
-];
+const NOT_IN_VIEWS = ['$out', '$merge', '$changeStream'];
 
-function optionsOf(operation: Operation): Doc {
-  operation.refuse(UNSUPPORTED_OPTIONS);
-  const validator = operation.document('validator');
-  compileFilter(validator ?? new Map(), operation.contextFor(undefined));
-  return doc({
-    validator,
-    validationLevel: operation.choice('validationLevel', ['off', 'strict', 'moderate']),
-    validationAction: operation.choice('validationAction', ['error', 'warn']),
-    collation: operation.document('collation'),
-    changeStreamPreAndPostImages: operation.document('changeStreamPreAndPostImages'),
-  });
+/** Returns the options, after checking the view that they may define. */
+function withViewChecked(operation: Operation, options: Doc): Doc {
+  const view = viewDefinitionOf(options);
+  if (view === undefined) return options;
+  const { services, namespace } = operation;
+  const refused = view.pipeline.map(firstName).find((name) => NOT_IN_VIEWS.includes(name ?? ''));
+  if (refused !== undefined)
+    throw new MongoError('OptionNotSupportedOnView', `${refused} cannot be used in a view definition`);
+  checkViewGraph(services.catalog, namespace, view, options.get('collation') as Doc | undefined);
+  // The source may get its text or geospatial index later.
+  const context = { ...operation.contextFor(undefined), textFields: new Map() };
+  runPipeline(view.pipeline, batchesOf([]), { ...pipelineContext(operation, context), geoField: 'any' });
+  return options;
+}
+
+function keyOfOptions(options: Doc): string {
+  return keyOf(new Map([...options].sort(([a], [b]) => (a < b ? -1 : 1))));
 }
 
 async function create(operation: Operation): Promise<Doc> {
-  const options = optionsOf(operation);
-  const collection = await operation.services.catalog.ensure(operation.namespace, {
-    ...DEFAULT_SCHEMA,
-    options,
-  });
-  if (keyOf(collection.options) !== keyOf(options))
+  const { services, namespace } = operation;
+  const options = withViewChecked(operation, createdOptions(operation));
+  const schema = { options, indexes: initialIndexes(options), shardKey: undefined };
+  const collection =
+    services.catalog.findAny(namespace) ?? (await services.catalog.create(namespace, schema));
+  if (keyOfOptions(collection.options) !== keyOfOptions(options))
     throw new MongoError(
       'NamespaceExists',
       `Collection ${nameOf(collection.path)} already exists with different options`,
@@ -41,20 +54,19 @@ async function create(operation: Operation): Promise<Doc> {
 }
 
 async function collMod(operation: Operation): Promise<Doc> {
-  const changed = optionsOf(operation);
   const index = operation.nested('index');
-  await operation.services.catalog.alter(operation.namespace, ({ options, indexes }) => ({
-    options: new Map([...options, ...changed]),
-    indexes: index === undefined ? indexes : withChangedIndex(indexes, index),
+  await operation.services.catalog.alter(operation.namespace, (current) => ({
+    options: withViewChecked(operation, changedOptions(operation, current)),
+    indexes: index === undefined ? current.indexes : withChangedIndex(current.indexes, index),
   }));
   return doc({});
 }
 
 async function drop({ services: { catalog }, namespace }: Operation): Promise<Doc> {
-  const collection = catalog.find(namespace);
+  const collection = catalog.findAny(namespace);
   if (collection === undefined) return doc({});
   await catalog.drop(collection);
-  return doc({ nIndexesWas: collection.indexes.length, ns: nameOf(namespace) });
+  return doc({ nIndexesWas: collection.view ? undefined : collection.indexes.length, ns: nameOf(namespace) });
 }
 
 async function dropDatabase({ services, database }: Operation): Promise<Doc> {
@@ -70,17 +82,16 @@ function listed(operation: Operation, entries: Doc[]): Doc[] {
   return matching.map((entry) => doc({ name: entry.get('name'), type: entry.get('type') }));
 }
 
+function entryOf({ name, options, uuid, view, timeSeries }: Collection): Doc {
+  if (view !== undefined) return doc({ name, type: 'view', options, info: { readOnly: true } });
+  if (timeSeries !== undefined) return doc({ name, type: 'timeseries', options, info: { readOnly: false } });
+  const idIndex = options.has('clusteredIndex') ? undefined : ID_INDEX.spec;
+  return doc({ name, type: 'collection', options, info: { readOnly: false, uuid }, idIndex });
+}
+
 function listCollections(operation: Operation): Promise<Doc> {
   const { catalog, cursors } = operation.services;
-  const entries = catalog.list(operation.database).map(({ name, options, uuid }) =>
-    doc({
-      name,
-      type: 'collection',
-      options,
-      info: { readOnly: false, uuid },
-      idIndex: ID_INDEX.spec,
-    }),
-  );
+  const entries = catalog.listAll(operation.database).map(entryOf);
   return cursors.open(operation, '$cmd.listCollections', sourceOf([listed(operation, entries)]));
 }
 
@@ -102,10 +113,10 @@ async function listDatabases(operation: Operation): Promise<Doc> {
 export const COLLECTION_COMMANDS: Commands = {
   create: {
     access: 'write',
-    fields: [...OPTIONS, ...UNSUPPORTED_OPTIONS, 'collation', 'idIndex'],
+    fields: [...CREATE_OPTIONS, 'idIndex'],
     run: create,
   },
-  collMod: { access: 'write', fields: [...OPTIONS, ...UNSUPPORTED_OPTIONS, 'index'], run: collMod },
+  collMod: { access: 'write', fields: [...COLL_MOD_OPTIONS, 'index'], run: collMod },
   drop: { access: 'write', run: drop },
   dropDatabase: { access: 'write', run: dropDatabase },
   listCollections: {

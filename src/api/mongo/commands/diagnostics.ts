@@ -1,9 +1,8 @@
 /** The commands with which shells and tools inspect a server. */
-import { DateTime, type Doc, doc, double, type Literal, MongoError } from '../bson/index.ts';
+import { type Doc, doc, type Literal, MongoError } from '../bson/index.ts';
 import { type Collection, nameOf } from '../catalog/collection.ts';
-import { compileFilter } from '../match/index.ts';
-import type { Command, Commands, Operation, Services } from '../operation.ts';
-import { Query } from '../query/query.ts';
+import type { Command, Commands, Operation } from '../operation.ts';
+import { wholeCollection } from '../query/query.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { SCRAM_DIGESTS } from '../wire/scram.ts';
 
@@ -23,10 +22,7 @@ export async function storageStats(
   collection: Collection,
   scale?: number,
 ): Promise<StorageStats> {
-  const count = await new Query(operation, collection, {
-    filter: new Map(),
-    context: operation.contextFor(collection),
-  }).count();
+  const count = await wholeCollection(operation, collection).count();
   const { itemBytes } = await operation.services.engine.resources.usage(collection.path);
   const scaleFactor = scale || 1;
   const size = Math.floor(itemBytes / scaleFactor);
@@ -38,28 +34,12 @@ export async function storageStats(
     avgObjSize,
     storageSize: size,
     nindexes: collection.indexes.length,
-    capped: false,
+    capped: collection.cap !== undefined,
+    max: collection.cap && (collection.options.get('max') ?? 0),
+    maxSize: collection.cap && Math.floor(collection.cap.bytes / scaleFactor),
     sharded,
     scaleFactor,
   };
-}
-
-/** The running index builds: the only operations that `currentOp` lists. */
-export async function indexBuilds({ catalog, engine }: Services): Promise<Doc[]> {
-  const builds = catalog.list().map(async ({ path, name }) => {
-    const done = (await engine.resources.usage(path)).indexPercent;
-    if (done === 100) return [];
-    const command = { createIndexes: name, $db: path.database };
-    return doc({
-      op: 'command',
-      active: true,
-      ns: nameOf(path),
-      command,
-      msg: `Index Build: ${done} %`,
-      progress: { done, total: 100 },
-    });
-  });
-  return (await Promise.all(builds)).flat();
 }
 
 async function collStats(operation: Operation): Promise<Doc> {
@@ -82,7 +62,7 @@ async function dbStats(operation: Operation): Promise<Doc> {
   return doc({
     db: database,
     collections: all.length,
-    views: 0,
+    views: services.catalog.listAll(database).filter(({ view }) => view !== undefined).length,
     objects,
     dataSize,
     storageSize: dataSize,
@@ -91,32 +71,10 @@ async function dbStats(operation: Operation): Promise<Doc> {
   });
 }
 
-function serverStatus({ services, client, startedMs }: Operation): Doc {
-  return doc({
-    host: client.host,
-    version: VERSION,
-    process: 'orrery',
-    uptime: double(Math.floor((startedMs - services.startedMs) / 1000)),
-    localTime: new DateTime(Math.floor(startedMs)),
-    connections: services.connections,
-    storageEngine: { name: 'orrery' },
-    metrics: { cursor: { open: { total: BigInt(services.cursors.size) } } },
-  });
-}
-
 function getParameter({ body }: Operation): Doc {
   const found = [...PARAMETERS].filter(([name]) => body.has(name) || body.get('getParameter') === '*');
   if (found.length === 0) throw new MongoError('InvalidOptions', 'no option found to get');
   return new Map(found);
-}
-
-async function currentOp(operation: Operation): Promise<Doc> {
-  const isCondition = (field: string) => !/^(\$(?!and|or)|currentOp$|lsid$|comment$|maxTimeMS$)/.test(field);
-  const matcher = compileFilter(
-    new Map([...operation.body].filter(([field]) => isCondition(field))),
-    operation.contextFor(undefined),
-  );
-  return doc({ inprog: (await indexBuilds(operation.services)).filter((build) => matcher.test(build)) });
 }
 
 const BUILD_INFO: Command = {
@@ -141,9 +99,7 @@ export const DIAGNOSTIC_COMMANDS: Commands = {
   collstats: COLL_STATS,
   dbStats: DB_STATS,
   dbstats: DB_STATS,
-  serverStatus: { access: 'read', fields: 'any', run: serverStatus },
   getParameter: { access: 'read', fields: 'any', run: getParameter },
-  currentOp: { access: 'read', fields: 'any', run: currentOp },
   whatsmyuri: { access: 'open', run: ({ client }) => doc({ you: client.peer }) },
   // Tenants see neither the host nor its options and log, and account keys stand in for users and roles.
   hostInfo: {

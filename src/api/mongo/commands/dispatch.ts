@@ -26,11 +26,14 @@ import { EXPLAIN_COMMANDS } from './explain.ts';
 import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
 import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
+import { OPERATION_COMMANDS } from './operations.ts';
 import { READ_COMMANDS } from './reads.ts';
 import { RENAME_COMMANDS } from './rename.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
 import { noteIfSlow } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
+import { checkStrict } from './strict.ts';
+import { bucketCommandOf } from './time-series-buckets.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
@@ -42,6 +45,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     EXTENSION_COMMANDS,
     HANDSHAKE_COMMANDS,
     INDEX_COMMANDS,
+    OPERATION_COMMANDS,
     READ_COMMANDS,
     RENAME_COMMANDS,
     SESSION_COMMANDS,
@@ -53,9 +57,9 @@ const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTI
 /** Commands of MongoDB that this server lacks. */
 const UNSUPPORTED = new Set([
   ...['applyOps', 'cloneCollectionAsCapped', 'compact', 'convertToCapped', 'createRole', 'createUser'],
-  ...['dataSize', 'dbHash', 'dropRole', 'dropUser', 'filemd5', 'fsync', 'killOp', 'mapReduce', 'profile'],
-  ...['reIndex', 'replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter'],
-  ...['shutdown', 'top', 'updateRole', 'updateUser', 'validate'],
+  ...['dataSize', 'dbHash', 'dropRole', 'dropUser', 'filemd5', 'fsync', 'mapReduce', 'reIndex', 'shutdown'],
+  ...['replSetReconfig', 'replSetStepDown', 'reshardCollection', 'setParameter', 'updateRole', 'updateUser'],
+  'validate',
 ]);
 
 const GENERIC_FIELDS = new Set([
@@ -70,13 +74,18 @@ const SIGNATURE = new RawDocument(encodeDocument(doc({ hash: new Binary(Buffer.a
 /** Answers a command from the wire. Never rejects: an error becomes the reply. */
 export async function dispatch(services: Services, client: Client, body: Doc): Promise<Doc> {
   let running: Operation | undefined;
+  let opid = 0;
   try {
     const operation = new Operation(services, client, body);
     const { name, startedMs } = operation;
-    if (COMMANDS.get(name)?.access !== 'open' && !services.keys().some(({ key }) => key === client.key?.key))
+    const access = COMMANDS.get(name)?.access;
+    if (access !== 'open' && !services.keys().some(({ key }) => key === client.key?.key))
       throw new MongoError('Unauthorized', `Command ${name} requires authentication`);
     const seen = operation.document('$clusterTime')?.get('clusterTime');
     running = operation;
+    // The commands that need no key include those of the sign-in, which no other client may see.
+    if (access === 'open') services.activity.counters.command++;
+    else opid = services.activity.begin(operation, access === 'write');
     const reply = await execute(operation);
     noteIfSlow(operation, reply);
     client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
@@ -91,6 +100,8 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
   } catch (error) {
     if (running !== undefined) noteIfSlow(running, undefined);
     return errorReply(error, services, body);
+  } finally {
+    services.activity.end(opid);
   }
 }
 
@@ -98,11 +109,13 @@ export async function dispatch(services: Services, client: Client, body: Doc): P
 export function execute(operation: Operation): Doc | Promise<Doc> {
   const { name, body, services } = operation;
   const action = name === 'customAction' ? operation.string(name) : undefined;
-  const command = action === undefined ? COMMANDS.get(name) : ACTIONS.get(action);
-  if (command === undefined) {
+  const listed = action === undefined ? COMMANDS.get(name) : ACTIONS.get(action);
+  if (listed === undefined) {
     if (UNSUPPORTED.has(name)) throw unsupported(`The command ${name}`);
     throw new MongoError('CommandNotFound', `no such command: '${action ?? name}'`);
   }
+  checkStrict(operation);
+  const command = forNamespace(operation, listed);
   if (command.fields !== 'any') operation.allow(command.fields ?? [], GENERIC_FIELDS);
   checkStableApi(operation, command);
   if (command.access === 'write') operation.requireWriteAccess();
@@ -113,6 +126,29 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
   const reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
   return concern === undefined ? reply : onceReplicated(operation, concern, reply);
+}
+
+/** The command as it runs on the buckets of a time series, or on a capped collection. */
+function forNamespace(operation: Operation, command: Command): Command {
+  const { name, body, database, services } = operation;
+  const container = body.get(name);
+  if (typeof container !== 'string' || command.access === 'open') return command;
+  const onBuckets = bucketCommandOf(operation);
+  if (onBuckets !== undefined) return { ...command, run: onBuckets };
+  const collection =
+    command.access === 'write' ? services.catalog.findAny({ database, container }) : undefined;
+  if (collection?.cap === undefined) return command;
+  const run = async (): Promise<Doc> => {
+    if (operation.transaction !== undefined)
+      throw new MongoError(
+        'OperationNotSupportedInTransaction',
+        'A transaction cannot write to a capped collection',
+      );
+    const reply = await command.run(operation);
+    await services.capped.trim(services, collection);
+    return reply;
+  };
+  return { ...command, run };
 }
 
 export function isSecondary({ engine: { account, region } }: Services): boolean {

@@ -6,11 +6,14 @@ import { type Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { planAggregation } from '../query/aggregation.ts';
 import { type Query, queryOf } from '../query/query.ts';
+import { planOnView, viewOf } from '../views/view-reads.ts';
 import { VERSION } from './diagnostics.ts';
 import { findResults } from './reads.ts';
 
 function readPartOf(operation: Operation): { query: Query; input: Batches; remaining?: Doc[] } {
   const { name, services } = operation;
+  const view = ['aggregate', 'find', 'count', 'distinct'].includes(name) ? viewOf(operation) : undefined;
+  if (view !== undefined) return planOnView(operation, view);
   if (name === 'aggregate') {
     const stages = operation.documents('pipeline') ?? operation.missing('pipeline');
     return planAggregation(operation, services.catalog.find(operation.namespace), stages);
@@ -87,10 +90,9 @@ function explain(operation: Operation): Promise<Doc> {
   const verbosity = operation.choice('verbosity', ['queryPlanner', 'executionStats', 'allPlansExecution']);
   const body = new Map(operation.document('explain')).set('$db', operation.database);
   if (!body.has('maxTimeMS')) body.set('maxTimeMS', operation.count('maxTimeMS') ?? 0);
-  return explainCommand(
-    new Operation(operation.services, operation.client, body),
-    verbosity ?? 'allPlansExecution',
-  );
+  const explained = new Operation(operation.services, operation.client, body);
+  explained.interruption = operation.interruption;
+  return explainCommand(explained, verbosity ?? 'allPlansExecution');
 }
 
 export const EXPLAIN_COMMANDS: Commands = {

@@ -4,6 +4,7 @@ import { sleep } from '../../../runtime/index.ts';
 import { type Doc, doc, MongoError, show, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
 import { findIndex, ID_INDEX, type Index, parseIndex, withIndex } from '../catalog/index-definition.ts';
+import { listedIndexes } from '../catalog/option-indexes.ts';
 import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { sourceOf } from '../session/cursors.ts';
@@ -60,7 +61,16 @@ async function createIndexes(operation: Operation): Promise<Doc> {
     ...DEFAULT_SCHEMA,
     indexes: added.reduce(withIndex, DEFAULT_SCHEMA.indexes),
   });
-  await buildIndexes(operation, namespace, added);
+  try {
+    await buildIndexes(operation, namespace, added);
+  } catch (error) {
+    // `killOp` ends the build too.
+    const isNew = ({ name }: Index) =>
+      findIndex(added, name) && !findIndex(before?.indexes ?? [ID_INDEX], name);
+    if (operation.interruption.isRequested)
+      await catalog.alter(namespace, ({ indexes }) => ({ indexes: indexes.filter((one) => !isNew(one)) }));
+    throw error;
+  }
   return doc({
     numIndexesBefore: before?.indexes.length ?? 1,
     numIndexesAfter: catalog.require(namespace).indexes.length,
@@ -108,8 +118,8 @@ async function dropIndexes(operation: Operation): Promise<Doc> {
 
 function listIndexes(operation: Operation): Promise<Doc> {
   const { catalog, cursors } = operation.services;
-  const { path, indexes } = catalog.require(operation.namespace);
-  return cursors.open(operation, path.container, sourceOf([indexes.map(({ spec }) => spec)]));
+  const collection = catalog.require(operation.namespace);
+  return cursors.open(operation, collection.name, sourceOf([listedIndexes(collection)]));
 }
 
 export const INDEX_COMMANDS: Commands = {

@@ -9,6 +9,7 @@ import {
   unsupported,
   type Value,
 } from '../bson/index.ts';
+import { openTail } from '../capped/tailable-cursor.ts';
 import { nameOf } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import { distinctValues } from '../match/index.ts';
@@ -18,9 +19,10 @@ import { compileProjection } from '../projection/index.ts';
 import { ordered, sliced } from '../query/ordering.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { cursorReply, sourceOf } from '../session/cursors.ts';
+import { countInView, findInView, planOnView, viewOf } from '../views/view-reads.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 
-const UNSUPPORTED_OPTIONS = ['min', 'max', 'returnKey', 'showRecordId', 'tailable', 'awaitData'];
+const UNSUPPORTED_OPTIONS = ['min', 'max', 'returnKey', 'showRecordId'];
 const SHAPING_OPTIONS = ['projection', 'sort', 'skip'];
 
 /** The query's documents under the command's sort, skip, limit and projection. */
@@ -34,7 +36,11 @@ export function findResults(query: Query): Batches {
 }
 
 async function find(operation: Operation): Promise<Doc> {
-  const query = queryOf(operation.refuse(UNSUPPORTED_OPTIONS), 'filter');
+  const { cursors } = operation.refuse(UNSUPPORTED_OPTIONS).services;
+  const view = viewOf(operation);
+  if (view !== undefined)
+    return cursors.open(operation, operation.namespace.container, sourceOf(findInView(operation, view)));
+  const query = queryOf(operation, 'filter');
   const { namespace, transaction, body } = operation;
   operation.flag('allowDiskUse');
   // A hint for reading the oplog, which MongoDB itself has not needed since 4.4.
@@ -42,13 +48,18 @@ async function find(operation: Operation): Promise<Doc> {
   // An unsharded collection has no partial results: its one partition answers, or the query fails.
   if (operation.flag('allowPartialResults') && query.collection?.shardKey !== undefined)
     throw unsupported('allowPartialResults on a sharded collection');
+  if (operation.flag('tailable')) return cursors.open(operation, namespace.container, await openTail(query));
+  if (operation.flag('awaitData'))
+    throw new MongoError('FailedToParse', "Cannot set 'awaitData' without also setting 'tailable'");
   const isPointRead = query.plan?.key && !transaction && !SHAPING_OPTIONS.some((option) => body.has(option));
   if (isPointRead && operation.count('batchSize') !== 0)
     return cursorReply('firstBatch', await query.readByKey(), 0n, nameOf(namespace));
-  return operation.services.cursors.open(operation, namespace.container, sourceOf(findResults(query)));
+  return cursors.open(operation, namespace.container, sourceOf(findResults(query)));
 }
 
 async function count(operation: Operation): Promise<Doc> {
+  const view = viewOf(operation);
+  if (view !== undefined) return doc({ n: await countInView(operation, view) });
   const skip = operation.count('skip') ?? 0;
   const total = await queryOf(operation, 'query').count(skip + (operation.count('limit') || Infinity));
   return doc({ n: Math.max(0, total - skip) });
@@ -56,11 +67,13 @@ async function count(operation: Operation): Promise<Doc> {
 
 async function distinct(operation: Operation): Promise<Doc> {
   const path = operation.string('key') ?? operation.missing('key');
-  const query = queryOf(operation, 'query');
+  const view = viewOf(operation);
+  const planned = view && planOnView(operation, view);
+  const query = planned?.query ?? queryOf(operation, 'query');
   const { collation } = query.options.context;
   const values = new Map<string, Value>();
   let bytes = 0;
-  for await (const batch of query.covered([path])) {
+  for await (const batch of planned?.results ?? query.covered([path])) {
     for (const value of [...new Set(batch)].flatMap((document) => distinctValues(document, path))) {
       const key = keyOf(value, collation);
       if (values.has(key)) continue;
@@ -104,6 +117,7 @@ async function readAcrossRenames(operation: Operation, run: Command['run']): Pro
 export const READ_COMMANDS: Commands = {
   find: readCommand(find, [
     ...['filter', 'limit', 'singleBatch', 'batchSize', 'let', 'noCursorTimeout', 'allowDiskUse'],
+    ...['tailable', 'awaitData'],
     ...['allowPartialResults', 'oplogReplay', ...SHAPING_OPTIONS, ...UNSUPPORTED_OPTIONS],
   ]),
   count: readCommand(count, ['query', 'skip', 'limit']),

@@ -1,12 +1,13 @@
 /** `renameCollection`. */
-import { type Doc, doc, MongoError, unsupported } from '../bson/index.ts';
+import { type Doc, doc, MongoError } from '../bson/index.ts';
 import { nameOf, parseNamespace } from '../catalog/namespace.ts';
 import type { Commands, Operation } from '../operation.ts';
+import { moveCollection } from './move-collection.ts';
+import { requireAdmin } from './operations.ts';
 
 async function renameCollection(operation: Operation): Promise<Doc> {
   const { catalog } = operation.services;
-  if (operation.database !== 'admin')
-    throw new MongoError('Unauthorized', 'renameCollection may only be run against the admin database.');
+  requireAdmin(operation);
   const from = parseNamespace(operation.string('renameCollection') ?? operation.missing('renameCollection'));
   const to = parseNamespace(operation.string('to') ?? operation.missing('to'));
   const dropsTarget = operation.flag('dropTarget');
@@ -17,8 +18,12 @@ async function renameCollection(operation: Operation): Promise<Doc> {
   const source = catalog.find(from);
   if (source === undefined)
     throw new MongoError('NamespaceNotFound', `Source collection ${nameOf(from)} does not exist`);
-  if (from.database !== to.database) throw unsupported('A rename across databases');
-  await catalog.rename(source, to.container, { dropsTarget });
+  if (source.timeSeries !== undefined)
+    throw new MongoError('CommandNotSupportedOnView', `cannot rename time series: ${nameOf(from)}`);
+  if (catalog.findAny(to)?.timeSeries !== undefined)
+    throw new MongoError('NamespaceExists', `a time series already exists with that name: ${nameOf(to)}`);
+  if (from.database === to.database) await catalog.rename(source, to.container, { dropsTarget });
+  else await moveCollection(operation, source, to, dropsTarget);
   return doc({});
 }
 

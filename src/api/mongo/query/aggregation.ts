@@ -50,7 +50,8 @@ export function planAggregation(
   const limit = limitOf(remaining);
   const grouped = groupedFields(remaining[0]);
   const unsorted = () => (grouped ? query.covered(grouped) : query.batches(limit));
-  const input = sort ? ordered(query, sort, limit) : unsorted();
+  const { hint } = query.options;
+  const input = sort || (isDoc(hint) && hint.has('$natural')) ? ordered(query, sort, limit) : unsorted();
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   return {
     query,

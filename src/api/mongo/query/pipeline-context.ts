@@ -3,6 +3,8 @@ import { MongoError } from '../bson/index.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import type { PipelineContext } from '../pipeline/index.ts';
+import { readView } from '../views/joined-view.ts';
+import { resolveView } from '../views/resolve-view.ts';
 import { insertDocument, modifyDocument, withId } from '../write/documents.ts';
 import { replaceAll } from '../write/output.ts';
 import { Query } from './query.ts';
@@ -27,8 +29,13 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
     spillFolder,
     stageBytesMax,
     allowsDiskUse: operation.flag('allowDiskUse', true),
-    read: (container, filter, database = operation.database) =>
-      new Query(operation, catalog.find({ database, container }), { filter, context }).batches(),
+    read: (container, filter, database = operation.database) => {
+      const path = { database, container };
+      const view = resolveView(catalog, path);
+      if (view !== undefined)
+        return readView(operation, view, filter, (inner) => pipelineContext(operation, inner));
+      return new Query(operation, catalog.find(path), { filter, context }).batches();
+    },
     replaceAll: (target, input) => replaceAll(operation, outputOf(target), input),
     save: async (target, given, isNew) => {
       const namespace = outputOf(target);

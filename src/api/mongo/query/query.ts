@@ -219,6 +219,11 @@ export class Query {
   }
 }
 
+/** All documents of a collection, in natural order. */
+export function wholeCollection(operation: Operation, collection: Collection): Query {
+  return new Query(operation, collection, { filter: new Map(), context: operation.contextFor(collection) });
+}
+
 /** The query of a command or write statement whose filter is in `filterField`. */
 export function queryOf(operation: Operation, filterField: string, statement: Fields = operation): Query {
   const collection = operation.services.catalog.find(operation.namespace);

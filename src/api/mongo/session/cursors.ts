@@ -19,8 +19,10 @@ const BATCH_BYTES = 4 << 20;
 
 /** Where a cursor gets its documents. */
 export interface CursorSource {
-  /** Undefined at the end. Only a change stream uses `waitMs`. */
+  /** Undefined at the end. Only a tailing source uses `waitMs`. */
   next(waitMs: number): Promise<Doc[] | undefined>;
+  /** Whether the source waits for later writes, so that an empty batch is not its end. */
+  readonly isTailing?: boolean;
   /** For a change stream: the position after all that `next` has returned. */
   resumeToken?(): Value;
   /** Deletes the temporary files of a source that has not ended. */
@@ -71,7 +73,7 @@ export class Cursors {
     const options = operation.nested('cursor')?.allow(['batchSize']) ?? operation;
     const namespace = nameOf({ database: operation.database, container: collection });
     const usedMs = operation.startedMs;
-    operation.isAwaiting = source.resumeToken !== undefined;
+    operation.isAwaiting = isTailing(source);
     const cursor: Cursor = { operation, namespace, source, pending: [], position: 0, usedMs, isBusy: false };
     let id = 0n;
     try {
@@ -103,7 +105,8 @@ export class Cursors {
     operation.matchedBytes = 0;
     try {
       const waitMs = request.count('maxTimeMS') ?? AWAIT_MS_DEFAULT;
-      const { batch, token } = await takeBatch(cursor, request.count('batchSize') || Infinity, waitMs);
+      const taking = takeBatch(cursor, request.count('batchSize') || Infinity, waitMs);
+      const { batch, token } = await (operation.isAwaiting ? request.interruption.race(taking) : taking);
       const bytes = Math.max(this.#open.get(id)?.bytes ?? 0, operation.matchedBytes);
       const wasOpen = this.#forget(id);
       if (wasOpen && cursor.pending !== undefined) this.#keep(id, cursor, bytes);
@@ -153,14 +156,18 @@ function close({ pending, source, operation }: Cursor): void {
   if (pending !== undefined) source.close?.().catch(operation.services.onFault);
 }
 
-/** Reads ahead after a full batch, so that the last batch closes the cursor. A change stream reads once. */
+function isTailing(source: CursorSource): boolean {
+  return source.isTailing ?? source.resumeToken !== undefined;
+}
+
+/** Reads ahead after a full batch, so that the last batch closes the cursor. A tailing source reads once. */
 async function takeBatch(
   cursor: Cursor,
   size: number,
   waitMs: number,
 ): Promise<{ batch: Value[]; token: Value | undefined }> {
   const { source } = cursor;
-  const isStream = source.resumeToken !== undefined;
+  const isStream = isTailing(source);
   const batch: Value[] = [];
   let bytes = 0;
   let hasRead = false;
@@ -183,6 +190,6 @@ async function takeBatch(
     cursor.position++;
   }
   const { pending = [], position } = cursor;
-  const isMidPage = isStream && position < pending.length;
+  const isMidPage = source.resumeToken !== undefined && position < pending.length;
   return { batch, token: isMidPage ? pending[position - 1]?.get('_id') : source.resumeToken?.() };
 }

@@ -44,6 +44,7 @@ export class WireConnection implements ConnectionHandler {
   }
 
   onData(data: Buffer): void {
+    this.#services.activity.network.bytesIn += data.length;
     this.#chunks.push(data);
     this.#bufferedBytes += data.length;
     if (!this.#isBusy) void this.#serve();
@@ -88,7 +89,7 @@ export class WireConnection implements ConnectionHandler {
           reply = await this.#services.topology.announce(reply, hasSteppedDown);
         } else if (frame.allowsExhaust) reply = await this.#streamHello(frame, reply);
         this.#unanswered = undefined;
-        if (!this.#connection.write(writeReply(frame, reply, false))) await this.#connection.drained();
+        if (!this.#write(writeReply(frame, reply, false))) await this.#connection.drained();
       }
     } catch (error) {
       if (!(error instanceof MongoError)) this.#services.onFault(error);
@@ -110,13 +111,19 @@ export class WireConnection implements ConnectionHandler {
       // This also waits while the region is paused, so that the monitor notices the silence.
       await this.#connection.drained();
       if (version === undefined || this.#client.isClosed) break;
-      if (!this.#isShuttingDown) this.#connection.write(writeReply(frame, reply, true));
+      if (!this.#isShuttingDown) this.#write(writeReply(frame, reply, true));
       reply = await dispatch(this.#services, this.#client, command.set('topologyVersion', version));
     }
     return reply;
   }
 
+  #write(bytes: Buffer): boolean {
+    this.#services.activity.network.bytesOut += bytes.length;
+    return this.#connection.write(bytes);
+  }
+
   #run(frame: Frame): Doc | Promise<Doc> {
+    this.#services.activity.network.numRequests++;
     try {
       const command = readCommand(frame);
       this.#hasSeenPrimary ||= !isSecondary(this.#services);

@@ -14,6 +14,7 @@ import {
   valueAtPath,
 } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { timeOf } from '../catalog/time-series.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { checkDocumentSize } from './document-size.ts';
@@ -97,6 +98,7 @@ export function putOf(
 ): PutChange {
   validate(operation, collection, document, before);
   checkParallelArrays(collection, document);
+  if (collection.timeSeries !== undefined) timeOf(collection.timeSeries, document);
   if (collection.shardKey !== undefined && collection.shardValueOf(document) === undefined)
     throw new MongoError(
       'ShardKeyNotFound',

@@ -4,6 +4,7 @@ import { parseSessionTokens } from '../../../causality/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { CODES, type Doc, doc, MongoError } from '../bson/index.ts';
+import { interrupted } from '../interruption.ts';
 import type { Operation, Services, WritePosition } from '../operation.ts';
 
 const POLL_MS_MIN = 2;
@@ -54,7 +55,7 @@ export async function onceReplicated(
       await sleep(runtime, ms);
     }
   };
-  await new Promise<void>((resolve) => {
+  const replicated = new Promise<void>((resolve) => {
     const cancel = runtime.after(Math.min(timeoutMs, operation.remainingMs), resolve);
     const confirm = () => {
       if (isOver || --missing > 0) return;
@@ -64,8 +65,14 @@ export async function onceReplicated(
     for (const { name } of others)
       Promise.all([...written.values()].map((one) => poll(name, one))).then(confirm, services.onFault);
   });
+  const isInterrupted = await operation.interruption.race(replicated).then(
+    () => false,
+    () => true,
+  );
   isOver = true;
   if (missing <= 0) return reply;
+  const { code, codeName, message: errmsg } = interrupted();
+  if (isInterrupted) return new Map(reply).set('writeConcernError', doc({ code, codeName, errmsg }));
   const error = doc({
     code: CODES.WriteConcernFailed,
     codeName: 'WriteConcernFailed',
@@ -77,7 +84,7 @@ export async function onceReplicated(
 }
 
 /** The session token of any read names what the serving region has on disk for that partition. */
-async function hasReached(
+export async function hasReached(
   { engine }: Services,
   servedBy: string,
   { scope: { path, partitionKey }, head }: WritePosition,

@@ -1,23 +1,10 @@
-import { afterAll, afterEach, expect, test, vi } from 'vitest';
-import { openApiDeployment } from '../../../kit/api-deployment.ts';
-import { connectMongo } from '../../../kit/mongo-client.ts';
+import { expect, test, vi } from 'vitest';
+import { idsOf, openMongoRegions, withIds } from '../../../kit/mongo-regions.ts';
 
-vi.setConfig({ testTimeout: 120_000 });
-const { regions, endpoint, crash } = await openApiDeployment('mongo');
-const connect = (name) => regions.until(connectMongo(endpoint(name)));
-const a = await connect('A');
-const run = (command) => regions.until(a.run(command));
+const { regions, endpoint, crash, connect, run, start, rows, find } = await openMongoRegions();
 const rename = (from, to, more = {}) => run({ renameCollection: from, to, $db: 'admin', ...more });
-const find = (collection, more = {}, client = a) => regions.until(client.find(collection, more));
-const names = async () => (await run({ listCollections: 1 })).cursor.firstBatch.map(({ name }) => name);
+const names = async ($db = 'mongo') => (await rows({ listCollections: 1, $db })).map(({ name }) => name);
 const ridOf = (container) => endpoint('A').engine.resources.containerOf({ database: 'mongo', container }).rid;
-afterEach(async () => {
-  regions.heal();
-  await regions.run(2000);
-  await run({ dropDatabase: 1 });
-  expect(regions.failures.splice(0)).toEqual([]);
-});
-afterAll(() => regions.close());
 
 test('a rename keeps the container, with its indexes, in every region and after a restart', async () => {
   await run({ createIndexes: 'old', indexes: [{ key: { n: 1 }, name: 'n', unique: true }] });
@@ -31,7 +18,7 @@ test('a rename keeps the container, with its indexes, in every region and after 
   crash('B');
   await regions.start('B');
   const b = await connect('B');
-  expect([await find('new', {}, b), await find('old', {}, b)]).toEqual([[{ _id: 1, n: 1 }], [{ _id: 2 }]]);
+  expect([await b.find('new'), await b.find('old')]).toEqual([[{ _id: 1, n: 1 }], [{ _id: 2 }]]);
 });
 
 test('dropTarget replaces the target in one change of the account', async () => {
@@ -68,4 +55,50 @@ test.each(['a/b', 'a#b', 'a?b\\c', 'a '])('a collection can have the name %j', a
   await rename(`mongo.${name}`, `mongo.#${name}`);
   expect(await names()).toEqual([`#${name}`]);
   await expect(run({ create: 'a$2Fb' })).rejects.toMatchObject({ code: 73 });
+});
+
+test('a rename across databases keeps order, options and indexes, and replaces the target', async () => {
+  await run({ create: 'x' });
+  await run({ createIndexes: 'x', indexes: [{ key: { n: 1 }, name: 'n', unique: true }] });
+  const documents = Array.from({ length: 300 }, (_, n) => ({ _id: 300 - n, n }));
+  await run({ insert: 'x', documents });
+  await run({ collMod: 'x', validator: { n: { $lt: 0 } } });
+  await run({ insert: 'y', documents: withIds('old'), $db: 'other' });
+  await expect(rename('mongo.x', 'other.y')).rejects.toMatchObject({ code: 48 });
+  await rename('mongo.x', 'other.y', { dropTarget: true });
+  expect([await names(), await names('other')]).toEqual([[], ['y']]);
+  expect(await find('y', { $db: 'other' })).toEqual(documents);
+  expect(await rows({ listIndexes: 'y', $db: 'other' })).toMatchObject([{}, { name: 'n', unique: true }]);
+  await expect(run({ insert: 'y', documents: [{ n: 999 }], $db: 'other' })).rejects.toMatchObject({
+    code: 121,
+  });
+});
+
+test('a rename across databases loses no write that another region has acknowledged', async () => {
+  await run({ insert: 'x', documents: withIds(1, 2, 3) });
+  await regions.run(2000);
+  const b = await connect('B');
+  const { resources } = endpoint('A').engine;
+  const renameContainer = resources.renameContainer.bind(resources);
+  vi.spyOn(resources, 'renameContainer').mockImplementationOnce(async (...all) => {
+    await b.start({ delete: 'x', deletes: [{ q: { _id: 1 }, limit: 1 }] });
+    await b.start({ update: 'x', updates: [{ q: { _id: 2 }, u: { $set: { n: 1 } } }] });
+    await b.start({ insert: 'x', documents: withIds(4) });
+    return renameContainer(...all);
+  });
+  await rename('mongo.x', 'other.y');
+  expect(await find('y', { $db: 'other', sort: { _id: 1 } })).toEqual([{ _id: 2, n: 1 }, ...withIds(3, 4)]);
+});
+
+test('a rename across databases is undone if a region with writes does not answer', async () => {
+  await run({ insert: 'x', documents: withIds(1) });
+  await regions.run(2000);
+  const c = await connect('C');
+  regions.isolate('C');
+  await c.run({ insert: 'x', documents: withIds(2) });
+  const renaming = start({ renameCollection: 'mongo.x', to: 'other.y', $db: 'admin' });
+  await expect(regions.until(renaming)).rejects.toMatchObject({ code: 262 });
+  regions.heal();
+  await regions.run(10_000);
+  expect([await names(), await names('other'), idsOf(await find('x'))]).toEqual([['x'], [], [1, 2]]);
 });

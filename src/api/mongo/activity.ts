@@ -1,0 +1,83 @@
+/** What a region's clients are doing and have done, for `currentOp`, `serverStatus` and `top`. */
+import type { Operation, Services } from './operation.ts';
+
+export interface Usage {
+  /** Microseconds. */
+  time: number;
+  count: number;
+}
+
+/** MongoDB's kinds of operation. */
+export type OperationKind = 'insert' | 'query' | 'update' | 'delete' | 'getmore' | 'command';
+export type CollectionUsage = Partial<Record<OperationKind | 'readLock' | 'writeLock', Usage>>;
+
+const KINDS = new Map<string, OperationKind>([
+  ['insert', 'insert'],
+  ['find', 'query'],
+  ['update', 'update'],
+  ['delete', 'delete'],
+  ['getMore', 'getmore'],
+]);
+const STATEMENTS: Partial<Record<OperationKind, string>> = {
+  insert: 'documents',
+  update: 'updates',
+  delete: 'deletes',
+};
+const OPID_MAX = 2 ** 31 - 1;
+
+export function kindOf({ name }: Operation): OperationKind {
+  return KINDS.get(name) ?? 'command';
+}
+
+/** The collection that a command reads or writes, if it names one. */
+export function collectionOf({ name, body }: Operation): string | undefined {
+  const collection = body.get(name === 'getMore' ? 'collection' : name);
+  return typeof collection === 'string' && name !== 'customAction' ? collection : undefined;
+}
+
+export class Activity {
+  /** The commands under way, by their ids. */
+  readonly running = new Map<number, { readonly operation: Operation; readonly isWrite: boolean }>();
+  readonly counters = { insert: 0, query: 0, update: 0, delete: 0, getmore: 0, command: 0 };
+  readonly network = { bytesIn: 0, bytesOut: 0, numRequests: 0 };
+  /** By container rid. */
+  readonly usages = new Map<string, CollectionUsage>();
+  #lastId: number;
+
+  /** Regions start at different ids, so that a `killOp` sent to the wrong one finds nothing. */
+  constructor(lastId: number) {
+    this.#lastId = lastId;
+  }
+
+  /** Returns the operation's id. */
+  begin(operation: Operation, isWrite: boolean): number {
+    const kind = kindOf(operation);
+    const statements = operation.body.get(STATEMENTS[kind] ?? '');
+    this.counters[kind] += Array.isArray(statements) ? statements.length : 1;
+    this.#lastId = (this.#lastId % OPID_MAX) + 1;
+    this.running.set(this.#lastId, { operation, isWrite });
+    return this.#lastId;
+  }
+
+  forgetDropped({ catalog }: Services): void {
+    for (const rid of this.usages.keys()) if (catalog.byRid(rid) === undefined) this.usages.delete(rid);
+  }
+
+  end(id: number): void {
+    const ended = this.running.get(id);
+    if (ended === undefined) return;
+    this.running.delete(id);
+    const { services, database, arrivedMs } = ended.operation;
+    const container = collectionOf(ended.operation);
+    const rid = container && services.catalog.findAny({ database, container })?.record.rid;
+    if (!rid) return;
+    const time = (services.runtime.monotonicMs() - arrivedMs) * 1000;
+    const usage = this.usages.get(rid) ?? {};
+    this.usages.set(rid, usage);
+    for (const key of [kindOf(ended.operation), ended.isWrite ? 'writeLock' : 'readLock'] as const) {
+      usage[key] ??= { time: 0, count: 0 };
+      usage[key].time += time;
+      usage[key].count++;
+    }
+  }
+}

@@ -1,0 +1,126 @@
+/** A tailable cursor reads a capped collection in natural order, and then the inserts as they arrive here. */
+import { type Doc, isDoc, isNumeric, type MaybeValue, MongoError, toNumber } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import { ChangeReader } from '../change-stream/change-reader.ts';
+import { isEngineError } from '../error-reply.ts';
+import type { Operation } from '../operation.ts';
+import { compileProjection } from '../projection/index.ts';
+import { type Query, wholeCollection } from '../query/query.ts';
+import { type CursorSource, sourceOf } from '../session/cursors.ts';
+
+const WAIT_MS_MAX = 30_000;
+
+function isForward(order: MaybeValue): boolean {
+  if (!isDoc(order) || order.size === 0) return true;
+  const direction = order.get('$natural');
+  return order.size === 1 && isNumeric(direction) && toNumber(direction) > 0;
+}
+
+/** The source of a `find` with `tailable`. As in MongoDB, the cursor of an empty collection ends at once. */
+export async function openTail(query: Query): Promise<CursorSource> {
+  const { operation, collection } = query;
+  const refuse = (reason: string) => new MongoError('BadValue', reason);
+  const hint = operation.value('hint');
+  if (!isForward(operation.value('sort')) || (isDoc(hint) && hint.has('$natural') && !isForward(hint)))
+    throw refuse('cannot use tailable option with a sort other than {$natural: 1}');
+  if (operation.flag('singleBatch')) throw refuse("cannot use tailable option with the 'singleBatch' option");
+  if (query.matcher.near !== undefined) throw refuse('Tailable cursors and geo $near cannot be combined');
+  if (operation.transaction !== undefined)
+    throw new MongoError('OperationNotSupportedInTransaction', 'A transaction cannot use a tailable cursor');
+  if (collection === undefined) return sourceOf([]);
+  if (collection.cap === undefined) throw refuse('tailable cursor requested on non capped collection');
+  return new Tail(query, collection, await ChangeReader.fromNow(operation, collection));
+}
+
+class Tail implements CursorSource {
+  readonly isTailing = true;
+  readonly #query: Query;
+  readonly #operation: Operation;
+  readonly #collection: Collection;
+  readonly #inserts: ChangeReader;
+  readonly #project: (document: Doc) => Doc;
+  /** Undefined once the documents from before the cursor have been read. */
+  #scan: AsyncGenerator<Doc[], boolean> | undefined;
+  #skip: number;
+  #limit: number;
+
+  constructor(query: Query, collection: Collection, inserts: ChangeReader) {
+    const { operation, options, matcher } = query;
+    const projection = operation.document('projection');
+    this.#query = query;
+    this.#operation = operation;
+    this.#collection = collection;
+    this.#inserts = inserts;
+    this.#project = projection?.size ? compileProjection(projection, options.context, matcher) : (one) => one;
+    this.#scan = this.#earlierDocuments(inserts.clone());
+    this.#skip = operation.count('skip') ?? 0;
+    this.#limit = operation.count('limit') || Infinity;
+  }
+
+  async next(waitMs: number): Promise<Doc[] | undefined> {
+    const { runtime, catalog } = this.#operation.services;
+    const { path, record } = this.#collection;
+    const allowedMs = this.#operation.flag('awaitData') ? Math.min(waitMs, WAIT_MS_MAX) : 0;
+    try {
+      return await this.#read(runtime.monotonicMs() + allowedMs);
+    } catch (error) {
+      if (catalog.findAny(path)?.record.rid !== record.rid)
+        throw new MongoError('QueryPlanKilled', 'The collection was dropped or renamed');
+      throw isEngineError(error, 'BadRequest') ? positionLost() : error;
+    }
+  }
+
+  async #read(endMs: number): Promise<Doc[] | undefined> {
+    const operation = this.#operation;
+    const leftMs = () => Math.max(0, endMs - operation.services.runtime.monotonicMs());
+    while (this.#limit > 0 && this.#scan !== undefined) {
+      const step = await this.#scan.next();
+      if (step.done) {
+        if (!step.value) return undefined;
+        this.#scan = undefined;
+        break;
+      }
+      const results = this.#select(step.value);
+      if (results.length > 0) return results;
+    }
+    while (this.#limit > 0) {
+      const changes = await this.#inserts.next(operation, this.#collection, leftMs());
+      const inserted = changes.flatMap(({ isInsert, document }) => (isInsert && document ? [document] : []));
+      const results = this.#select(inserted);
+      if (results.length > 0 || (this.#inserts.isCaughtUp && leftMs() === 0)) return results;
+      // Waiting does not count toward `maxTimeMS`.
+      if (this.#inserts.isCaughtUp) operation.restartTimeout();
+      await operation.pause();
+    }
+    return undefined;
+  }
+
+  /** Leaves later inserts to the change feed. Returns whether the collection had any document. */
+  async *#earlierDocuments(changes: ChangeReader): AsyncGenerator<Doc[], boolean> {
+    const [operation, collection] = [this.#operation, this.#collection];
+    const later = new Set<string>();
+    let lastId: string | undefined;
+    for await (const batch of wholeCollection(operation, collection).batches()) {
+      const ids = batch.map((document) => collection.keyOf(document).id);
+      await changes.catchUp(operation, collection, ({ id, isInsert, document }) => {
+        if (document === undefined && id === lastId && !later.has(id)) throw positionLost();
+        if (isInsert) later.add(id);
+      });
+      lastId = ids.at(-1) ?? lastId;
+      yield batch.filter((_, at) => !later.has(ids[at] ?? ''));
+    }
+    return lastId !== undefined;
+  }
+
+  #select(documents: readonly Doc[]): Doc[] {
+    const matching = documents.filter((document) => this.#query.matcher.test(document));
+    const selected = matching.slice(this.#skip, this.#skip + this.#limit);
+    this.#skip = Math.max(0, this.#skip - matching.length);
+    this.#limit -= selected.length;
+    return selected.map((document) => this.#project(document));
+  }
+}
+
+function positionLost(): MongoError {
+  return new MongoError('CappedPositionLost', 'The capped collection has deleted the position of the cursor');
+}

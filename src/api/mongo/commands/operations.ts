@@ -1,0 +1,186 @@
+/** The commands that show and end a region's operations. */
+import { type CollectionUsage, collectionOf, kindOf, type Usage } from '../activity.ts';
+import {
+  bsonSize,
+  DateTime,
+  type Doc,
+  doc,
+  double,
+  isNumeric,
+  keyOf,
+  MongoError,
+  unsupported,
+} from '../bson/index.ts';
+import { nameOf } from '../catalog/namespace.ts';
+import { compileFilter } from '../match/index.ts';
+import type { Commands, Operation, Services } from '../operation.ts';
+import { commandShape } from './command-shape.ts';
+import { VERSION } from './diagnostics.ts';
+
+/** A larger command is listed by its shape. */
+const COMMAND_BYTES_MAX = 16 << 10;
+const WIRE_FIELDS = /^(\$(?!and|or|nor|expr)|currentOp$|lsid$|comment$|maxTimeMS$|api[A-Z])/;
+
+const long = (value: number): bigint => BigInt(Math.floor(value));
+const longs = (counts: Readonly<Record<string, number>>): Doc =>
+  new Map(Object.entries(counts).map(([name, count]) => [name, long(count)]));
+
+export function requireAdmin({ name, database }: Operation): void {
+  if (database !== 'admin')
+    throw new MongoError('Unauthorized', `${name} may only be run against the admin database.`);
+}
+
+function listedCommand({ body }: Operation): Doc {
+  const command = new Map([...body].filter(([field]) => field !== 'documents'));
+  if (bsonSize(command) <= COMMAND_BYTES_MAX) return command;
+  return doc({ $truncated: commandShape(body) });
+}
+
+function describe(opid: number, operation: Operation): Doc {
+  const { client, database, services, continued } = operation;
+  const kind = kindOf(operation);
+  const runningMs = services.runtime.monotonicMs() - operation.arrivedMs;
+  return doc({
+    type: 'op',
+    host: client.host,
+    desc: `conn${client.id}`,
+    connectionId: client.id,
+    client: client.peer,
+    appName: client.appName,
+    active: true,
+    currentOpTime: new Date(services.runtime.nowMs()).toISOString(),
+    opid,
+    lsid: operation.body.get('lsid'),
+    killPending: operation.interruption.isRequested || undefined,
+    secs_running: long(runningMs / 1000),
+    microsecs_running: long(runningMs * 1000),
+    op: kind === 'delete' ? 'remove' : kind,
+    ns: `${database}.${collectionOf(operation) ?? '$cmd'}`,
+    command: listedCommand(operation),
+    cursor: continued && { originatingCommand: listedCommand(continued) },
+    waitingForLock: false,
+  });
+}
+
+/** The commands under way in this region, and its index builds, which outlive their commands. */
+export async function currentOperations({ activity, catalog, engine }: Services): Promise<Doc[]> {
+  const builds = catalog.list().map(async ({ path, name }) => {
+    const done = (await engine.resources.usage(path)).indexPercent;
+    if (done === 100) return [];
+    return doc({
+      op: 'command',
+      active: true,
+      ns: nameOf(path),
+      command: { createIndexes: name, $db: path.database },
+      msg: `Index Build: ${done} %`,
+      progress: { done, total: 100 },
+    });
+  });
+  const commands = [...activity.running].map(([opid, { operation }]) => describe(opid, operation));
+  return [...(await Promise.all(builds)).flat(), ...commands];
+}
+
+async function currentOp(operation: Operation): Promise<Doc> {
+  const filter = new Map([...operation.body].filter(([field]) => !WIRE_FIELDS.test(field)));
+  const matcher = compileFilter(filter, operation.contextFor(undefined));
+  return doc({ inprog: (await currentOperations(operation.services)).filter((one) => matcher.test(one)) });
+}
+
+function killOp(operation: Operation): Doc {
+  requireAdmin(operation);
+  const opid = operation.count('op');
+  if (opid === undefined) throw new MongoError('NoSuchKey', 'Missing expected field "op"');
+  const target = operation.services.activity.running.get(opid)?.operation;
+  target?.interruption.request();
+  target?.continued?.interruption.request();
+  return doc({ info: 'attempting to kill op' });
+}
+
+function serverStatus({ services, client, startedMs }: Operation): Doc {
+  const { counters, network, running } = services.activity;
+  const upMs = Math.max(0, startedMs - services.startedMs);
+  const onData = [...running.values()].filter(({ operation }) => collectionOf(operation) !== undefined);
+  const writers = onData.filter(({ isWrite }) => isWrite).length;
+  return doc({
+    host: client.host,
+    version: VERSION,
+    process: 'orrery',
+    uptime: double(Math.floor(upMs / 1000)),
+    uptimeMillis: long(upMs),
+    uptimeEstimate: long(upMs / 1000),
+    localTime: new DateTime(Math.floor(startedMs)),
+    connections: { ...services.connections, active: running.size },
+    opcounters: longs(counters),
+    network: longs(network),
+    mem: { bits: 64, resident: Math.round(process.memoryUsage.rss() / 2 ** 20), supported: true },
+    globalLock: {
+      totalTime: long(upMs * 1000),
+      // No operation waits for a lock.
+      currentQueue: { total: 0, readers: 0, writers: 0 },
+      activeClients: { total: onData.length, readers: onData.length - writers, writers },
+    },
+    storageEngine: { name: 'orrery' },
+    metrics: { cursor: { open: { total: BigInt(services.cursors.size) } } },
+  });
+}
+
+function topOf({
+  readLock,
+  writeLock,
+  query,
+  getmore,
+  insert,
+  update,
+  command,
+  ...rest
+}: CollectionUsage): Doc {
+  const sum = (...parts: (Usage | undefined)[]) =>
+    longs({
+      time: parts.reduce((total, part) => total + (part?.time ?? 0), 0),
+      count: parts.reduce((total, part) => total + (part?.count ?? 0), 0),
+    });
+  return doc({
+    total: sum(readLock, writeLock),
+    readLock: sum(readLock),
+    writeLock: sum(writeLock),
+    queries: sum(query),
+    getmore: sum(getmore),
+    insert: sum(insert),
+    update: sum(update),
+    remove: sum(rest.delete),
+    commands: sum(command),
+  });
+}
+
+function top(operation: Operation): Doc {
+  requireAdmin(operation);
+  const { catalog, activity } = operation.services;
+  const totals = doc({ note: 'all times in microseconds' });
+  for (const { path, record } of catalog.listAll())
+    totals.set(nameOf(path), topOf(activity.usages.get(record.rid) ?? {}));
+  return doc({ totals });
+}
+
+/** Reports the settings, and accepts those that are in force already. */
+function profile(operation: Operation): Doc {
+  const slowms = operation.services.slowLog?.thresholdMs;
+  const level = operation.value('profile');
+  const isKept = (field: string, value: number | undefined) =>
+    operation.value(field) === undefined || keyOf(operation.value(field) ?? null) === keyOf(value ?? null);
+  if (!isNumeric(level)) operation.wrongType('profile', 'int');
+  if (
+    !(isKept('profile', -1) || isKept('profile', 0)) ||
+    !isKept('slowms', slowms) ||
+    !isKept('sampleRate', 1)
+  )
+    throw unsupported('Profiling, for which GET /slow and --slow-ms stand in,');
+  return doc({ was: 0, slowms, sampleRate: double(1) });
+}
+
+export const OPERATION_COMMANDS: Commands = {
+  currentOp: { access: 'read', fields: 'any', run: currentOp },
+  killOp: { access: 'write', fields: ['op'], run: killOp },
+  serverStatus: { access: 'read', fields: 'any', run: serverStatus },
+  top: { access: 'read', run: top },
+  profile: { access: 'read', fields: ['slowms', 'sampleRate'], run: profile },
+};

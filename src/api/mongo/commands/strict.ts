@@ -1,0 +1,79 @@
+/** What `--strict` refuses because Azure Cosmos DB for MongoDB (RU) lacks it. */
+import { type Doc, firstName, isDoc, isTruthy, type MaybeValue, MongoError } from '../bson/index.ts';
+import type { Operation } from '../operation.ts';
+
+const COMMANDS = new Set([
+  'collMod',
+  'killOp',
+  'profile',
+  'renameCollection',
+  'serverStatus',
+  'top',
+  'validate',
+]);
+const OPTIONS = new Map([
+  ['create', ['viewOn', 'capped', 'timeseries', 'clusteredIndex', 'storageEngine', 'indexOptionDefaults']],
+  ['find', ['tailable']],
+]);
+const STAGES = new Set(['$bucket', '$bucketAuto', '$collStats', '$currentOp', '$graphLookup', '$indexStats']);
+const QUERY_OPERATORS = new Set([
+  ...['$text', '$jsonSchema', '$bitsAllSet', '$bitsAnySet', '$bitsAllClear', '$bitsAnyClear', '$center'],
+  ...['$centerSphere', '$box', '$polygon', '$sampleRate'],
+]);
+const INDEX_TYPES: readonly MaybeValue[] = ['text', '2d'];
+
+const documentsIn = (value: MaybeValue): Doc[] => [value].flat().filter(isDoc);
+
+function inFilter(filter: MaybeValue): string[] {
+  return documentsIn(filter).flatMap((condition) =>
+    [...condition].flatMap(([name, operand]) => {
+      if (QUERY_OPERATORS.has(name)) return `The operator ${name}`;
+      return ['$eq', '$ne', '$expr'].includes(name) ? [] : inFilter(operand);
+    }),
+  );
+}
+
+function inPipeline(stages: MaybeValue): string[] {
+  return documentsIn(stages).flatMap((stage) => {
+    const name = firstName(stage) ?? '';
+    const spec = stage.get(name);
+    if (STAGES.has(name)) return `The stage ${name}`;
+    if (name === '$match') return inFilter(spec);
+    if (!isDoc(spec)) return [];
+    if (name === '$lookup' && spec.has('let')) return "The option 'let' of $lookup";
+    if (name === '$facet') return [...spec.values()].flatMap(inPipeline);
+    return name === '$lookup' || name === '$unionWith' ? inPipeline(spec.get('pipeline')) : [];
+  });
+}
+
+function inIndex(index: Doc): string[] {
+  const [key = new Map()] = documentsIn(index.get('key'));
+  const types = [...key.values()].filter((type) => INDEX_TYPES.includes(type));
+  const options = ['collation', 'wildcardProjection'].filter((option) => index.has(option));
+  return [...types.map((type) => `A ${type} index`), ...options.map((option) => `An index with ${option}`)];
+}
+
+function lackingFeatures(body: Doc): string[] {
+  const name = firstName(body) ?? '';
+  if (COMMANDS.has(name)) return [`The command ${name}`];
+  if (name === 'explain') return documentsIn(body.get(name)).flatMap(lackingFeatures);
+  const options = (OPTIONS.get(name) ?? []).filter((option) => isTruthy(body.get(option)));
+  const statements = documentsIn(body.get('updates') ?? body.get('deletes'));
+  const filters = [body.get('filter'), body.get('query'), ...statements.map((one) => one.get('q'))];
+  return [
+    ...options.map((option) => `The option '${option}' of ${name}`),
+    ...filters.flatMap(inFilter),
+    ...inPipeline(body.get('pipeline')),
+    ...documentsIn(body.get('indexes')).flatMap(inIndex),
+  ];
+}
+
+export function checkStrict({ services, body }: Operation): void {
+  if (!services.strict) return;
+  const [feature] = lackingFeatures(body);
+  if (feature !== undefined)
+    throw new MongoError(
+      'CommandNotSupported',
+      `${feature} is not supported by Azure, so --strict refuses it`,
+    );
+}

@@ -1,0 +1,101 @@
+/**
+ * `mongodump` and `mongorestore` copy a time series through the collection `system.buckets.NAME`. Here it
+ * shows each document as a bucket of its own, and an inserted bucket becomes its documents.
+ */
+import { createHash } from 'node:crypto';
+import {
+  Binary,
+  DateTime,
+  type Doc,
+  doc,
+  isDoc,
+  keyOf,
+  MongoError,
+  ObjectId,
+  unsupported,
+} from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import { type TimeSeries, timeOf } from '../catalog/time-series.ts';
+import { Fields } from '../fields.ts';
+import { compileFilter } from '../match/index.ts';
+import type { Command, Operation } from '../operation.ts';
+import type { Batches } from '../pipeline/index.ts';
+import { sliced } from '../query/ordering.ts';
+import { wholeCollection } from '../query/query.ts';
+import { sourceOf } from '../session/cursors.ts';
+import { insertDocument, withId } from '../write/documents.ts';
+import { settleAll, WriteBatch } from '../write/write-batch.ts';
+
+const PREFIX = 'system.buckets.';
+
+/** How to run the command, if it names the buckets of a time series. */
+export function bucketCommandOf(operation: Operation): Command['run'] | undefined {
+  const name = operation.body.get(operation.name);
+  if (typeof name !== 'string' || !name.startsWith(PREFIX)) return undefined;
+  const { services, database } = operation;
+  const collection = services.catalog.findAny({ database, container: name.slice(PREFIX.length) });
+  const series = collection?.timeSeries;
+  if (collection === undefined || series === undefined) return undefined;
+  if (operation.name === 'insert') return () => insertBuckets(operation, collection, series);
+  if (operation.name === 'find')
+    return () => services.cursors.open(operation, name, sourceOf(bucketsOf(operation, collection, series)));
+  if (operation.name !== 'count') throw unsupported(`The command ${operation.name} on ${name}`);
+  return async () => {
+    let n = 0;
+    for await (const batch of bucketsOf(operation, collection, series)) n += batch.length;
+    return doc({ n });
+  };
+}
+
+function bucketsOf(operation: Operation, collection: Collection, series: TimeSeries): Batches {
+  operation.refuse(['sort', 'projection', 'tailable']);
+  const filter = operation.document('filter') ?? operation.document('query') ?? new Map();
+  const matcher = compileFilter(filter, operation.contextFor(collection));
+  async function* buckets(): Batches {
+    for await (const batch of wholeCollection(operation, collection).batches())
+      yield batch.map((document) => bucketOf(series, document)).filter((bucket) => matcher.test(bucket));
+  }
+  return sliced(buckets(), operation.count('skip') ?? 0, operation.count('limit') || Infinity);
+}
+
+/** An uncompressed bucket. MongoDB wants its rounded time in `control.min` and at the start of `_id`. */
+function bucketOf(series: TimeSeries, document: Doc): Doc {
+  const { timeField, metaField, roundingSeconds } = series;
+  const seconds = Math.floor(timeOf(series, document).ms / 1000 / roundingSeconds) * roundingSeconds;
+  const digest = createHash('sha1').update(keyOf(document.get('_id') ?? null));
+  const values = new Map([...document].filter(([field]) => field !== metaField));
+  return doc({
+    _id: new ObjectId((seconds >>> 0).toString(16).padStart(8, '0') + digest.digest('hex').slice(0, 16)),
+    control: { version: 1, min: new Map(values).set(timeField, new DateTime(seconds * 1000)), max: values },
+    meta: metaField === undefined ? undefined : document.get(metaField),
+    data: new Map([...values].map(([field, value]) => [field, doc().set('0', value)])),
+  });
+}
+
+function documentsOf({ timeField, metaField }: TimeSeries, bucket: Fields): Doc[] {
+  const data = bucket.nested('data') ?? bucket.missing('data');
+  if (data.value(timeField) instanceof Binary)
+    throw unsupported('A compressed bucket, which mongoexport and mongoimport avoid,');
+  const meta = bucket.body.get('meta');
+  return [...(data.document(timeField) ?? data.missing(timeField)).keys()].map((position) => {
+    const document: Doc = new Map();
+    if (metaField !== undefined && meta !== undefined) document.set(metaField, meta);
+    for (const [field, column] of data.body) {
+      if (!isDoc(column)) throw new MongoError('BadValue', `The column ${field} of a bucket is no document`);
+      const value = column.get(position);
+      if (value !== undefined) document.set(field, value);
+    }
+    return document;
+  });
+}
+
+async function insertBuckets(operation: Operation, collection: Collection, series: TimeSeries): Promise<Doc> {
+  const batch = new WriteBatch<void>(operation, 'documents');
+  const insertOne = async (document: Doc) =>
+    insertDocument(operation, collection, withId(operation, document));
+  await batch.run(
+    async (bucket) => settleAll(documentsOf(series, new Fields('bucket', bucket)).map(insertOne)),
+    () => true,
+  );
+  return batch.reply(doc({ n: batch.results.size }));
+}
