@@ -13,6 +13,7 @@ export const FEATURES: readonly Feature[] = [
   'exactPatches',
   'exactIntegers',
   'largeItems',
+  'jointCommits',
 ];
 
 export function hasFeature({ features }: Pick<AccountState, 'features'>, feature: Feature): boolean {

@@ -61,7 +61,8 @@ export {
   type Security,
   securityOf,
 } from './security/security.ts';
-export { balancingMove } from './shards/balance.ts';
+export { balancingMove, gatheringMove } from './shards/balance.ts';
+export { isGathering } from './shards/homes.ts';
 export { type MoveCommand, type MoveRecord, sealedPartition } from './shards/moves.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {

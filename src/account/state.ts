@@ -82,6 +82,8 @@ export interface DatabaseRecord {
   readonly containersMade: number;
   /** Undefined for a database of the SQL API. */
   readonly model?: Model;
+  /** Where one of its unsharded MongoDB collections has last moved to; see shards/homes.ts. */
+  readonly shard?: number;
 }
 
 /** One partition set: the same range in every region. */
@@ -297,6 +299,7 @@ export type Feature =
   | 'mergingUpserts'
   | 'divisibleUpserts'
   | 'attemptFences'
+  | 'jointCommits'
   | 'logLimit'
   | 'exactPatches'
   | 'largeItems'

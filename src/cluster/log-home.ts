@@ -118,6 +118,7 @@ export function lend({ log }: Leadership): FileLog {
     drop: log.drop.bind(log),
     // A region drops every log that belongs to no container.
     partitions: () => log.partitions().filter((number) => number !== DIRECTORY_PARTITION),
+    atomically: log.atomically.bind(log),
     onDurable: log.onDurable.bind(log),
     append(partition, expectedTail, entries) {
       const appended = log.append(partition, expectedTail, entries);

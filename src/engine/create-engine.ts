@@ -23,6 +23,7 @@ import { OperationRunner } from './requests/operation-runner.ts';
 import { TokenSeal } from './requests/token-seal.ts';
 import { Governor } from './throughput/governor.ts';
 import type { RegionUsage } from './throughput/usage.ts';
+import { OpenTransactions } from './transactions/open-transactions.ts';
 
 export interface EngineParts {
   readonly engine: Engine;
@@ -96,6 +97,7 @@ export function createEngine(options: EngineOptions): EngineParts {
       retention.stop();
       deadlines.stop();
       snapshots.stop();
+      shared.transactions.stop();
     },
     open: async (record) => {
       if (now(record) === undefined) return;
@@ -123,6 +125,7 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
   return {
     containers,
     attempts: new AttemptFences(runtime),
+    transactions: new OpenTransactions(options),
     seal: new TokenSeal(directory.state.tokenSecret),
     news: new RangeBarrier({ runtime, directory, timeoutMs: options.sessionTimeoutMs }),
     snapshots: new SnapshotServer({

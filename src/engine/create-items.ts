@@ -22,12 +22,16 @@ import type { SnapshotServer } from './remote/snapshot-server.ts';
 import type { TokenSeal } from './requests/token-seal.ts';
 import { ScriptOperations } from './scripts/script-operations.ts';
 import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
+import type { TransactionOperations } from './transaction-operations.ts';
+import type { OpenTransactions } from './transactions/open-transactions.ts';
+import { transactionOperations } from './transactions/transaction-steps.ts';
 
 /** The parts that clients' requests share with those that other regions forward. */
 export interface SharedParts {
   readonly containers: Containers;
   readonly seal: TokenSeal;
   readonly attempts: AttemptFences;
+  readonly transactions: OpenTransactions;
   readonly news: RangeBarrier;
   readonly snapshots: SnapshotServer;
   readonly openSource: ScriptTransactionOptions['openSource'];
@@ -42,7 +46,7 @@ interface ItemParts {
 /** Without `forwarder`, the operations never ask another region. */
 export function createItems(options: EngineOptions, shared: SharedParts, forwarder?: Forwarder): ItemParts {
   const { runtime, region, directory, host, gate, runner, rolledBack, operationTimeoutMs } = options;
-  const { containers, seal, attempts, openSource } = shared;
+  const { containers, seal, attempts, transactions, openSource } = shared;
   const items = new ItemOperations({
     runtime,
     region,
@@ -67,7 +71,11 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     rolledBack,
     commitTimeoutMs: operationTimeoutMs,
   });
-  const core = { ...coreReads(options, shared, context, forwarder), ...coreWrites(context, scripts) };
+  const core = {
+    ...coreReads(options, shared, context, forwarder),
+    ...coreWrites(context, scripts),
+    ...transactionOperations({ ...context, transactions, rolledBack }),
+  };
   return {
     scripts,
     guard,
@@ -85,14 +93,14 @@ interface ItemContext
 
 function coreReads(
   { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
-  { seal, news, snapshots, openSource }: SharedParts,
+  { seal, news, snapshots, transactions, openSource }: SharedParts,
   context: ItemContext,
   forwarder: Forwarder | undefined,
-): Pick<Items, ReadName> {
+): Pick<Items, Exclude<ReadName, keyof TransactionOperations>> {
   const { items } = context;
   const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
-  const reads = new ModelReads({ ...context, otherShards, forwarder, seal });
+  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions });
   return {
     read: (target) => items.read(target),
     list: (scope) => feeds.list(scope),
@@ -105,7 +113,10 @@ function coreReads(
   };
 }
 
-function coreWrites(context: ItemContext, scripts: ScriptOperations): Omit<Items, ReadName> {
+function coreWrites(
+  context: ItemContext,
+  scripts: ScriptOperations,
+): Omit<Items, ReadName | keyof TransactionOperations> {
   const { items } = context;
   return {
     create: (write) =>

@@ -37,7 +37,7 @@ export interface EngineOptions {
   /** How long a write waits while the store lags too far behind, in milliseconds. */
   readonly backpressureTimeoutMs: number;
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
-  readonly rolledBack?: () => Promise<void> | undefined;
+  readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
   /** Resolves when the region has checked its clock and finished a takeover; undefined when it has. */
   readonly readyToWrite?: () => Promise<void> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */

@@ -8,6 +8,7 @@ import type { ScriptResources } from './catalog/script-resources.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { ModelOperations } from './model-operations.ts';
 import type { SnapshotRequest, SnapshotResult } from './remote/snapshot-protocol.ts';
+import type { TransactionOperations } from './transaction-operations.ts';
 
 /**
  * The internal interface of a region: resource operations as plain data. APIs decode requests into these
@@ -213,7 +214,7 @@ export interface ChangeResult extends FeedResult {
  * failures (a conflict, a missing item, no read lease) reject with a DatabaseError, usually a ResultError
  * that carries the ResultHead.
  */
-export interface Items extends ModelOperations {
+export interface Items extends ModelOperations, TransactionOperations {
   create(write: ItemWrite): Promise<ItemResult>;
   upsert(write: ItemWrite): Promise<ItemResult>;
   replace(target: ItemTarget, body: Buffer): Promise<ItemResult>;

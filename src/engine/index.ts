@@ -76,5 +76,7 @@ export type { OperationCounts } from './requests/meter.ts';
 export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
+export { shardFor } from './routing/shard-router.ts';
 export { ShardServer } from './routing/shard-server.ts';
 export type { ContainerConsumption, RegionUsage } from './throughput/usage.ts';
+export type { JointResult, JointScope, LogicalPartition, ReadSet } from './transaction-operations.ts';

@@ -88,7 +88,12 @@ export interface ItemTransaction {
   write(id: string, change: Change): Item | undefined;
 }
 
-export interface ReadManyRequest extends RequestContext {
+/** Reads from an open transaction's snapshot; see `TransactionOperations`. Not for scans in key order. */
+interface InTransaction {
+  readonly transaction?: string | undefined;
+}
+
+export interface ReadManyRequest extends RequestContext, InTransaction {
   readonly path: ContainerPath;
   readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[];
 }
@@ -113,7 +118,7 @@ export interface IdRange {
   readonly isDescending?: boolean | undefined;
 }
 
-export interface ScanRequest extends FeedScope {
+export interface ScanRequest extends FeedScope, InTransaction {
   readonly filter?: Filter | undefined;
   /**
    * One path needs its range index and several need a composite index; see `ScanResult.isOrdered`. Values

@@ -26,6 +26,11 @@ export const OPERATIONS = {
   delete: { isRead: false, isLongRunning: false },
   modify: { isRead: false, isLongRunning: false },
   transact: { isRead: false, isLongRunning: false },
+  transactMany: { isRead: false, isLongRunning: false },
+  beginTransaction: { isRead: true, isLongRunning: false },
+  stage: { isRead: false, isLongRunning: false },
+  commitTransaction: { isRead: false, isLongRunning: false },
+  endTransaction: { isRead: true, isLongRunning: false },
   batch: { isRead: false, isLongRunning: true },
   deletePartitionKey: { isRead: false, isLongRunning: true },
 } as const satisfies Record<keyof Items, OperationTraits>;

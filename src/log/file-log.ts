@@ -171,6 +171,10 @@ class SegmentLog implements FileLog {
     return this.#commits.append(partition, expectedTail, entries);
   }
 
+  atomically<T>(work: () => T): T {
+    return this.#commits.atomically(work);
+  }
+
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {
     return this.#commits.onDurable(listener);
   }

@@ -16,6 +16,8 @@ interface Work {
   readonly bytes: number;
   readonly resolve: (tail: Lsn) => void;
   readonly reject: (reason: unknown) => void;
+  /** No group may end between the record before and this one. */
+  isJoined?: true;
 }
 
 /** Where groups become durable. */
@@ -80,6 +82,16 @@ export class GroupCommit {
       const record = { kind: FrameKind.entry, partition, lsn: tail + 1, payloads: entries, state };
       this.#enqueue({ record, bytes: recordBytes(record), resolve, reject });
     });
+  }
+
+  /** See Log.atomically. */
+  atomically<T>(work: () => T): T {
+    const start = this.#queue.length;
+    try {
+      return work();
+    } finally {
+      for (const queued of this.#queue.slice(start + 1)) queued.isJoined = true;
+    }
   }
 
   /** Raises the head of a partition, durably. */
@@ -180,7 +192,7 @@ export class GroupCommit {
     let count = 0;
     for (const work of this.#queue) {
       bytes += work.bytes;
-      if (bytes > GROUP_BYTES_MAX && count > 0) break;
+      if (bytes > GROUP_BYTES_MAX && count > 0 && work.isJoined !== true) break;
       count++;
     }
     return this.#queue.splice(0, count);

@@ -184,6 +184,10 @@ class ShelvedLog implements MemoryLog {
     return found;
   }
 
+  atomically<T>(work: () => T): T {
+    return this.#commits.atomically(work);
+  }
+
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {
     return this.#commits.onDurable(listener);
   }

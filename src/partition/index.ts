@@ -25,9 +25,11 @@ export {
   encodeEntry,
   peekDot,
   peekEntry,
+  peekParts,
   withoutOthers,
 } from './codec/entry.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
+export type { JointPart, WriteStep } from './codec/joint-record.ts';
 export type { RetryKey } from './codec/retry-record.ts';
 export { STORE_FORMAT } from './codec/store-key.ts';
 export { ViewsForgetfulError } from './gc/horizon.ts';
@@ -38,6 +40,7 @@ export { holds } from './host/split-lineage.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { Partition } from './partition.ts';
 export type { FlushablePartition, PartitionReader, PartitionWriter } from './partition-interfaces.ts';
+export type { ShardSnapshot } from './read/earlier-versions.ts';
 export type { KeyedText } from './read/key-scan.ts';
 export {
   conflictsIn,
@@ -51,5 +54,6 @@ export {
 export type { SourceView } from './read/partition-source.ts';
 export type { OpenedListener, PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export type { Intent, PutIntent, Stamp, WriteOutcome } from './write/intent.ts';
+export { JointCommit } from './write/joint-commit.ts';
 export type { EarlierOutcome } from './write/retry-table.ts';
-export { Transaction, type TransactionOutcome } from './write/transaction.ts';
+export { Transaction, type TransactionOutcome, type TransactionOverlay } from './write/transaction.ts';

@@ -12,6 +12,7 @@ import type { DirtyItem, DirtyItems } from './cache/dirty-item.ts';
 import type { HeldItem, PartitionCache } from './cache/item-cache.ts';
 import type { Positions } from './changes/positions.ts';
 import type { PartitionHistory } from './checkpoint/partition-history.ts';
+import type { Change } from './codec/entry.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { Position } from './codec/record.ts';
 import type { CollectionHorizon, Horizon } from './gc/horizon.ts';
@@ -23,10 +24,11 @@ import type { DueItems } from './ttl/due-items.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
 import type { AppliedPosition } from './write/applied-position.ts';
+import type { Delivery } from './write/delivery.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import type { RetryTable } from './write/retry-table.ts';
 import type { Rollback } from './write/rollback.ts';
-import type { Transaction, TransactionHost } from './write/transaction.ts';
+import type { CommitPoint, ItemDraft, Transaction, TransactionHost } from './write/transaction.ts';
 import type { UniqueIndex } from './write/unique-index.ts';
 import type { Waiting } from './write/waiters.ts';
 
@@ -85,7 +87,12 @@ export interface PartitionWriter extends PartitionReader, Pick<TransactionHost, 
    */
   write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome>;
   /** Begins a transaction on one logical partition. One that is never committed needs no clean-up. */
-  begin(epk: EffectivePartitionKey): Transaction;
+  begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction;
+  readonly keepsHistory: boolean;
+  /** The changes of the next entry. Has no effect. @throws DatabaseError if the write is not admitted. */
+  changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[];
+  /** Applies and logs entries that were checked in this same step. Resolves when they are durable. */
+  commitEntries(entries: readonly Delivery[]): Promise<void>;
   /**
    * Removes items for good in one entry; see merge's Expiry. Undefined, and without effect, if their
    * conflicts make the entry too large.

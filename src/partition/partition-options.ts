@@ -10,6 +10,7 @@ import type { Change } from './codec/entry.ts';
 import type { SplitLineage } from './host/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { FlushablePartition } from './partition-interfaces.ts';
+import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
 
 /** What a partition is opened with. */
@@ -37,6 +38,8 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly vectorViews: Pick<VectorViewsOptions, 'runtime' | 'memory'>;
   /** Called for each change of an item: the bytes of its body, and what it was before. */
   readonly onDirty: (partition: FlushablePartition, bytes: number, kind: DirtyKind) => void;
+  /** Hears of each change of an item. Undefined where nobody reads snapshots. */
+  readonly versions?: Pick<EarlierVersions, 'note'> | undefined;
   /** Requests a flush although no item has changed. */
   readonly onBehind: (partition: FlushablePartition) => void;
   /** Resolves when the store has caught up enough for these entries; undefined when it has. */

@@ -38,12 +38,12 @@ import { ExpiryRule } from './ttl/expiry.ts';
 import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './write/cascaded-deletes.ts';
-import { deliverable } from './write/delivery.ts';
+import type { Delivery } from './write/delivery.ts';
 import { DurableLog } from './write/durable-log.ts';
 import type { Intent, WriteOutcome } from './write/intent.ts';
 import { KeyWatches } from './write/key-watches.ts';
 import { draftedChanges, type EntryStamp, expiryChanges, intendedOperation } from './write/put-operation.ts';
-import { repeatOf, undoRepeat } from './write/repeated-writes.ts';
+import { receive } from './write/receive.ts';
 import { RetryTable } from './write/retry-table.ts';
 import { Rollback } from './write/rollback.ts';
 import {
@@ -55,9 +55,6 @@ import {
 } from './write/transaction.ts';
 import type { UniqueIndex } from './write/unique-index.ts';
 import type { Waiting } from './write/waiters.ts';
-
-/** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
-const RECEIVED_AT_ONCE = 256;
 
 export class Partition implements PartitionWriter, FlushablePartition, ReplicatedPartition, TransactionHost {
   readonly number: PartitionNumber;
@@ -101,7 +98,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       ...options,
       applied: this.#applied,
       fences: () => this.rollback.fences,
-      onReplaced: (old, now, isNew) => this.#noteChange(old, now, isNew),
+      onReplaced: (key, old, now, isNew) => this.#noteChange(key, old, now, isNew),
     });
     this.modelKeys = new UniqueKeyChanges(this, this.#items, options);
     this.retries = new RetryTable({
@@ -249,9 +246,9 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return { lsn, put: puts.get(key) };
   }
 
-  begin(epk: EffectivePartitionKey): Transaction {
+  begin(epk: EffectivePartitionKey, at?: CommitPoint): Transaction {
     this.demandOpen();
-    return new Transaction(this, epk);
+    return new Transaction(this, epk, at);
   }
 
   commitPoint(): CommitPoint {
@@ -272,20 +269,27 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     retry?: Entry['retry'],
     bytesMax = ENTRY_BYTES_MAX,
   ): Promise<Lsn> {
-    this.#admit();
-    const head = this.#head(stamp);
-    const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, this);
-    const changes = [...expiryChanges(head, casualties, this), ...draftedChanges(head, drafts, this)];
-    this.#options.admitEntry?.(this.number, changes);
+    const changes = this.changesOf([drafts], stamp);
     // First, so that memory stays as it is when no entry can be made.
     const entry = encodeEntry({ changes, replaced: recorded(changes, this).replaced, retry });
     if (entry.length > bytesMax) return this.#refuse(tooLarge(), this.#applied.lsn);
     const expectedTail = this.#applied.lsn;
-    this.#advance(head);
+    this.#advance((changes[0] as Change).operation);
     for (const { itemKey, operation } of changes) this.#apply(itemKey, this.lookup(itemKey), operation);
     this.#items.judge();
     if (retry !== undefined) this.retries.add(retry, changes[0] as Change);
     return this.#append(expectedTail, [entry], this.#applied.lsn);
+  }
+
+  changesOf(logicalPartitions: readonly (readonly ItemDraft[])[], stamp: CommitPoint['stamp']): Change[] {
+    this.#admit();
+    const head = this.#head(stamp);
+    const changes = logicalPartitions.flatMap((drafts) => {
+      const casualties = this.unique === undefined ? [] : cascadedDeletesOf(drafts, this.unique, this);
+      return [...expiryChanges(head, casualties, this), ...draftedChanges(head, drafts, this)];
+    });
+    this.#options.admitEntry?.(this.number, changes);
+    return changes;
   }
 
   async #refuse(error: unknown, basedOn: Lsn): Promise<never> {
@@ -315,37 +319,19 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#append(lsn, [entry], undefined);
   }
 
-  /** Entries of other regions; see ReplicatedPartition. */
-  async receive(entries: readonly Uint8Array[]): Promise<void> {
-    await this.#options.backpressure(entries);
-    this.demandOpen();
-    let durable: Promise<void> | undefined;
-    let basedOn: Lsn = 0;
-    for (let from = 0; from < entries.length; from += RECEIVED_AT_ONCE) {
-      if (from > 0) await this.#options.turn();
-      while (this.rollback.isDue) await this.rollback.run();
-      this.demandOpen();
-      const some = entries.slice(from, from + RECEIVED_AT_ONCE);
-      const fresh = deliverable(this.#applied.vector, some);
-      // What is here already may still be on its way into the log.
-      if (fresh.length < some.length) basedOn = this.#applied.lsn;
-      if (fresh.length === 0) continue;
-      this.horizon.admit(fresh, this.#applied.lsn, this.number);
-      let applied: Uint8Array[] = [];
-      for (const entry of fresh) {
-        const repeat = repeatOf(this, entry);
-        this.#applyEntry(entry);
-        applied.push(entry.bytes);
-        if (repeat === undefined && entry !== fresh.at(-1)) continue;
-        durable = this.#append(this.#applied.lsn - applied.length, applied, undefined);
-        // A failure of this one is a failure of those after it.
-        durable.catch(() => undefined);
-        applied = [];
-        if (repeat !== undefined) undoRepeat(this, repeat);
-      }
-    }
-    await durable;
-    await this.settled(basedOn);
+  receive(entries: readonly Uint8Array[]): Promise<void> {
+    return receive(this, entries, this.#options.turn);
+  }
+
+  awaitRoom(entries: readonly Uint8Array[]): Promise<void> | undefined {
+    return this.#options.backpressure(entries);
+  }
+
+  commitEntries(entries: readonly Delivery[]): Promise<void> {
+    const expectedTail = this.#applied.lsn;
+    for (const entry of entries) this.#applyEntry(entry);
+    const encoded = entries.map(({ bytes }) => bytes);
+    return this.#append(expectedTail, encoded, undefined);
   }
 
   /** All changes of an entry, in the step in which the partition takes its position. */
@@ -423,7 +409,8 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return this.#items.apply(key, before, operation);
   }
 
-  #noteChange(old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean): void {
+  #noteChange(key: ItemKey, old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean): void {
+    this.#options.versions?.note(this, key, old, now);
     if (this.vectors !== undefined && old !== now)
       this.vectors.note(this.#applied.lsn, old?.incarnation, now?.incarnation);
     this.#options.onDirty(this, now?.body.length ?? 0, isNew ? (old ? 'changed' : 'created') : 'waiting');

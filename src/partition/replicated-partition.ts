@@ -36,6 +36,11 @@ export interface PartitionTable {
   get(number: PartitionNumber): ReplicatedPartition | undefined;
   numbers(): Iterable<PartitionNumber>;
   /**
+   * Like `receive` for several partitions that `get` gave, in one step and one group of the log. If one of
+   * them refuses, none has received anything.
+   */
+  receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void>;
+  /**
    * `onOpened`, `onDurable` and `onDropped` subscribe to newly opened partitions, group commits and dropped
    * partitions. Each returns a function that unsubscribes.
    */

@@ -57,3 +57,13 @@ export function originOf(state: AccountState, region: string): Origin {
   assert(record !== undefined, 'a region is opened only while it is a member');
   return record.origin;
 }
+
+/** The regions to replicate with. One whose address is not known yet is as good as unreachable. */
+export function membersOf(
+  { regions }: AccountState,
+  addressesOf: (region: string) => { readonly replication: string } | undefined,
+): { region: string; origin: Origin; address: string }[] {
+  return regions
+    .map(({ name, origin }) => ({ region: name, origin, address: addressesOf(name)?.replication ?? '' }))
+    .filter(({ address }) => address !== '');
+}

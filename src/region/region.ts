@@ -28,11 +28,12 @@ import { DatabaseError } from '../errors/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels, type Replication, startReplication } from '../replication/index.ts';
 import type { NetworkListener, Runtime } from '../runtime/index.ts';
-import { endsItemsOf, levelDemand, neighboursOf, originOf } from './account-facts.ts';
+import { endsItemsOf, levelDemand, membersOf, neighboursOf, originOf } from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
 import { ExpiryRounds } from './jobs/expiry-rounds.ts';
 import { Merges } from './jobs/merges.ts';
 import { RANGE_BYTES_MAX, Splits } from './jobs/splits.ts';
+import { partitionsOfPart } from './joint-parts.ts';
 import { partitionStatuses } from './partition-status.ts';
 import { PeerExposure } from './peer-exposure.ts';
 import { isWriting, owesDecisions } from './pending-work.ts';
@@ -266,16 +267,8 @@ class RegionNode implements Region {
       epoch: () => directory.state.epoch,
       self: { region, origin: this.origin },
       listenAddress: listenAddresses.replication,
-      members: () => {
-        // A region whose address is not known yet is as good as unreachable; membersChanged() tells when it
-        // is.
-        const reachable = directory.state.regions.map((other) => ({
-          region: other.name,
-          origin: other.origin,
-          address: addressesOf(other.name)?.replication ?? '',
-        }));
-        return reachable.filter((member) => member.address !== '');
-      },
+      members: () => membersOf(directory.state, addressesOf),
+      partitionsOf: (part) => partitionsOfPart(directory.state, this.#host, part),
       neighbours: () => this.#neighbours,
       retired: () => directory.state.retiredOrigins,
       table: this.#host,

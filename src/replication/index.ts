@@ -7,7 +7,8 @@ export type { LeaseStatus } from './consistency/read-leases.ts';
 export type { Member } from './pull/pull-link.ts';
 export type { Lag } from './pull/reports.ts';
 export { DiskOutdatedError } from './pull/sent-watermarks.ts';
-export { type Replication, type ReplicationOptions, startReplication } from './replication.ts';
+export { type Replication, startReplication } from './replication.ts';
+export type { ReplicationOptions } from './replication-options.ts';
 export type { PeerStatus, ReplicationStatus } from './replication-status.ts';
 export {
   LinkConditions,

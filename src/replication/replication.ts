@@ -14,20 +14,19 @@
  *        │   └──── Intake ── CausalBuffer (one per partition)
  *        └──────── Feed (one per puller) ── SourceSession        what others lack
  */
-import { type Origin, type PeerClocks, READING_MS_MAX, VersionVector } from '../causality/index.ts';
+import { type Origin, READING_MS_MAX, VersionVector } from '../causality/index.ts';
 import type { PartitionNumber } from '../log/index.ts';
-import type { PartitionTable } from '../partition/index.ts';
-import type { Cancel, Channel, Network, NetworkListener, Runtime } from '../runtime/index.ts';
-import type { Levels } from './consistency/levels.ts';
+import type { Cancel, Channel, NetworkListener } from '../runtime/index.ts';
 import { Visibility } from './consistency/visibility.ts';
-import { Feed, type FeedOptions } from './pull/feed.ts';
+import { Feed } from './pull/feed.ts';
 import { Intake } from './pull/intake.ts';
-import { type Member, PullLink, type PullLinkOptions, type Reply } from './pull/pull-link.ts';
+import { type Member, PullLink, type Reply } from './pull/pull-link.ts';
 import type { Question, Told } from './pull/pull-session.ts';
 import { Reach } from './pull/reach.ts';
 import { Repair } from './pull/repair.ts';
 import type { Lag, Reports } from './pull/reports.ts';
 import { type DiskOutdatedError, lossOf, SentWatermarks } from './pull/sent-watermarks.ts';
+import type { ReplicationOptions } from './replication-options.ts';
 import { type PeerStatus, peerStatus, type ReplicationStatus } from './replication-status.ts';
 import { FreezableNetwork } from './transport/freezable-network.ts';
 import type { PositionRow } from './transport/wire.ts';
@@ -35,46 +34,6 @@ import type { PositionRow } from './transport/wire.ts';
 const TICK_MS = 250;
 /** How long something may wait for a missing entry before everybody is asked for it. */
 const MISSING_MS = 1_000;
-
-export interface ReplicationOptions {
-  readonly runtime: Runtime;
-  readonly network: Network;
-  /** Id of the account; regions of different accounts do not talk to each other. */
-  readonly account: string;
-  /**
-   * The membership epoch. Reports count in the epoch in which they were made (see StabilityTracker), so
-   * sessions end with it, and two regions that know different ones do not talk until both know the later.
-   */
-  readonly epoch: () => number;
-  readonly self: { readonly region: string; readonly origin: Origin };
-  /** Where to listen for pullers, as `Network.listen` takes it. */
-  readonly listenAddress: string;
-  /** All regions of the account, with or without this one. Call `membersChanged` when the answer changes. */
-  readonly members: () => readonly Member[];
-  /**
-   * Names of the members to replicate with directly while all is well: all of them unless given. When one of
-   * them cannot be reached, everybody is tried. Call `membersChanged` when the answer changes.
-   */
-  readonly neighbours?: () => ReadonlySet<string>;
-  /** Origins whose homes are gone, but whose entries may not be everywhere yet. */
-  readonly retired: () => readonly Origin[];
-  readonly table: PartitionTable;
-  readonly seeding?: (Pick<FeedOptions, 'onTransfer'> & Pick<PullLinkOptions, 'onUnavailable'>) | undefined;
-  /** Hears the other regions' wall clocks here. */
-  readonly clocks?: PeerClocks;
-  /** What this region does for the account's consistency level; it hears here what the others have. */
-  readonly levels: Levels;
-  /**
-   * A member is now known to have applied `vector`, durably. The vector changes in place later; clone to
-   * keep.
-   */
-  readonly onReport?: (partition: PartitionNumber, origin: Origin, vector: VersionVector) => void;
-  /**
-   * A partition could not read its log or receive. Replication goes on trying; the node should look after
-   * itself.
-   */
-  readonly onFailure: (error: unknown) => void;
-}
 
 /** Starts pulling from and serving all members. Rejects when `listenAddress` cannot be had. */
 export async function startReplication(options: ReplicationOptions): Promise<Replication> {
@@ -114,6 +73,14 @@ export class Replication {
       nowMs: () => this.#nowMs(),
       onWaiting: (partition, dot) => this.#reports.hear(partition, dot, this.#nowMs()),
       onFailure: (error) => this.#receiveFailed(error),
+      partitionsOf: options.partitionsOf,
+      onStarved: (number) => {
+        for (const link of this.#links.values()) link.askBeyondWindow(number);
+      },
+      onInterrupted: () => {
+        this.#intake.reset();
+        this.restart('a partition of a transaction was split or dropped');
+      },
     });
     this.#removals = [
       table.onOpened((number, parent) => this.#opened(number, parent)),
@@ -388,6 +355,7 @@ export class Replication {
 
   #tick(): void {
     const nowMs = this.#nowMs();
+    this.#intake.tick();
     const missing = this.#intake.missing(MISSING_MS);
     this.#reach.miss(missing, nowMs);
     for (const link of this.#links.values()) {

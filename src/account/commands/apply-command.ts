@@ -21,6 +21,7 @@ import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
+import { homeShard, isUnshardedCollection } from '../shards/homes.ts';
 import { abortingOvertakenMove, decideMove, type MoveCommand } from '../shards/moves.ts';
 import { addShards, decideInAllShards, decideInShard } from '../shards/shard-commands.ts';
 import { placePartitions, shardsOf } from '../shards/shard-state.ts';
@@ -285,6 +286,9 @@ function placeContainer(
 ): number[] {
   const sibling = view.containersOf(database).find(({ rid }) => isShared && view.offerFor(rid) === undefined);
   if (sibling !== undefined) return Array(count).fill(shardsOf(sibling)[0]);
+  const group = isUnshardedCollection({ definition }) ? view.containersOf(database) : [];
+  const home = homeShard(view.state, group.filter(isUnshardedCollection));
+  if (home !== undefined) return Array(count).fill(home);
   return placePartitions(view.state, count, definition.model?.api === 'mongo' ? 1 : count);
 }
 

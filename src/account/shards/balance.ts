@@ -1,8 +1,10 @@
 import type { AccountView } from '../account-view.ts';
 import { userContainers } from '../probe-container.ts';
 import { rangesOf } from '../ranges.ts';
+import type { ContainerRecord } from '../state.ts';
+import { collectionsByDatabase, homeShard, isGathering, isUnshardedCollection } from './homes.ts';
 import { type MoveCommand, moveObstacle, whyImmovable } from './moves.ts';
-import { partitionCounts, shardOf } from './shard-state.ts';
+import { partitionCounts, shardOf, shardsOf } from './shard-state.ts';
 
 /**
  * The move that best evens out the shards' partitions: first those of each container, then their totals.
@@ -12,7 +14,11 @@ export function balancingMove(account: Pick<AccountView, 'state' | 'offerFor'>):
   const { state } = account;
   const containers = userContainers(state);
   const totals = partitionCounts(state, containers);
+  const groups = collectionsByDatabase(state);
   const candidates = containers.flatMap((container) => {
+    // The whole group will follow, so it has to be together and free to move, and must fit into the gap.
+    const group = (isUnshardedCollection(container) && groups.get(container.databaseRid)) || [container];
+    if (group.length > 1 && (container !== group[0] || !isFreeToMove(account, group))) return [];
     const counts = partitionCounts(state, [container]);
     const [to = 0] = [...counts.keys()].sort((a, b) => gap(counts, a, b) || gap(totals, a, b));
     return rangesOf(container).flatMap((range) => {
@@ -21,7 +27,7 @@ export function balancingMove(account: Pick<AccountView, 'state' | 'offerFor'>):
         return [];
       const from = shardOf(container, partition);
       const [ownGap, totalGap] = [gap(counts, from, to), gap(totals, from, to)];
-      if (ownGap < 1 || Math.max(ownGap, totalGap) < 2) return [];
+      if (ownGap < 1 || Math.max(ownGap, totalGap) <= group.length) return [];
       return {
         containerRid: container.rid,
         rangeId: range.id,
@@ -37,6 +43,41 @@ export function balancingMove(account: Pick<AccountView, 'state' | 'offerFor'>):
   candidates.sort((a, b) => a.ownGap - b.ownGap || a.totalGap - b.totalGap);
   const best = candidates.findLast((candidate) => moveObstacle(state, candidate) === undefined);
   return best && { kind: 'beginMove', containerRid: best.containerRid, rangeId: best.rangeId, to: best.to };
+}
+
+/** The next move that brings an unsharded MongoDB collection to the others of its database. */
+export function gatheringMove(account: Pick<AccountView, 'state' | 'offerFor'>): MoveCommand | undefined {
+  const { state } = account;
+  for (const [databaseRid, group] of collectionsByDatabase(state)) {
+    const to = homeShard(state, group);
+    if (to === undefined || group.length === 1 || !isGathering(state, databaseRid)) continue;
+    const [move] = group.flatMap((container) => movesTo(account, container, to));
+    if (move !== undefined) return move;
+  }
+  return undefined;
+}
+
+/** The moves of the container's ranges that could begin now. */
+function movesTo(
+  account: Pick<AccountView, 'state' | 'offerFor'>,
+  container: ContainerRecord,
+  to: number,
+): MoveCommand[] {
+  return rangesOf(container).flatMap((range): MoveCommand[] => {
+    const [partition] = range.partitions;
+    const from = shardOf(container, partition);
+    const path = { containerRid: container.rid, source: partition.number, from, to };
+    if (from === to || whyImmovable(account, container, range) || moveObstacle(account.state, path))
+      return [];
+    return [{ kind: 'beginMove', containerRid: container.rid, rangeId: range.id, to }];
+  });
+}
+
+function isFreeToMove(account: Pick<AccountView, 'offerFor'>, group: readonly ContainerRecord[]): boolean {
+  const isFree = (container: ContainerRecord) =>
+    !Object.values(container.placements ?? {}).some(({ isPinned }) => isPinned) &&
+    rangesOf(container).every((range) => whyImmovable(account, container, range) === undefined);
+  return new Set(group.flatMap(shardsOf)).size === 1 && group.every(isFree);
 }
 
 function gap(counts: readonly number[], one: number, other: number): number {

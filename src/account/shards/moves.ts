@@ -14,8 +14,10 @@ import type { AccountLookups, AccountView } from '../account-view.ts';
 import { type Decision, find, step } from '../commands/decision.ts';
 import { mustTakeOver } from '../commands/fencing.ts';
 import { withChanges } from '../directory/account-change.ts';
+import { hasFeature } from '../features.ts';
 import { changeOf, type ListedRange, lineagesOf, rangeById, rangeIdOf } from '../ranges.ts';
 import type { AccountState, ContainerRecord, Fencing, PartitionRecord } from '../state.ts';
+import { homeShard, isUnshardedCollection } from './homes.ts';
 import { fencesOfPartitions, shardOf, shardState } from './shard-state.ts';
 
 type Position = readonly (readonly [Origin, number])[];
@@ -127,8 +129,12 @@ export function decideMove(view: AccountView, command: MoveCommand): Decision<Mo
   if (state.regions.some(({ origin }) => !ready.includes(origin))) return replaceBy({ ...move, ready, goal });
   const next = NEXT_STEP[move.step];
   if (next !== undefined) return replaceBy({ ...move, step: next, ready: [], goal });
-  const put = [switched(find(state.containers, move.containerRid), move)];
-  return { change: { ...replaceBy(null).change, containers: { put } }, result: move };
+  const container = switched(find(state.containers, move.containerRid), move);
+  const change = { ...replaceBy(null).change, containers: { put: [container] } };
+  if (!isUnshardedCollection(container) || !hasFeature(state, 'jointCommits'))
+    return { change, result: move };
+  const put = [{ ...find(state.databases, container.databaseRid), shard: move.to }];
+  return { change: { ...change, databases: { put } }, result: move };
 }
 
 function beginMove(
@@ -146,7 +152,7 @@ function beginMove(
   const target = state.shards?.[to];
   if (state.shards === undefined || target === undefined)
     throw refusal('BadRequest', `the account has no shard ${to}`);
-  const reason = whyImmovable(view, container, range);
+  const reason = whyImmovable(view, container, range) ?? whyBound(view, container, to);
   if (reason !== undefined) throw refusal('BadRequest', reason);
   const path = { containerRid, source: partition.number, from, to };
   const obstacle = state.move ? 'another move is in progress' : moveObstacle(state, path);
@@ -162,6 +168,15 @@ function beginMove(
   };
   const put = [{ ...container, placements: container.placements ?? {} }];
   return { change: { ...step(state), fields, containers: { put } }, result: move };
+}
+
+/** The database's other unsharded collections must follow, and those with shared throughput cannot. */
+function whyBound(view: AccountView, container: ContainerRecord, to: number): string | undefined {
+  if (!isUnshardedCollection(container)) return undefined;
+  const group = view.containersOf(container.databaseRid).filter(isUnshardedCollection);
+  const isBound = group.some(({ rid }) => view.offerFor(rid) === undefined);
+  if (!isBound || homeShard(view.state, group) === to) return undefined;
+  return 'it stays with the collections that share the throughput of its database';
 }
 
 /** The copy needs the source's fences, and later fences must have a higher generation than those. */

@@ -143,5 +143,8 @@ export function withoutShards(state: AccountState): AccountState {
     ...state.quorum.origins,
   ]);
   const quorum = { ...state.quorum, origins: [...origins] };
-  return { ...account, fencing, quorum, containers: Object.fromEntries(containers) };
+  const databases = Object.fromEntries(
+    Object.values(state.databases).map(({ shard: _shard, ...record }) => [record.rid, record]),
+  );
+  return { ...account, fencing, quorum, databases, containers: Object.fromEntries(containers) };
 }

@@ -1,4 +1,4 @@
-import type { PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
+import type { Items, PartitionScope, RequestContext, ResultHead, RetryKey } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ApiContext, ApiKey } from '../protocol/index.ts';
 import type { Activity } from './activity.ts';
@@ -12,9 +12,11 @@ import { type Context, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
 import type { Query } from './query/query.ts';
+import type { BufferedTransaction } from './session/buffered-transaction.ts';
 import { timestampAt } from './session/cluster-time.ts';
 import type { Cursors } from './session/cursors.ts';
 import type { Sessions } from './session/sessions.ts';
+import type { Snapshot } from './session/snapshot.ts';
 import type { Transaction } from './session/transaction.ts';
 import type { Scram, ScramChallenge } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
@@ -94,6 +96,10 @@ export class Operation extends Fields {
   /** What the read concern asks of the engine. */
   readContext: RequestContext | undefined;
   transaction: Transaction | undefined;
+  /** Set in a transaction or a snapshot session: the state that the command reads. */
+  snapshot: Snapshot | undefined;
+  /** In place of a snapshot, while older nodes remain: what the transaction lays over its reads. */
+  buffer: BufferedTransaction | undefined;
   /** For a retryable write: the results of its finished statements, by position. */
   completed: Map<number, unknown> | undefined;
   /** Set for a retryable write or a commit, whose writes then carry retry records. */
@@ -120,6 +126,11 @@ export class Operation extends Fields {
     const container = this.value(this.name);
     if (typeof container === 'string' && container !== '') return namespaceOf(this.database, container);
     throw new MongoError('InvalidNamespace', `Invalid collection name for ${this.name}`);
+  }
+
+  /** Where the command reads documents. */
+  get reads(): Pick<Items, 'scan' | 'readMany'> {
+    return this.snapshot ?? this.services.engine.items;
   }
 
   restartTimeout(nowMs = this.services.runtime.monotonicMs()): void {

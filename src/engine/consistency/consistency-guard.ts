@@ -18,6 +18,7 @@ import type { PartitionNumber } from '../../log/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { FeedResult, ItemResult, RequestContext, ResultHead } from '../engine.ts';
 import { ResultError } from '../requests/result-error.ts';
+import type { JointResult } from '../transaction-operations.ts';
 import type { ForwardedCall, Forwarder } from './forwarding.ts';
 import { hedgedRequest } from './hedged-request.ts';
 import type { CommitWait, LevelGate } from './level-gate.ts';
@@ -205,7 +206,9 @@ export class ConsistencyGuard {
   }
 
   /** Resolves when what the answer rests on is held by every region that is waited for. */
-  async #committed(answer: ResultHead | FeedResult): Promise<void> {
+  async #committed(answer: ResultHead | FeedResult | JointResult): Promise<void> {
+    if ('parts' in answer)
+      return void (await Promise.all(answer.parts.map(({ head }) => this.#committed(head))));
     const { directory, gate } = this.#options;
     const container = directory.state.containers[answer.containerRid];
     const isFeed = 'rows' in answer;

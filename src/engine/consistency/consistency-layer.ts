@@ -35,6 +35,8 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     snapshot: (request) => ('read' in request ? inner : guarded).snapshot(request),
     readRetry: inner.readRetry,
     transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
+    transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
+    endTransaction: inner.endTransaction,
     batch: (request) =>
       request.operations.some(({ kind }) => kind === 'read')
         ? guard.withLease(() => inner.batch(request), request)

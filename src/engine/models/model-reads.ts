@@ -1,11 +1,11 @@
 /** `scan` and `readMany`: finds the partitions, honours the session token, and builds the result. */
 import { type Directory, isInShard, type PartitionRecord } from '../../account/index.ts';
-import { asBuffer } from '../../base/index.ts';
+import { asBuffer, assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import type { EpkRange, FilterPath } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import { isDecidable, planFilter } from '../../scan/index.ts';
+import { isDecidable, planFilter, type QuerySource } from '../../scan/index.ts';
 import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { ForwardedCall, Forwarder } from '../consistency/forwarding.ts';
@@ -28,6 +28,7 @@ import type {
 import { scanCharge } from '../requests/charge.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
+import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
@@ -46,6 +47,7 @@ import { scanUnordered } from './unordered-scan.ts';
 export interface ModelReadsOptions {
   readonly runtime: Runtime;
   readonly attempts: AttemptFences;
+  readonly transactions: OpenTransactions;
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
@@ -64,6 +66,7 @@ interface ScanContext extends PartsScope {
   readonly epkRange: EpkRange | undefined;
   readonly page: ScanPage;
   readonly start: ScanPosition | undefined;
+  readonly transaction: string | undefined;
 }
 
 interface ScanOutcome extends Pick<ScanResult, 'isOrdered' | 'indexPaths'> {
@@ -106,7 +109,9 @@ export class ModelReads {
       partition.demandOpen();
       const item = partition.lookup(key);
       newestRead.set(partition, Math.max(newestRead.get(partition) ?? 0, item?.lsn ?? 0));
-      const visible = partition.shown(item);
+      let visible = partition.shown(item);
+      if (request.transaction !== undefined)
+        visible = this.#options.transactions.get(request.transaction).read(partition, key, visible);
       if (visible === undefined) continue;
       bytes += visible.body.length;
       if (bytes > READ_MANY_BYTES_MAX)
@@ -171,6 +176,7 @@ export class ModelReads {
       epkRange,
       page,
       start,
+      transaction: request.transaction,
     };
     const {
       next: reached,
@@ -207,6 +213,7 @@ export class ModelReads {
 
   async #byKey(context: ScanContext, { partitionKey }: ScanRequest, ids: IdRange): Promise<ScanOutcome> {
     const { handle, parts, epkRange = EVERYTHING, page, start } = context;
+    assert(context.transaction === undefined, 'a scan in key order reads no snapshot');
     const { paths, systemKey } = handle.record.definition.partitionKey;
     const key = systemKey === true ? [undefined] : partitionKey;
     const soleKey = key?.length === paths.length ? effectiveKeyOf(handle, key) : undefined;
@@ -229,7 +236,11 @@ export class ModelReads {
       await Promise.all(waits);
       page.pace.resume();
     }
-    const { source, remoteTokens } = await openParts(context, (one) => host.openSource(one), otherShards);
+    const { source, remoteTokens } = await openParts(
+      context,
+      (one) => this.#openSource(one, context),
+      otherShards,
+    );
     context.remoteTokens.push(...remoteTokens);
     try {
       const indexes = source.indexer;
@@ -259,6 +270,12 @@ export class ModelReads {
     } finally {
       await source.close();
     }
+  }
+
+  #openSource(partition: PartitionReader, { transaction }: ScanContext): Promise<QuerySource> {
+    const { host, transactions } = this.#options;
+    if (transaction === undefined) return host.openSource(partition);
+    return host.openSource(partition, { overlayNow: () => transactions.get(transaction).overlay(partition) });
   }
 
   /** The partitions, once they cover the session token; or the result from a region where they do. */

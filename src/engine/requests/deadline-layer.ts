@@ -22,6 +22,10 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     changes: (request) => (request.roomBytes === undefined ? timed : inner).changes(request),
     // It is part of a write, which is admitted and counted.
     readRetry: inner.readRetry,
+    // The commit is admitted and counted for the whole transaction.
+    beginTransaction: inner.beginTransaction,
+    stage: inner.stage,
+    endTransaction: inner.endTransaction,
     scan(request) {
       // A later page waits for its budget: otherwise a scan that costs more than the budget could never end.
       const refill = request.continuation === undefined ? undefined : runner.awaitBudget(request);
@@ -29,6 +33,7 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
     },
     modify: (target, change) => timed.modify(target, wrappingErrors(change)).catch(rethrowUnwrapped),
     transact: (scope, body) => timed.transact(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
+    transactMany: (scope, body) => timed.transactMany(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
   };
 }
 

@@ -47,7 +47,11 @@ function fingerprint({ item, error }: StepOutcome): string {
 }
 
 /** The shard's side. */
-export async function replay(items: Items, scope: PartitionScope, attempt: Attempt): Promise<Verdict> {
+export async function replay(
+  items: Pick<Items, 'transact'>,
+  scope: PartitionScope,
+  attempt: Attempt,
+): Promise<Verdict> {
   const written = new Map<number, Item | undefined>();
   const corrections = new Map<number, StepOutcome>();
   const body = (transaction: ItemTransaction) => {

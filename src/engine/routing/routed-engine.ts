@@ -11,7 +11,9 @@ import type { Engine, Items, ResultHead } from '../engine.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { defineItems } from '../operations.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
-import { demandShallow } from './message-size.ts';
+import { demandJointCommits } from '../transactions/joint-writes.ts';
+import { routeJoint } from './joint-calls.ts';
+import { demandFit, demandShallow } from './message-size.ts';
 import { listConflicts, readMany, readRetry, usage, whereFound } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { decodeError } from './wire-error.ts';
@@ -83,6 +85,14 @@ function routedItems(router: ShardRouter, directory: ShardRouterOptions['directo
     readMany: (request) => throughSplits(() => readMany(router, request)),
     readRetry: (request) => readRetry(router, request),
     transact: (scope, body) => router.transact(scope, body),
+    async transactMany(scope, body) {
+      demandJointCommits(directory);
+      return routeJoint(router, scope, body);
+    },
+    async stage(target, change) {
+      demandFit([change.kind === 'put' ? change.body : undefined]);
+      return router.call('stage', target, change);
+    },
     modify: (target, decide) => modifyBy((body) => router.transact(target, body), target, decide),
     async batch(request) {
       const result = await router.call('batch', request);

@@ -2,8 +2,16 @@
 
 import type { JsonObject } from '../../base/index.ts';
 import type { ContainerModel, EpkRange, PartitionKey } from '../../resource/index.ts';
-import type { BatchRequest, ContainerPath, Engine, RequestContext, ScriptExecution } from '../engine.ts';
-import type { PartitionScope, ReadManyRequest } from '../model-operations.ts';
+import type {
+  BatchRequest,
+  ContainerPath,
+  Engine,
+  Items,
+  RequestContext,
+  ScriptExecution,
+} from '../engine.ts';
+import type { ItemTransaction, PartitionScope, ReadManyRequest } from '../model-operations.ts';
+import type { JointScope } from '../transaction-operations.ts';
 import { demandFit } from './message-size.ts';
 import { type Attempt, replay } from './optimistic-transaction.ts';
 import { encodeError, type WireError } from './wire-error.ts';
@@ -20,8 +28,13 @@ export interface Addressed extends RequestContext {
 
 /** Arguments and results are plain data, except for callbacks, which stay within a process. */
 export function shardOperations({ items, scripts, resources, conflicts }: Engine) {
+  const transact: Items['transact'] = (scope, body) =>
+    'others' in scope
+      ? items.transactMany(scope as JointScope, (parts) => body(asOne(parts)))
+      : items.transact(scope, body);
   return {
     ...items,
+    transact,
     async readMany(request: ReadManyRequest) {
       const result = await items.readMany(request);
       demandFit(result.rows);
@@ -36,7 +49,7 @@ export function shardOperations({ items, scripts, resources, conflicts }: Engine
     readConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.read(path, id, key),
     deleteConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.delete(path, id, key),
     execute: (execution: ScriptExecution) => scripts.execute(execution),
-    replay: (scope: PartitionScope, attempt: Attempt) => replay(items, scope, attempt),
+    replay: (scope: PartitionScope, attempt: Attempt) => replay({ transact }, scope, attempt),
     replaceContainer: ({ path }: Addressed, body: JsonObject, ifMatch?: string, model?: ContainerModel) =>
       resources.replaceContainer(path, body, ifMatch, model),
     async batch(request: BatchRequest) {
@@ -46,6 +59,16 @@ export function shardOperations({ items, scripts, resources, conflicts }: Engine
       );
       return { ...result, results };
     },
+  };
+}
+
+/** See joint-calls.ts. */
+function asOne(parts: readonly ItemTransaction[]): ItemTransaction {
+  const partOf = (name: string) => parts[Number.parseInt(name, 10)] as ItemTransaction;
+  const idOf = (name: string) => name.slice(name.indexOf(' ') + 1);
+  return {
+    get: (name) => partOf(name).get(idOf(name)),
+    write: (name, change) => partOf(name).write(idOf(name), change),
   };
 }
 

@@ -96,6 +96,10 @@ export class RemoteLog extends StreamView implements Log {
     await this.#purging;
   }
 
+  atomically<T>(work: () => T): T {
+    return this.#commits.atomically(work);
+  }
+
   onDurable(listener: (partitions: readonly PartitionNumber[]) => void): () => void {
     return this.#commits.onDurable(listener);
   }

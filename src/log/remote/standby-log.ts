@@ -24,6 +24,10 @@ export class StandbyLog extends StreamView implements Log {
     if (previous?.head.claim === claim && previous.head.seq < seq) this.adopt(previous);
   }
 
+  atomically<T>(work: () => T): T {
+    return work();
+  }
+
   onDurable(): () => void {
     return () => undefined;
   }

@@ -36,7 +36,12 @@ export interface PartitionItemsOptions
   readonly applied: Counts;
   readonly fences: () => readonly Fence[];
   /** Called for each change of an item; `isNew`: it was not waiting for the store already. */
-  readonly onReplaced: (old: StoredPut | undefined, now: StoredPut | undefined, isNew: boolean) => void;
+  readonly onReplaced: (
+    key: ItemKey,
+    old: StoredPut | undefined,
+    now: StoredPut | undefined,
+    isNew: boolean,
+  ) => void;
 }
 
 /**
@@ -156,7 +161,7 @@ export class PartitionItems {
     applied.itemBytes += (now?.body.length ?? 0) - (old?.body.length ?? 0);
     this.unsettled.note(before, after);
     applied.unsettled = this.unsettled.size;
-    onReplaced(old, now, this.dirty.replace(before, after));
+    onReplaced(after.key, old, now, this.dirty.replace(before, after));
   }
 
   /** The store now holds `item` as it was given. */

@@ -9,6 +9,7 @@ import {
   type ItemOperation,
 } from '../../merge/index.ts';
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
+import { decodeJointRecord, encodeJointRecord, type JointPart, type JointRecord } from './joint-record.ts';
 import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-record.ts';
 
 /**
@@ -28,7 +29,8 @@ import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-
  * Format 1 had puts without patches or time to live, no transactions and no expiries; it reads like format 2.
  * Format 3 has, behind the time, for each change the origin and n of the version that it replaced, or 0:
  * entries of containers that keep a history of their items, and no others.
- * Format 4 has, behind the time, flags (1 = replaced versions, 2 = retry record) and those parts.
+ * Format 4 has, behind the time, flags (1 = replaced versions, 2 = retry record, 4 = joint record) and those
+ * parts.
  */
 export interface Entry {
   /** One at least. All have the same dot, context and time; an item may be deleted and then put. */
@@ -39,6 +41,8 @@ export interface Entry {
    */
   readonly replaced?: readonly (Dot | undefined)[] | undefined;
   readonly retry?: RetryRecord | undefined;
+  /** Set in the entries of a transaction that may span partitions. */
+  readonly joint?: JointRecord | undefined;
 }
 
 export interface Change {
@@ -59,6 +63,8 @@ const FORMAT_WITH_PARTS = 4;
 const FORMAT_OLDEST = 1;
 const PART_REPLACED = 1;
 const PART_RETRY = 2;
+const PART_JOINT = 4;
+const NO_PARTS: readonly JointPart[] = [];
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
 const KIND_TRANSACTION = 3;
@@ -86,7 +92,7 @@ const KINDS = {
 /** Buffer's own pool holds six entries of a kilobyte, and each new one costs more than they do. */
 const entries = new ByteSlabs();
 
-export function encodeEntry({ changes, replaced, retry }: Entry): Buffer {
+export function encodeEntry({ changes, replaced, retry, joint }: Entry): Buffer {
   const [first] = changes;
   assert(first !== undefined, 'an entry changes something');
   const { operation, itemKey } = first;
@@ -95,15 +101,17 @@ export function encodeEntry({ changes, replaced, retry }: Entry): Buffer {
   const writer = new ByteWriter(
     isSingle ? entries.take(headBytes + itemKey.length + sizeOf(operation)) : 4096,
   );
-  if (retry !== undefined) writer.u8(FORMAT_WITH_PARTS);
+  const parts = (retry === undefined ? 0 : PART_RETRY) | (joint === undefined ? 0 : PART_JOINT);
+  if (parts !== 0) writer.u8(FORMAT_WITH_PARTS);
   else writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
   writer.u8(isSingle ? kindOf(operation) : KIND_TRANSACTION);
   writer.uint(operation.dot.origin).uint(operation.dot.n);
   operation.context.encode(writer);
   writer.f64(operation.time);
-  if (retry !== undefined) writer.u8(PART_RETRY | (replaced === undefined ? 0 : PART_REPLACED));
+  if (parts !== 0) writer.u8(parts | (replaced === undefined ? 0 : PART_REPLACED));
   if (replaced !== undefined) encodeReplaced(writer, replaced);
   if (retry !== undefined) encodeRetryRecord(writer, retry);
+  if (joint !== undefined) encodeJointRecord(writer, joint);
   if (isSingle) {
     writer.string(itemKey);
     encodeFields(writer, operation);
@@ -205,6 +213,16 @@ export function peekDot(bytes: Uint8Array): Dot {
   }
 }
 
+/** The entries that must be applied with this one; none for most. @throws LogDamagedError as `peekEntry`. */
+export function peekParts(bytes: Uint8Array): readonly JointPart[] {
+  if (bytes[0] !== FORMAT_WITH_PARTS) return NO_PARTS;
+  try {
+    return readHead(new ByteReader(bytes)).joint?.parts ?? NO_PARTS;
+  } catch (error) {
+    throw damaged(error);
+  }
+}
+
 /**
  * The keys of the items that an entry changes, each once, without a look at what it does to them.
  * @throws LogDamagedError as `peekEntry`.
@@ -255,18 +273,20 @@ function damaged(error: unknown): LogDamagedError {
 
 function readEntry(bytes: Uint8Array): Entry {
   const reader = new ByteReader(bytes);
-  const { kind, head, replaced, retry } = readHead(reader);
-  if (kind !== KIND_TRANSACTION) return entryOf([decodeChange(reader, reader, kind, head)], replaced, retry);
+  const parts = readHead(reader);
+  const { kind, head } = parts;
+  if (kind !== KIND_TRANSACTION) return entryOf([decodeChange(reader, reader, kind, head)], parts);
   const changes: Change[] = [];
   for (let left = reader.uint(); left > 0; left--) {
     const each = reader.u8();
     const itemKey = reader.string();
     changes.push({ itemKey, operation: decodeFields(new ByteReader(reader.bytes()), each, head) });
   }
-  return entryOf(changes, replaced, retry);
+  return entryOf(changes, parts);
 }
 
-function entryOf(changes: readonly Change[], replaced: Entry['replaced'], retry: Entry['retry']): Entry {
+function entryOf(changes: readonly Change[], { replaced, retry, joint }: Omit<Entry, 'changes'>): Entry {
+  if (joint !== undefined) return { changes, replaced, retry, joint };
   if (retry !== undefined) return { changes, replaced, retry };
   return replaced === undefined ? { changes } : { changes, replaced };
 }
@@ -323,14 +343,17 @@ function readHead(reader: ByteReader): {
   readonly head: EntryHead;
   readonly replaced: Entry['replaced'];
   readonly retry: Entry['retry'];
+  readonly joint: Entry['joint'];
 } {
   const { format, kind } = readKind(reader);
   const head = readStamp(reader);
   let parts = format === FORMAT_WITH_HISTORY ? PART_REPLACED : 0;
   if (format === FORMAT_WITH_PARTS) parts = reader.u8();
-  if (parts > (PART_REPLACED | PART_RETRY)) throw new LogDamagedError(`log entry has unknown parts ${parts}`);
+  if (parts > (PART_REPLACED | PART_RETRY | PART_JOINT))
+    throw new LogDamagedError(`log entry has unknown parts ${parts}`);
   const replaced = parts & PART_REPLACED ? decodeReplaced(reader) : undefined;
-  return { kind, head, replaced, retry: parts & PART_RETRY ? decodeRetryRecord(reader) : undefined };
+  const retry = parts & PART_RETRY ? decodeRetryRecord(reader) : undefined;
+  return { kind, head, replaced, retry, joint: parts & PART_JOINT ? decodeJointRecord(reader) : undefined };
 }
 
 function readStamp(reader: ByteReader): EntryHead {

@@ -12,7 +12,7 @@ import type { ChangesRequest } from '../changes/change-scan.ts';
 import { type ChangedItems, readNewest } from '../changes/newest-versions.ts';
 import { PartitionHistory } from '../checkpoint/partition-history.ts';
 import { recoverViews } from '../checkpoint/recover-views.ts';
-import { expiryMarkKey, stateKey } from '../codec/store-key.ts';
+import { stateKey } from '../codec/store-key.ts';
 import { Flusher } from '../flush/flusher.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
@@ -20,11 +20,14 @@ import { needsConversion } from '../indexing/index-conversion.ts';
 import { VectorMemory } from '../indexing/vector-views.ts';
 import { Partition } from '../partition.ts';
 import type { FlushablePartition, PartitionReader } from '../partition-interfaces.ts';
+import { EarlierVersions } from '../read/earlier-versions.ts';
 import { type KeyedText, type KeyScan, scanKeys } from '../read/key-scan.ts';
 import { openSource, type SourceDependencies, type SourceView } from '../read/partition-source.ts';
-import type { OpenedListener, PartitionTable } from '../replicated-partition.ts';
-import { buildExpiryIndex, hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
+import type { OpenedListener, PartitionTable, ReplicatedPartition } from '../replicated-partition.ts';
+import { hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
+import { followTtl } from '../ttl/follow-ttl.ts';
 import { PartitionLog } from '../write/partition-log.ts';
+import { receiveTogether } from '../write/receive.ts';
 import { rollBackAll } from '../write/rollback.ts';
 import { catchUp, type Growing } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
@@ -46,6 +49,7 @@ const VECTOR_BYTES_MAX = 256 * 1024 * 1024;
 
 /** All physical partitions of one region's node: they share its log, store, cache and flusher. */
 export class PartitionHost implements PartitionTable {
+  readonly versions = new EarlierVersions();
   readonly #options: PartitionHostOptions;
   readonly #cache: ItemCache;
   readonly #dependencies: SourceDependencies;
@@ -148,6 +152,7 @@ export class PartitionHost implements PartitionTable {
       indexer,
       uniqueKeys,
       vectorViews: { runtime, memory: this.#vectorMemory },
+      versions: this.versions,
       onBehind: (behind) => this.#flusher.markBehind(behind),
       onDirty: (...change) => this.#flusher.markDirty(...change),
       backpressure: (entries) => this.#options.awaitSpace?.(number, entries) ?? this.backpressure(),
@@ -174,6 +179,7 @@ export class PartitionHost implements PartitionTable {
   #enter(partition: Partition, parent?: PartitionNumber): void {
     const { number } = partition;
     this.#partitions.set(number, partition);
+    this.versions.enter(partition);
     for (const listener of this.#openedListeners) listener(number, parent);
     if (needsConversion(partition)) this.#flusher.markConverting(partition);
     // Also one without items says how far it has come: else it would go through all of its log at each start.
@@ -344,30 +350,13 @@ export class PartitionHost implements PartitionTable {
    * The container's time to live may have changed: readers follow it from here on. Resolves when queries can
    * tell, which takes a while when items are already there and the container had none.
    */
-  async setDefaultTtl(partition: Partition, defaultTtl: number | undefined, ttlPath?: string): Promise<void> {
-    if (partition.isEnded) return;
-    const { expiry } = partition;
-    const { store } = this.#options;
-    expiry.defaultTtl = defaultTtl;
-    expiry.ttlPath = ttlPath;
-    // One build at a time, and it ends with the mark; the rule may have changed once more by then.
-    while (expiry.building !== undefined) await expiry.building;
-    if (partition.isEnded) return;
-    if (expiry.defaultTtl === undefined && expiry.isIndexed) {
-      expiry.isIndexed = false;
-      await store.write([{ key: expiryMarkKey(partition.number), value: undefined }]);
-    } else if (
-      expiry.defaultTtl !== undefined &&
-      (!expiry.isIndexed || expiry.basis.ttlPath !== expiry.ttlPath)
-    ) {
-      const build = { partition, store, batchEnd: () => this.#flusher.batchEnd() };
-      expiry.building = buildExpiryIndex(build)
-        .catch(this.#failUnlessStopped)
-        .finally(() => {
-          expiry.building = undefined;
-        });
-    }
-    await expiry.building;
+  setDefaultTtl(partition: Partition, defaultTtl: number | undefined, ttlPath?: string): Promise<void> {
+    const build = { partition, store: this.#options.store, batchEnd: () => this.#flusher.batchEnd() };
+    return followTtl(build, { defaultTtl, ttlPath }, this.#failUnlessStopped);
+  }
+
+  receiveTogether(batches: ReadonlyMap<ReplicatedPartition, readonly Uint8Array[]>): Promise<void> {
+    return receiveTogether(batches as ReadonlyMap<Partition, readonly Uint8Array[]>);
   }
 
   get(number: PartitionNumber): Partition | undefined {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { asBuffer } from '../../base/index.ts';
-import { definedRange, type Indexer, type TermText, typeRange } from '../../index/index.ts';
+import { definedRange, type Indexer, type PackedTerms, type TermText, typeRange } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { EpkRange, VectorEmbedding } from '../../resource/index.ts';
@@ -69,6 +69,8 @@ const UNDEFINED = typeRange('undefined').from;
 export interface SourceView {
   /** A transaction's own writes, for a query inside it. */
   readonly overlay?: TransactionOverlay;
+  /** The same for an overlay that fits one state only: it is called in the step that takes the state. */
+  readonly overlayNow?: () => TransactionOverlay;
   /** Also the items that stay out of the index: for lists of all items. Only scans of numbers give them. */
   readonly withUnindexed?: boolean;
   /** Also the items that have expired and are not taken away yet: for whoever ends them. */
@@ -96,6 +98,7 @@ export async function openSource(
   if (partition.expiry.hides) await partition.due.reach();
   // The views of one that has ended may go at any time, and its order of deadlines may be unfinished.
   partition.demandOpen();
+  const overlay = view.overlayNow?.() ?? view.overlay;
   // All of one moment, though there is more in it than others should have to wait for.
   const source = new PartitionSource(partition, store, dependencies, view);
   const unstored = partition.dirty.list();
@@ -104,7 +107,7 @@ export async function openSource(
   const { lsn } = partition.applied;
   try {
     await source.correct(unstored, shown, indexer);
-    if (view.overlay !== undefined) source.lay(view.overlay, indexer);
+    if (overlay !== undefined) source.lay(overlay, indexer);
     await partition.settled(lsn);
     return source;
   } catch (error) {
@@ -200,7 +203,7 @@ class PartitionSource implements QuerySource {
     }
     for (const { key, put } of shown) {
       if (this.#isLeftOut(put)) continue;
-      const terms = () => termsOf(put, indexer);
+      const terms = () => overlaidTermsOf(put, indexer);
       this.#dirty.set(put.incarnation, new UnstoredItem(key, put, terms));
     }
   }
@@ -384,6 +387,17 @@ class PartitionSource implements QuerySource {
   close(): Promise<void> {
     return this.#snapshot.close();
   }
+}
+
+/** Every query of a transaction lays the same versions again. */
+const overlaidTerms = new WeakMap<StoredPut, { readonly indexer: Indexer; readonly terms: PackedTerms }>();
+
+function overlaidTermsOf(put: StoredPut, indexer: Indexer): PackedTerms {
+  const known = overlaidTerms.get(put);
+  if (known?.indexer === indexer) return known.terms;
+  const terms = termsOf(put, indexer);
+  overlaidTerms.set(put, { indexer, terms });
+  return terms;
 }
 
 function numbersOf(postings: readonly TermPosting[]): ItemNumber[] {

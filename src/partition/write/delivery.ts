@@ -2,7 +2,8 @@ import { assert } from '../../base/index.ts';
 import type { VersionVector } from '../../causality/index.ts';
 import { decodeEntry, type Entry, peekDot } from '../codec/entry.ts';
 
-interface Delivery extends Pick<Entry, 'changes' | 'retry'> {
+/** An entry, decoded and as it is logged. */
+export interface Delivery extends Pick<Entry, 'changes' | 'retry'> {
   readonly bytes: Uint8Array;
 }
 

@@ -155,6 +155,11 @@ export class PartitionLog {
     return this.#log.startAt(this.#number, lsn - this.#sumOfTails());
   }
 
+  /** See Log.atomically. It covers the logs of all partitions of the shard. */
+  atomically<T>(work: () => T): T {
+    return this.#log.atomically(work);
+  }
+
   /** See Log.append, but for what it resolves with. Only after `settle`. */
   append(expectedTail: Lsn, entries: readonly Uint8Array[]): Promise<unknown> {
     assert(this.#inherited !== undefined, 'a partition writes when its ancestors do so no more');

@@ -119,10 +119,10 @@ export class Transaction {
   #shownToQueries: ReturnType<ExpiryRule['asOfNow']> | undefined;
   #isOver = false;
 
-  constructor(host: TransactionHost, epk: EffectivePartitionKey) {
+  constructor(host: TransactionHost, epk: EffectivePartitionKey, at = host.commitPoint()) {
     this.#host = host;
     this.epk = epk;
-    this.#commitPoint = host.commitPoint();
+    this.#commitPoint = at;
   }
 
   /** The item as this transaction sees it, its own writes included. */
@@ -274,6 +274,20 @@ export class Transaction {
       this.#commitPoint = now;
       if (!this.#renderAgain()) return this.#refuse(now.lsn);
     }
+    const { drafts, puts } = this.#outcome();
+    if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#commitPoint.lsn, puts }));
+    return this.#host
+      .commitDrafts(drafts, this.#commitPoint, this.retry, this.entryBytesMax)
+      .then((lsn) => ({ lsn, puts }));
+  }
+
+  /** Ends a transaction that was begun in this same step, for a caller that logs its drafts. */
+  finish(): readonly ItemDraft[] {
+    this.#end();
+    return this.#outcome().drafts;
+  }
+
+  #outcome(): Pick<TransactionOutcome, 'puts'> & { readonly drafts: readonly ItemDraft[] } {
     const drafts: ItemDraft[] = [];
     const puts = new Map<ItemKey, StoredPut | undefined>();
     for (const [key, { before, endsOld, intent, shown, edits, verdict }] of this.#touched) {
@@ -281,10 +295,7 @@ export class Transaction {
       drafts.push({ key, before, endsOld, put: intent && shown, edits, verdict });
       if (intent !== undefined || endsOld) puts.set(key, shown);
     }
-    if (drafts.length === 0) return this.#settleReads().then(() => ({ lsn: this.#commitPoint.lsn, puts }));
-    return this.#host
-      .commitDrafts(drafts, this.#commitPoint, this.retry, this.entryBytesMax)
-      .then((lsn) => ({ lsn, puts }));
+    return { drafts, puts };
   }
 
   /**

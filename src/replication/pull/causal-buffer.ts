@@ -1,9 +1,15 @@
-import type { Origin, VersionVector } from '../../causality/index.ts';
-import type { EntryHead } from '../../partition/index.ts';
+import { assert } from '../../base/index.ts';
+import type { Dot, Origin, VersionVector } from '../../causality/index.ts';
+import type { EntryHead, JointPart } from '../../partition/index.ts';
+
+export interface ArrivingHead extends EntryHead {
+  /** Set for a part of a transaction over several partitions. It waits until `releasePart`. */
+  readonly parts?: readonly JointPart[] | undefined;
+}
 
 interface Waiting<Owner> {
   readonly bytes: Uint8Array;
-  readonly head: EntryHead;
+  readonly head: ArrivingHead;
   /** Sessions that sent this entry and count it against their window. Seldom more than one. */
   readonly owners: Owner[];
   readonly sinceMs: number;
@@ -46,13 +52,23 @@ export class CausalBuffer<Owner> {
     return this.#waitingBytes;
   }
 
+  /** Whether the next entry of some origin depends on one that has not come. */
+  get isStarved(): boolean {
+    if (this.#waitingCount === 0) return false;
+    const lacks = (origin: Origin, n: number) => n > this.#frontier.get(origin) && !this.#next(origin);
+    return [...this.#waiting.keys()].some((origin) => {
+      const context = this.#next(origin)?.head.context;
+      return context === undefined || [...context.entries()].some(([other, n]) => lacks(other, n));
+    });
+  }
+
   /**
    * Takes an entry from a session. False when it is not needed: the owner has nothing of it in its window
    * then.
    */
-  offer(bytes: Uint8Array, head: EntryHead, owner: Owner, nowMs: number): boolean {
+  offer(bytes: Uint8Array, head: ArrivingHead, owner: Owner, nowMs: number): boolean {
     if (this.#frontier.covers(head.dot)) return false;
-    if (this.#isDeliverable(head)) {
+    if (head.parts === undefined && this.#isDeliverable(head)) {
       this.#deliver(bytes, head);
       this.#charge(owner, bytes.length);
       if (this.#waitingCount > 0) this.#drain();
@@ -71,6 +87,34 @@ export class CausalBuffer<Owner> {
     if (this.#waitingCount === 0) return;
     this.#drain();
     this.#dropCovered();
+  }
+
+  /** The parts that wait for nothing but the other parts of their transactions. */
+  heldParts(): ArrivingHead[] {
+    return [...this.#waiting.keys()].flatMap((origin) => {
+      const head = this.#next(origin)?.head;
+      return head?.parts !== undefined && this.#isDeliverable(head) ? [head] : [];
+    });
+  }
+
+  /** `received`: the partition has or is getting it. `absent`: nor has the next entry of its origin come. */
+  stateOf(dot: Dot): 'received' | 'held' | 'behind' | 'absent' {
+    if (this.#frontier.covers(dot)) return 'received';
+    const head = this.#next(dot.origin)?.head;
+    if (head === undefined) return 'absent';
+    return head.dot.n === dot.n && this.#isDeliverable(head) ? 'held' : 'behind';
+  }
+
+  /** Makes the origin's held part ready, and what waited for it. */
+  releasePart(origin: Origin): void {
+    const next = this.#next(origin);
+    assert(next !== undefined && this.#isDeliverable(next.head), 'only a held part is released');
+    this.#handOut(next);
+    this.#drain();
+  }
+
+  #next(origin: Origin): Waiting<Owner> | undefined {
+    return this.#waiting.get(origin)?.get(this.#frontier.get(origin) + 1);
   }
 
   /** Everything that is ready, or undefined. It counts as received from here on. */
@@ -139,7 +183,7 @@ export class CausalBuffer<Owner> {
     this.#shares.set(owner, (this.#shares.get(owner) ?? 0) + bytes);
   }
 
-  #wait(bytes: Uint8Array, head: EntryHead, owner: Owner, nowMs: number): boolean {
+  #wait(bytes: Uint8Array, head: ArrivingHead, owner: Owner, nowMs: number): boolean {
     const { origin, n } = head.dot;
     let queue = this.#waiting.get(origin);
     if (queue === undefined) {
@@ -177,14 +221,19 @@ export class CausalBuffer<Owner> {
   #drainOrigin(origin: Origin, queue: Map<number, Waiting<Owner>>): boolean {
     let moved = false;
     for (;;) {
-      const n = this.#frontier.get(origin) + 1;
-      const next = queue.get(n);
-      if (next === undefined || !this.#isDeliverable(next.head)) return moved;
-      this.#deliver(next.bytes, next.head);
-      for (const owner of next.owners) this.#charge(owner, next.bytes.length);
-      this.#remove(origin, n, next);
+      const next = queue.get(this.#frontier.get(origin) + 1);
+      if (next === undefined || next.head.parts !== undefined || !this.#isDeliverable(next.head))
+        return moved;
+      this.#handOut(next);
       moved = true;
     }
+  }
+
+  #handOut(entry: Waiting<Owner>): void {
+    const { bytes, head, owners } = entry;
+    this.#deliver(bytes, head);
+    for (const owner of owners) this.#charge(owner, bytes.length);
+    this.#remove(head.dot.origin, head.dot.n, entry);
   }
 
   /** What reached the partition by another way than through here need not wait any longer. */

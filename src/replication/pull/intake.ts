@@ -1,29 +1,14 @@
-import { type Dot, ORIGIN_MAX, type Origin } from '../../causality/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
+import { ORIGIN_MAX, type Origin } from '../../causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
-import {
-  type EntryHead,
-  type PartitionTable,
-  peekEntry,
-  type ReplicatedPartition,
-} from '../../partition/index.ts';
+import { peekEntry, peekParts } from '../../partition/index.ts';
 import type { Section } from '../transport/wire.ts';
-import { type Batch, CausalBuffer } from './causal-buffer.ts';
+import type { ArrivingHead } from './causal-buffer.ts';
+import { JointDelivery, type JointDeliveryOptions } from './joint-delivery.ts';
+import { type EntryOwner, type LaneOptions, PartitionLane } from './partition-lane.ts';
 
-/** A session as the intake sees it: whose window the entries are charged to. */
-export interface EntryOwner {
-  /** This many bytes of its entries are durable here, or were not needed. */
-  release(bytes: number): void;
-}
+export type { EntryOwner } from './partition-lane.ts';
 
-export interface IntakeOptions {
-  readonly table: PartitionTable;
-  readonly nowMs: () => number;
-  /** An entry exists that cannot be received yet. */
-  readonly onWaiting: (partition: PartitionNumber, dot: Dot) => void;
-  /** A partition refused entries: nothing that was sent of it can be relied on to arrive. */
-  readonly onFailure: (error: unknown) => void;
-}
+export interface IntakeOptions extends LaneOptions, JointDeliveryOptions {}
 
 /**
  * Brings entries of all sessions into the partitions: each partition receives one batch at a time, in causal
@@ -32,10 +17,12 @@ export interface IntakeOptions {
 export class Intake {
   readonly #options: IntakeOptions;
   readonly #lanes = new Map<PartitionNumber, PartitionLane>();
+  readonly #joint: JointDelivery;
   #isClosed = false;
 
   constructor(options: IntakeOptions) {
     this.#options = options;
+    this.#joint = new JointDelivery(options, (number) => this.#laneOf(number), this.#lanes);
   }
 
   get waitingCount(): number {
@@ -67,9 +54,18 @@ export class Intake {
       const head = lane === undefined ? undefined : readHead(bytes);
       if (lane === undefined || head === undefined || !lane.offer(bytes, head, owner))
         unneededBytes += bytes.length;
+      else if (head.parts !== undefined) this.#joint.watch(lane);
     }
     if (unneededBytes > 0) owner.release(unneededBytes);
+    if (lane !== undefined) lane.isAskedFor = false;
+    this.#joint.advance();
     lane?.kick();
+  }
+
+  /** Looks at the held parts of transactions again: the account may have changed, or a request was lost. */
+  tick(): void {
+    for (const lane of this.#lanes.values()) lane.isAskedFor = false;
+    this.#joint.advance();
   }
 
   /** The partition's log has grown, perhaps by something that entries here wait for. */
@@ -77,6 +73,7 @@ export class Intake {
     const lane = this.#lanes.get(number);
     if (lane === undefined || lane.buffer.waitingCount === 0) return;
     lane.catchUp();
+    this.#joint.advance();
     lane.kick();
   }
 
@@ -100,12 +97,14 @@ export class Intake {
   drop(number: PartitionNumber): void {
     this.#lanes.get(number)?.close();
     this.#lanes.delete(number);
+    this.#joint.advance();
   }
 
   /** Forgets everything that is not being received yet. */
   reset(): void {
     for (const lane of this.#lanes.values()) lane.close();
     this.#lanes.clear();
+    this.#joint.reset();
   }
 
   /** Resolves when no partition is receiving. While sessions live that may be never. */
@@ -130,7 +129,7 @@ export class Intake {
     if (partition === undefined) return undefined;
     let lane = this.#lanes.get(number);
     if (lane === undefined) {
-      lane = new PartitionLane(partition, this.#options);
+      lane = new PartitionLane(partition, this.#options, () => this.#joint.advance());
       this.#lanes.set(number, lane);
     }
     return lane;
@@ -138,79 +137,11 @@ export class Intake {
 }
 
 /** What another region sent must not trip our asserts, whatever it is. */
-function readHead(bytes: Uint8Array): EntryHead {
+function readHead(bytes: Uint8Array): ArrivingHead {
   const head = peekEntry(bytes);
   const { origin, n } = head.dot;
   if (origin < 1 || origin > ORIGIN_MAX || n < 1)
     throw new LogDamagedError(`${origin}.${n} is not a valid dot`);
-  return head;
-}
-
-class PartitionLane {
-  readonly buffer: CausalBuffer<EntryOwner>;
-  readonly #partition: ReplicatedPartition;
-  readonly #options: IntakeOptions;
-  #isClosed = false;
-  receivingBytes = 0;
-  #isReceiving = false;
-  settled: Promise<void> = Promise.resolve();
-
-  constructor(partition: ReplicatedPartition, options: IntakeOptions) {
-    this.#partition = partition;
-    this.#options = options;
-    this.buffer = new CausalBuffer(partition.vector);
-  }
-
-  offer(bytes: Uint8Array, head: EntryHead, owner: EntryOwner): boolean {
-    const waitingBefore = this.buffer.waitingCount;
-    const isNeeded = this.buffer.offer(bytes, head, owner, this.#options.nowMs());
-    if (this.buffer.waitingCount > waitingBefore) this.#options.onWaiting(this.#partition.number, head.dot);
-    return isNeeded;
-  }
-
-  catchUp(): void {
-    this.buffer.advance(this.#partition.vector);
-  }
-
-  kick(): void {
-    if (this.#isReceiving || this.#isClosed) return;
-    const batch = this.buffer.take();
-    if (batch === undefined) return;
-    this.#isReceiving = true;
-    for (const bytes of batch.shares.values()) this.receivingBytes += bytes;
-    this.settled = this.#partition.receive(batch.entries).then(
-      () => this.#received(batch),
-      (error: unknown) => this.#fail(error, batch),
-    );
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    release(this.buffer.giveUp());
-  }
-
-  #received({ shares }: Batch<EntryOwner>): void {
-    this.#isReceiving = false;
-    this.receivingBytes = 0;
-    release(shares);
-    this.kick();
-  }
-
-  #fail(error: unknown, { shares }: Batch<EntryOwner>): void {
-    this.#isReceiving = false;
-    this.receivingBytes = 0;
-    // A partition may well fail while it is being dropped, or while everything stops. One that was split
-    // takes nothing more; those in its place ask for what they lack.
-    const wasSplit = error instanceof DatabaseError && error.code === 'PartitionKeyRangeGone';
-    if (this.#isClosed || wasSplit) {
-      release(shares);
-      return;
-    }
-    this.#isClosed = true;
-    this.#options.onFailure(error);
-  }
-}
-
-function release(shares: Batch<EntryOwner>['shares']): void {
-  for (const [owner, bytes] of shares) owner.release(bytes);
+  const parts = peekParts(bytes);
+  return parts.length === 0 ? head : { ...head, parts };
 }

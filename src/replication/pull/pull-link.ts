@@ -193,6 +193,10 @@ export class PullLink {
     this.#attempt?.act((session) => session.unsubscribe(number));
   }
 
+  askBeyondWindow(number: PartitionNumber): void {
+    this.#attempt?.act((session) => session.askBeyondWindow(number));
+  }
+
   /** Partitions have moved on; the source is told with the next report. */
   noteChanges(numbers: readonly PartitionNumber[]): void {
     this.#attempt?.noteChanges(numbers);

@@ -191,6 +191,11 @@ export class PullSession {
     this.#send({ kind: 'unsubscribe', partitions: [partition] });
   }
 
+  /** Asks for more of a partition than the window admits. */
+  askBeyondWindow(partition: PartitionNumber): void {
+    this.#send({ kind: 'starved', partition });
+  }
+
   /** Replaces the set of origins; does nothing when it is the same. Both in rising order. */
   want(origins: readonly Origin[]): void {
     if (origins.length === this.#wants.length && origins.every((origin, at) => origin === this.#wants[at]))

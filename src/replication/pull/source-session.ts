@@ -76,6 +76,8 @@ export class SourceSession {
   readonly #subscriptions = new Map<PartitionNumber, Subscription>();
   /** Partitions with something to read, in the order of their turns. */
   readonly #dirty = new Set<PartitionNumber>();
+  /** Partitions whose next read may exceed the window: the puller cannot release anything without them. */
+  readonly #starved = new Set<PartitionNumber>();
   readonly #staleRows = new Set<PartitionNumber>();
   readonly #steps = new RelayedSteps();
   readonly #staleCommits = new Set<PartitionNumber>();
@@ -149,6 +151,9 @@ export class SourceSession {
       case 'want':
         this.#want(message.origins);
         return [];
+      case 'starved':
+        if (this.#dirty.has(message.partition)) this.#starved.add(message.partition);
+        return [];
       case 'report':
         this.#window.release(message.releasedBytes, nowMs);
         for (const { partition, vector } of message.rows)
@@ -196,6 +201,7 @@ export class SourceSession {
   #forget(partition: PartitionNumber): void {
     this.#subscriptions.delete(partition);
     this.#dirty.delete(partition);
+    this.#starved.delete(partition);
     this.#staleRows.delete(partition);
     this.#staleCommits.delete(partition);
   }
@@ -293,14 +299,15 @@ export class SourceSession {
   /** What to read next; undefined when there is nothing, or no room to send it. */
   nextRead(): SourceRead | undefined {
     const room = this.#window.room - this.#sectionBytes;
-    if (room <= 0) return undefined;
-    for (const number of this.#dirty) {
+    for (const number of room > 0 ? this.#dirty : this.#starved) {
       const partition = this.#options.table.get(number);
       const fromLsn = this.#subscriptions.get(number)?.nextLsn;
       if (partition !== undefined && fromLsn !== undefined && fromLsn <= partition.tail()) {
-        return { partition, fromLsn, bytesMax: Math.min(READ_BYTES_MAX, Math.max(READ_BYTES_MIN, room)) };
+        const bytes = this.#starved.has(number) ? READ_BYTES_MAX : Math.max(READ_BYTES_MIN, room);
+        return { partition, fromLsn, bytesMax: Math.min(READ_BYTES_MAX, bytes) };
       }
       this.#dirty.delete(number);
+      this.#starved.delete(number);
     }
     return undefined;
   }
@@ -313,16 +320,18 @@ export class SourceSession {
     if (subscription?.nextLsn !== read.fromLsn) return;
     this.#dirty.delete(number);
     const { self, onTold } = this.#options;
+    const isStarved = this.#starved.has(number);
     let done = 0;
     let told = 0;
     let section: Uint8Array[] | undefined;
     for (const bytes of entries) {
-      if (this.#window.room - this.#sectionBytes <= 0) break;
+      if (!isStarved && this.#window.room - this.#sectionBytes <= 0) break;
       done++;
       const dot = peekDot(bytes);
       if (!this.#wants.has(dot.origin) || subscription.sent.covers(dot)) continue;
       subscription.sent.advance(dot.origin, dot.n);
       if (dot.origin === self.origin) told = dot.n;
+      this.#starved.delete(number);
       section ??= this.#openSection(number);
       section.push(bytes);
       this.#sectionBytes += bytes.length;
@@ -331,6 +340,7 @@ export class SourceSession {
         section = undefined;
       }
     }
+    if (entries.length === 0) this.#starved.delete(number);
     if (told > 0) onTold(number, told);
     subscription.nextLsn += done;
     // Whoever has more goes to the end of the queue.

@@ -94,6 +94,8 @@ export type Message =
     }
   /** Source, the write region: what every region that is waited for holds durably. */
   | { readonly kind: 'committed'; readonly rows: readonly PositionRow[] }
+  /** Puller: parts of transactions wait for this partition, so send its next read even beyond the window. */
+  | { readonly kind: 'starved'; readonly partition: PartitionNumber }
   /** Source: the log no longer reaches back to the puller's position. */
   | { readonly kind: 'unavailable'; readonly partition: PartitionNumber };
 
@@ -111,6 +113,7 @@ const KINDS: readonly Message['kind'][] = [
   'answer',
   'committed',
   'known',
+  'starved',
 ];
 
 /** Entries of one partition within a frame. */

@@ -123,6 +123,7 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
   applyReadConcern(operation);
   if (command.followsReadPreference) applyMaxStaleness(operation);
   const concern = writeConcernOf(operation);
+  if (isSnapshotRead(operation)) return services.sessions.snapshots.run(operation, command);
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
   const reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
   return concern === undefined ? reply : onceReplicated(operation, concern, reply);
@@ -151,6 +152,10 @@ function forNamespace(operation: Operation, command: Command): Command {
   return { ...command, run };
 }
 
+function isSnapshotRead(operation: Operation): boolean {
+  return operation.document('readConcern')?.get('level') === 'snapshot' && !operation.body.has('autocommit');
+}
+
 export function isSecondary({ engine: { account, region } }: Services): boolean {
   return !account.multipleWriteRegions && account.regions[0]?.name !== region;
 }
@@ -164,12 +169,12 @@ function checkSecondary(operation: Operation, command: Command): void {
 }
 
 function applyReadConcern(operation: Operation): void {
-  const concern = operation.nested('readConcern')?.refuse(['atClusterTime']);
+  const concern = operation.nested('readConcern');
   if (concern === undefined) return;
   const { account, region } = operation.services.engine;
-  const level = concern.allow(['level', 'afterClusterTime']).choice('level', READ_CONCERNS);
-  if (level === 'snapshot' && !operation.body.has('autocommit'))
-    throw new MongoError('InvalidOptions', 'The read concern snapshot is supported only in transactions');
+  const level = concern.allow(['level', 'afterClusterTime', 'atClusterTime']).choice('level', READ_CONCERNS);
+  if (concern.body.has('atClusterTime') && !isSnapshotRead(operation))
+    throw new MongoError('InvalidOptions', 'atClusterTime needs the level snapshot, outside a transaction');
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };
   if (level === 'linearizable' && account.regions.length > 1)
     operation.readContext = { consistency: 'Strong' };

@@ -41,7 +41,7 @@ async function find(operation: Operation): Promise<Doc> {
   if (view !== undefined)
     return cursors.open(operation, operation.namespace.container, sourceOf(findInView(operation, view)));
   const query = queryOf(operation, 'filter');
-  const { namespace, transaction, body } = operation;
+  const { namespace, buffer, body } = operation;
   operation.flag('allowDiskUse');
   // A hint for reading the oplog, which MongoDB itself has not needed since 4.4.
   operation.flag('oplogReplay');
@@ -51,7 +51,7 @@ async function find(operation: Operation): Promise<Doc> {
   if (operation.flag('tailable')) return cursors.open(operation, namespace.container, await openTail(query));
   if (operation.flag('awaitData'))
     throw new MongoError('FailedToParse', "Cannot set 'awaitData' without also setting 'tailable'");
-  const isPointRead = query.plan?.key && !transaction && !SHAPING_OPTIONS.some((option) => body.has(option));
+  const isPointRead = query.plan?.key && !buffer && !SHAPING_OPTIONS.some((option) => body.has(option));
   if (isPointRead && operation.count('batchSize') !== 0)
     return cursorReply('firstBatch', await query.readByKey(), 0n, nameOf(namespace));
   return cursors.open(operation, namespace.container, sourceOf(findResults(query)));

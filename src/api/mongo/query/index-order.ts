@@ -13,6 +13,8 @@ export async function hasBsonOrder(query: Query, paths: FieldPaths): Promise<boo
   const probe = { filter: undefined, order: [{ path: paths.direct }] };
   const { value: page } = await query.pages(1, probe)[Symbol.asyncIterator]().next();
   if (collection === undefined || !page.isOrdered) return false;
+  // A snapshot has other values than its session token says.
+  if (query.operation.snapshot !== undefined) return hasUniformTypes(query, paths);
   const key = JSON.stringify([paths.direct, plan?.partitionKey, page.sessionToken]);
   const known = verdicts.get(collection);
   const isUniform = known?.key === key ? known.isUniform : await hasUniformTypes(query, paths);

@@ -95,8 +95,7 @@ async function* bySort(query: Query, sort: Doc, limit?: number): Batches {
   const { plan, operation, options } = query;
   const [field = ''] = sort.keys();
   const direction = sort.get(field);
-  const isEligible =
-    isNumeric(direction) && !plan?.key && !operation.transaction && !options.context.collation;
+  const isEligible = isNumeric(direction) && !plan?.key && !operation.buffer && !options.context.collation;
   const index =
     isEligible && plan ? [...plan.used, ...plan.usable].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);

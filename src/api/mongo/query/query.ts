@@ -1,20 +1,12 @@
 import type { JsonObject } from '../../../base/index.ts';
 import { mapScanPage, type ScanRequest, type ScanResult } from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
-import {
-  type Doc,
-  fromItem,
-  fromItemText,
-  fromProperties,
-  type MaybeValue,
-  MongoError,
-} from '../bson/index.ts';
+import { type Doc, fromItem, fromProperties, type MaybeValue, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Context } from '../expression/index.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
-import type { Transaction } from '../session/transaction.ts';
 import { columnsFor } from './covered-fields.ts';
 import { Plan } from './plan.ts';
 import { rowDecoder } from './row-decoder.ts';
@@ -58,7 +50,7 @@ export class Query {
     this.operation = operation;
     this.collection = collection;
     this.options = options;
-    this.#decode = rowDecoder(options.fields);
+    this.#decode = rowDecoder(operation.transaction ? undefined : options.fields);
     this.matcher = compileFilter(filter, context);
     this.plan = collection && new Plan(collection, filter, context.collation !== undefined, hint);
     const { queries } = operation;
@@ -67,10 +59,10 @@ export class Query {
 
   /** The matching documents. `expected` is the number that the caller will probably take. */
   batches(expected = FIRST_PAGE_ITEMS, scan: ScanOptions = {}): AsyncIterable<Doc[]> {
-    const { transaction } = this.operation;
+    const { buffer } = this.operation;
     const pages = this.#rows(Math.min(expected, FIRST_PAGE_ITEMS), scan);
-    return transaction && this.collection
-      ? this.#overlay(pages, transaction, this.collection)
+    return buffer && this.collection
+      ? buffer.overlay(pages, this.collection, (document) => this.matcher.test(document))
       : this.#match(pages);
   }
 
@@ -102,7 +94,7 @@ export class Query {
     }
   }
 
-  /** The result of a plan that has a key, outside a transaction. */
+  /** The result of a plan that has a key, without a buffer. */
   async readByKey(): Promise<Doc[]> {
     return this.#matching(await this.#rowsByKey());
   }
@@ -110,7 +102,7 @@ export class Query {
   /** Counts without loading documents if there is no filter. */
   async count(limit = Infinity): Promise<number> {
     let count = 0;
-    if (this.options.filter.size === 0 && this.operation.transaction === undefined) {
+    if (this.options.filter.size === 0 && this.operation.buffer === undefined) {
       for await (const page of this.pages(-1, { countOnly: true })) count += page.count;
     } else {
       for await (const batch of limit === Infinity ? this.covered([]) : this.batches()) {
@@ -135,7 +127,7 @@ export class Query {
       ...scan,
     };
     const nextSize = (size = firstItems): number => (size > 0 ? Math.min(size * 4, PAGE_ITEMS_MAX) : size);
-    for await (const page of scanPages(operation.services.engine.items, request, {
+    for await (const page of scanPages(operation.reads, request, {
       payer: operation,
       nextSize,
     })) {
@@ -148,7 +140,8 @@ export class Query {
     const { operation, collection, plan } = this;
     if (collection === undefined || plan?.key === undefined) return [];
     const request = { path: collection.path, keys: [plan.key], ...operation.readContext };
-    const { rows, charge } = await operation.services.engine.items.readMany(request);
+    const { rows, charge } = await operation.reads.readMany(request);
+    operation.transaction?.noteRead({ collection, key: plan.key });
     operation.charge += charge;
     operation.examined += rows.length;
     this.stats.examined += rows.length;
@@ -183,39 +176,16 @@ export class Query {
   }
 
   #matching(rows: readonly Buffer[]): Doc[] {
+    const { operation, collection } = this;
     const documents: Doc[] = [];
     for (const row of rows) {
       const document = this.#decode(row);
       if (!this.matcher.test(document)) continue;
-
-      this.operation.matchedBytes += row.length;
+      if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) });
+      operation.matchedBytes += row.length;
       documents.push(document);
     }
     return documents;
-  }
-
-  /** Shows each document that the transaction has read or written in the transaction's version. */
-  async *#overlay(
-    pages: AsyncIterable<readonly Buffer[]>,
-    transaction: Transaction,
-    collection: Collection,
-  ): AsyncIterable<Doc[]> {
-    const unseen = new Set(transaction.entriesOf(collection));
-    const matches = (document: Doc | undefined): document is Doc =>
-      document !== undefined && this.matcher.test(document);
-    for await (const rows of pages) {
-      yield rows.flatMap((row) => {
-        const stored = fromItemText(row.toString());
-        const key = collection.keyOf(stored);
-        const entry = transaction.get(collection, key);
-        const document = entry === undefined ? stored : entry.document;
-        if (entry !== undefined) unseen.delete(entry);
-        if (!matches(document)) return [];
-        if (entry === undefined) transaction.remember(collection, key, row, stored);
-        return [document];
-      });
-    }
-    yield [...unseen].map(({ document }) => document).filter(matches);
   }
 }
 

@@ -2,11 +2,15 @@
 
 import { hasFeature } from '../../../account/index.ts';
 import { type Doc, keyOf, MongoError } from '../bson/index.ts';
+import { nameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Command, Operation } from '../operation.ts';
+import { BufferedTransaction } from './buffered-transaction.ts';
 import { isCommitted, settleCommit } from './commit-outcome.ts';
 import { MovedSessions } from './moved-sessions.ts';
-import { noSuchTransaction, Transaction } from './transaction.ts';
+import { SnapshotReads } from './snapshot-reads.ts';
+import { SnapshotTransaction } from './snapshot-transaction.ts';
+import { noSuchTransaction, type Transaction } from './transaction.ts';
 
 export const SESSION_TIMEOUT_MINUTES = 30;
 const SESSIONS_MAX = 100_000;
@@ -26,6 +30,7 @@ interface Session {
 }
 
 export class Sessions {
+  readonly snapshots = new SnapshotReads();
   readonly #sessions = new Map<string, Session>();
   readonly #moved = new MovedSessions();
   readonly #transactionMemory = { bytes: 0 };
@@ -63,6 +68,7 @@ export class Sessions {
   }
 
   expire(nowMs: number): void {
+    this.snapshots.expire(nowMs);
     for (const [id, { startedMs, transaction }] of this.#sessions) {
       transaction?.expire(nowMs);
       if (nowMs - startedMs > SESSION_TIMEOUT_MINUTES * 60_000) this.#sessions.delete(id);
@@ -81,7 +87,7 @@ export class Sessions {
     known?.transaction?.abort();
     const { startedMs, written } = operation;
     const isStart = operation.flag('startTransaction');
-    const transaction = isStart ? new Transaction(startedMs, this.#transactionMemory) : undefined;
+    const transaction = isStart ? this.#newTransaction(operation) : undefined;
     const session = {
       id,
       txnNumber,
@@ -95,6 +101,12 @@ export class Sessions {
     this.#sessions.set(id, session);
     return session;
   }
+
+  #newTransaction(operation: Operation): Transaction {
+    return hasFeature(operation.services.engine.account, 'jointCommits')
+      ? new SnapshotTransaction(operation, this.#transactionMemory)
+      : new BufferedTransaction(operation.startedMs, this.#transactionMemory);
+  }
 }
 
 /** A write of unknown outcome, as in a takeover, is safe to send again if it carries a retry record. */
@@ -107,6 +119,23 @@ function idOf(lsid: Doc): string {
   const id = keyOf(lsid.get('id') ?? null);
   if (id.length > ID_LENGTH_MAX) throw new MongoError('BadValue', 'The session id is too long for a UUID');
   return id;
+}
+
+/** A transaction may create a collection, and the indexes of an empty one. Both take effect at once. */
+async function mayCreate(operation: Operation): Promise<boolean> {
+  const { name, services } = operation;
+  if (services.strict || (name !== 'create' && name !== 'createIndexes')) return false;
+  // MongoDB creates only ordinary collections in a transaction.
+  if (name === 'create') return !['viewOn', 'timeseries', 'capped'].some((option) => operation.value(option));
+  const collection = services.catalog.find(operation.namespace);
+  if (collection === undefined) return true;
+  const names = (operation.documents('indexes') ?? []).map((spec) => spec.get('name'));
+  if (names.every((one) => collection.indexes.some((index) => index.name === one))) return true;
+  if ((await services.engine.resources.usage(collection.path)).itemCount === 0) return true;
+  throw new MongoError(
+    'OperationNotSupportedInTransaction',
+    `Cannot create new indexes on existing collection ${nameOf(collection.path)} in a transaction.`,
+  );
 }
 
 /** Any error aborts the transaction. */
@@ -126,12 +155,13 @@ async function runInTransaction(
   if (transaction === undefined) throw noSuchTransaction();
   operation.transaction = transaction;
   try {
-    if (!command.isTransactional)
+    if (!command.isTransactional && !(await mayCreate(operation)))
       throw new MongoError(
         'OperationNotSupportedInTransaction',
         `Cannot run '${operation.name}' in a transaction.`,
       );
     if (!isCommit) transaction.requireActive();
+    if (command.access === 'write' || command.followsReadPreference) await transaction.enter(operation);
     const reply = await command.run(operation);
     if (reply.has('writeErrors')) transaction.abort();
     return reply;

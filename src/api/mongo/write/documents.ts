@@ -134,12 +134,8 @@ export async function modifyDocument(
       throw new MongoError('ImmutableField', `An update cannot change the shard key ${collection.shardKey}`);
     return putOf(operation, collection, decision, current);
   };
-  if (transaction !== undefined) {
-    const entry = await transaction.readForUpdate(operation, collection, key);
-    const change = changeOf(entry.document);
-    if (change.kind !== 'keep') transaction.write(entry, change, written);
-    return;
-  }
+  if (transaction !== undefined)
+    return transaction.modify(operation, { collection, key }, (current) => [changeOf(current), written]);
   try {
     const target = collection.target(key, retry?.key);
     const head = await services.engine.items.modify(target, (item) => {

@@ -50,11 +50,10 @@ export class RetryableStatement {
   }
 
   /** The change with the statement's result. */
-  withResult(change: Change, [shardValue]: PartitionKey, before?: Doc, after?: Doc): Change {
+  withResult(change: Change, partitionKey: PartitionKey, before?: Doc, after?: Doc): Change {
     if (change.kind === 'keep') return change;
-    let result = this.#describe?.(before, after);
-    if (shardValue !== undefined) result = new Map(result).set(SHARD_KEY, JSON.stringify(shardValue));
-    return result === undefined ? change : { result: encodeDocument(result), ...change };
+    const result = encodeResult(this.#describe?.(before, after), partitionKey);
+    return result === undefined ? change : { result, ...change };
   }
 
   /** Searches all partitions, for a statement that may not write where it did. @throws AlreadyExecuted */
@@ -68,6 +67,12 @@ export class RetryableStatement {
     const target = collection.target({ partitionKey, id: '~' }, this.key);
     recordAttempt(this.#operation, target, await items.modify(target, () => ({ kind: 'keep' })));
   }
+}
+
+/** The stored form of a write's result. */
+export function encodeResult(given: Doc | undefined, [shardValue]: PartitionKey): Buffer | undefined {
+  const result = shardValue === undefined ? given : new Map(given).set(SHARD_KEY, JSON.stringify(shardValue));
+  return result && encodeDocument(result);
 }
 
 /** Charges a write and notes its position. @throws AlreadyExecuted if the engine recognized a retry. */

@@ -1,0 +1,45 @@
+/**
+ * A transaction writes to one shard, so the unsharded MongoDB collections of a database stay together
+ * (decision 133). They are created in the database's home shard, and when one moves, the others follow.
+ */
+import { hasFeature } from '../features.ts';
+import type { AccountState, ContainerRecord } from '../state.ts';
+import { shardsOf } from './shard-state.ts';
+
+export function isUnshardedCollection({ definition }: Pick<ContainerRecord, 'definition'>): boolean {
+  return definition.model?.api === 'mongo' && definition.partitionKey.systemKey === true;
+}
+
+/** The unsharded collections of each database that has any, by its rid. Oldest first. */
+export function collectionsByDatabase({ containers }: AccountState): Map<string, ContainerRecord[]> {
+  const groups = new Map<string, ContainerRecord[]>();
+  for (const container of Object.values(containers).filter(isUnshardedCollection)) {
+    const group = groups.get(container.databaseRid) ?? [];
+    groups.set(container.databaseRid, group);
+    group.push(container);
+  }
+  return groups;
+}
+
+/** Where a database's unsharded collections belong; undefined if it has none. */
+export function homeShard(state: AccountState, group: readonly ContainerRecord[]): number | undefined {
+  const [oldest] = group;
+  if (oldest === undefined) return undefined;
+  const shardOfOne = (container: ContainerRecord) => shardsOf(container)[0] ?? 0;
+  const owners = new Set(Object.values(state.offers).map(({ resourceRid }) => resourceRid));
+  // A collection with shared throughput cannot move.
+  const fixed = group.find(({ rid }) => !owners.has(rid));
+  if (fixed !== undefined) return shardOfOne(fixed);
+  const shards = group.map(shardOfOne);
+  const chosen = state.databases[oldest.databaseRid]?.shard;
+  if (chosen !== undefined && shards.includes(chosen)) return chosen;
+  const counts = new Map<number, number>();
+  for (const shard of shards) counts.set(shard, (counts.get(shard) ?? 0) + 1);
+  return [...counts].sort(([, a], [, b]) => b - a)[0]?.[0];
+}
+
+/** Whether collections of the database that are away from home move there without an operator. */
+export function isGathering(state: AccountState, databaseRid: string): boolean {
+  if (!hasFeature(state, 'jointCommits')) return false;
+  return state.databases[databaseRid]?.shard !== undefined || state.balancing !== false;
+}

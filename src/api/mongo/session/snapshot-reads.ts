@@ -1,0 +1,77 @@
+/** The read concern `snapshot` outside transactions. A session names its snapshot by `atClusterTime`. */
+import { findRegion, hasFeature, servingRegions } from '../../../account/index.ts';
+import { type Doc, isDoc, MongoError, Timestamp } from '../bson/index.ts';
+import type { Command, Operation } from '../operation.ts';
+import { originOf, timestampAfter } from './cluster-time.ts';
+import { Snapshot } from './snapshot.ts';
+
+/** MongoDB's default `minSnapshotHistoryWindowInSeconds`. */
+const LIFETIME_MS = 300_000;
+const SNAPSHOTS_MAX = 10_000;
+const COMMANDS = ['find', 'aggregate', 'distinct'];
+
+export class SnapshotReads {
+  /** Oldest first. */
+  readonly #open = new Map<string, { readonly snapshot: Snapshot; readonly startedMs: number }>();
+  #last: Timestamp | undefined;
+
+  async run(operation: Operation, command: Command): Promise<Doc> {
+    const { name, services } = operation;
+    if (services.strict || !hasFeature(services.engine.account, 'jointCommits'))
+      throw new MongoError('InvalidOptions', 'The read concern snapshot is supported only in transactions');
+    if (!COMMANDS.includes(name))
+      throw new MongoError('InvalidOptions', `Command ${name} does not support the read concern snapshot`);
+    const concern = operation.nested('readConcern');
+    const given = concern?.value('atClusterTime');
+    if (given !== undefined && !(given instanceof Timestamp))
+      concern?.wrongType('atClusterTime', 'timestamp');
+    const time = given instanceof Timestamp ? given : this.#begin(operation);
+    await this.#snapshotAt(operation, time).enter(operation);
+    const reply = await command.run(operation);
+    const cursor = reply.get('cursor');
+    (isDoc(cursor) ? cursor : reply).set('atClusterTime', time);
+    return reply;
+  }
+
+  expire(nowMs: number): void {
+    for (const [id, { snapshot, startedMs }] of this.#open) {
+      if (nowMs - startedMs <= LIFETIME_MS && this.#open.size < SNAPSHOTS_MAX) return;
+      snapshot.end();
+      this.#open.delete(id);
+    }
+  }
+
+  #begin({ services, startedMs }: Operation): Timestamp {
+    const { account, region } = services.engine;
+    const time = timestampAfter(this.#last, startedMs, findRegion(account, region)?.origin ?? 0);
+    const id = idOf(time);
+    this.#last = time;
+    this.expire(startedMs);
+    this.#open.set(id, {
+      snapshot: new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, lost }),
+      startedMs,
+    });
+    return time;
+  }
+
+  #snapshotAt({ services }: Operation, time: Timestamp): Snapshot {
+    const id = idOf(time);
+    const known = this.#open.get(id)?.snapshot;
+    if (known !== undefined) return known;
+    const { account, region } = services.engine;
+    const servedBy = servingRegions(account).find(({ origin }) => origin === originOf(time))?.name ?? region;
+    if (servedBy === region) throw lost();
+    return new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, lost, servedBy });
+  }
+}
+
+function idOf({ t, i }: Timestamp): string {
+  return `at ${t}.${i}`;
+}
+
+function lost(): MongoError {
+  return new MongoError(
+    'SnapshotTooOld',
+    'No snapshot is kept for this atClusterTime. Start a new snapshot session.',
+  );
+}

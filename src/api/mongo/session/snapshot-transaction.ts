@@ -1,0 +1,141 @@
+/**
+ * Optimistic transactions (decision 133). The shard keeps the snapshot and the staged writes, so that its
+ * indexes serve the transaction's queries. This side keeps what was read, for the commit to validate.
+ */
+
+import { isGathering } from '../../../account/index.ts';
+import type { ReadSet } from '../../../engine/index.ts';
+import { doc, fromItemText, MongoError } from '../bson/index.ts';
+import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
+import { isEngineError } from '../error-reply.ts';
+import type { Operation } from '../operation.ts';
+import { BSON_BYTES_MAX } from '../wire/message.ts';
+import { asDuplicateKey } from '../write/duplicate-key.ts';
+import { encodeResult, RetryableStatement } from '../write/retry.ts';
+import { Snapshot, shardOfCollection } from './snapshot.ts';
+import {
+  type DocumentPlace,
+  isSamePartition,
+  LIFETIME_MS,
+  type Modification,
+  onePartitionOnly,
+  Transaction,
+  writeConflict,
+} from './transaction.ts';
+
+/** Of a collection with more reads than this, any change conflicts. */
+const READ_KEYS_MAX = 50_000;
+const KEY_OVERHEAD_BYTES = 64;
+
+interface Reads {
+  readonly shard: number;
+  /** Undefined: too many to list. */
+  keys: Map<string, DocumentKey> | undefined;
+}
+
+export class SnapshotTransaction extends Transaction {
+  readonly #snapshot: Snapshot;
+  /** By the rid of the container. */
+  readonly #reads = new Map<string, Reads>();
+  #firstWrite: DocumentPlace | undefined;
+
+  constructor({ services, startedMs }: Operation, memory: { bytes: number }) {
+    super(startedMs, memory);
+    const id = services.runtime.uuid();
+    this.#snapshot = new Snapshot(services, { id, lifetimeMs: LIFETIME_MS, lost: snapshotLost });
+  }
+
+  enter(operation: Operation): Promise<void> {
+    return this.#snapshot.enter(operation);
+  }
+
+  noteRead({ collection, key }: DocumentPlace): void {
+    const { rid } = collection.record;
+    const reads = this.#reads.get(rid) ?? { shard: shardOfCollection(collection), keys: new Map() };
+    this.#reads.set(rid, reads);
+    const name = collection.shardKey === undefined ? key.id : JSON.stringify([key.partitionKey, key.id]);
+    if (reads.keys === undefined || reads.keys.has(name)) return;
+    this.reserve(name.length + KEY_OVERHEAD_BYTES);
+    if (reads.keys.set(name, key).size > READ_KEYS_MAX) reads.keys = undefined;
+  }
+
+  async modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void> {
+    const { collection, key } = place;
+    const { engine, catalog } = operation.services;
+    const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
+    operation.charge += charge;
+    const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
+    if (change.kind === 'keep') return this.noteRead(place);
+    this.#firstWrite ??= place;
+    requireOneCommit(operation, this.#firstWrite, place);
+    // The text of a document can be several times its BSON, and a transaction must hold any document.
+    this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
+    // Change streams take the session from the commit's retry record.
+    const result = encodeResult(doc({ lsid: operation.document('lsid') }), key.partitionKey);
+    try {
+      await engine.items.stage(
+        { ...collection.target(key), transaction: this.#snapshot.id },
+        { ...change, result },
+      );
+    } catch (error) {
+      throw asDuplicateKey(error, catalog.find(collection.path) ?? collection, document);
+    }
+  }
+
+  protected async apply(operation: Operation): Promise<void> {
+    if (this.#firstWrite === undefined) return;
+    const { collection, key } = this.#firstWrite;
+    const shard = shardOfCollection(collection);
+    const reads = [...this.#reads].flatMap(([containerRid, { shard: readIn, keys }]): ReadSet[] =>
+      readIn === shard ? [{ containerRid, keys: keys && [...keys.values()] }] : [],
+    );
+    const target = collection.target(key, RetryableStatement.of(operation, 0)?.key);
+    try {
+      const { charge, parts } = await operation.services.engine.items.commitTransaction({
+        ...target,
+        transaction: this.#snapshot.id,
+        reads,
+      });
+      operation.charge += charge;
+      for (const { scope, head } of parts) operation.recordWrite(scope, head);
+    } catch (error) {
+      // A collection was dropped or renamed.
+      throw isEngineError(error, 'OwnerNotFound', 'IntendedContainerMismatch') ? writeConflict() : error;
+    }
+  }
+
+  protected release(): void {
+    this.#snapshot.end();
+    this.#reads.clear();
+  }
+}
+
+function snapshotLost(): MongoError {
+  return new MongoError('NoSuchTransaction', 'The snapshot of the transaction is no longer available.');
+}
+
+/** Refuses a write that cannot be committed together with the first. */
+function requireOneCommit({ services }: Operation, first: DocumentPlace, next: DocumentPlace): void {
+  if (services.strict && !isSamePartition(first, next)) throw onePartitionOnly('Under --strict');
+  const [a, b] = [first.collection, next.collection];
+  if (shardOfCollection(a) === shardOfCollection(b)) return;
+  const isOneDatabase = a.record.databaseRid === b.record.databaseRid && !a.shardKey && !b.shardKey;
+  if (isOneDatabase && isGathering(services.engine.account, a.record.databaseRid))
+    throw new MongoError('WriteConflict', 'The database is moving to another shard: retry the transaction.');
+  const describe = (one: Collection) => `${nameOf(one.path)} is in shard ${shardOfCollection(one)}`;
+  throw new MongoError(
+    'OperationNotSupportedInTransaction',
+    `A transaction writes to one shard, but ${describe(a)} and ${describe(b)}. ${remedy(services, a, b)}`,
+  );
+}
+
+function remedy({ engine }: Operation['services'], a: Collection, b: Collection): string {
+  const isMovable = ({ record }: Collection) =>
+    record.partitions.length === 1 &&
+    Object.values(engine.account.offers).some(({ resourceRid }) => resourceRid === record.rid);
+  const [moved, staying] = isMovable(b) ? [b, a] : [a, b];
+  if (!isMovable(moved)) return 'Neither can move: they have several ranges, or shared throughput.';
+  const { database, container } = moved.path;
+  const command = `orrery move ${database}/${container} --shard ${shardOfCollection(staying)}`;
+  return `To bring them together, run: ${command}`;
+}

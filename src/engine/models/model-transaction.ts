@@ -1,0 +1,137 @@
+/** A partition's transaction in the terms of the model operations. */
+import { type AccountState, hasFeature } from '../../account/index.ts';
+import { asBuffer } from '../../base/index.ts';
+import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
+import {
+  etagOf,
+  itemKey,
+  type PutIntent,
+  type StoredPut,
+  type Transaction,
+  type WriteStep,
+} from '../../partition/index.ts';
+import { CELLS_PRIORITY, checkTtl, LARGE_ITEM_BYTES_MAX, ownTtl } from '../../resource/index.ts';
+import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { ItemResult } from '../engine.ts';
+import { putIntent, readReplacement, writeCharge } from '../items/item-decision.ts';
+import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
+import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
+
+const NO_RESULT = Buffer.alloc(0);
+
+type Scope = Pick<PartitionScope, 'partitionKey' | 'retry'>;
+
+export function statusOf({ kind }: Change, exists: boolean): ItemResult['status'] {
+  if (kind === 'put') return exists ? 200 : 201;
+  return kind === 'delete' && exists ? 204 : 304;
+}
+
+function stepKindOf(change: Change, status: ItemResult['status']): WriteStep['kind'] {
+  if (change.kind !== 'put') return 'delete';
+  if (status === 201) return 'create';
+  return change.edits === undefined ? 'replace' : 'patch';
+}
+
+function itemOf(put: StoredPut | undefined): Item | undefined {
+  return put && { body: asBuffer(put.body), etag: etagOf(put), time: put.time };
+}
+
+export class ModelTransaction implements ItemTransaction {
+  readonly #handle: ContainerHandle;
+  readonly #scope: Scope;
+  readonly #inner: Transaction;
+  readonly #onStep: ((step: WriteStep) => void) | undefined;
+  readonly #itemBytesMax: number | undefined;
+  /** Request units by item id. The charge of a write includes reading the item. */
+  readonly #charges = new Map<string, number>();
+
+  constructor(
+    handle: ContainerHandle,
+    scope: Scope,
+    inner: Transaction,
+    account: AccountState,
+    onStep?: (step: WriteStep) => void,
+  ) {
+    this.#onStep = onStep;
+    this.#handle = handle;
+    this.#scope = scope;
+    this.#inner = inner;
+    // Only MongoDB documents may exceed the limit of the NoSQL API.
+    const isLarge = handle.record.definition.model?.api === 'mongo' && hasFeature(account, 'largeItems');
+    this.#itemBytesMax = isLarge ? LARGE_ITEM_BYTES_MAX : undefined;
+    if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
+  }
+
+  get charge(): number {
+    let sum = 0;
+    for (const charge of this.#charges.values()) sum += charge;
+    return Math.max(LOOKUP_CHARGE, roundCharge(sum));
+  }
+
+  /** Commits what `body` writes. An error is reported only once the state that caused it is durable. */
+  run(body: (transaction: ItemTransaction) => void): Promise<unknown> {
+    try {
+      body(this);
+    } catch (error) {
+      return this.#inner.rollBack().then(() => Promise.reject(error));
+    }
+    return this.#inner.commit();
+  }
+
+  get(id: string): Item | undefined {
+    const put = this.#inner.get(itemKey(this.#inner.epk, id));
+    if (!this.#charges.has(id)) this.#charges.set(id, readCharge(put?.body.length ?? 0));
+    return itemOf(put);
+  }
+
+  write(id: string, change: Change): Item | undefined {
+    const key = itemKey(this.#inner.epk, id);
+    const old = this.#inner.get(key);
+    const status = statusOf(change, old !== undefined);
+    if (status === 304) return itemOf(old);
+    const put = this.#inner.write(
+      key,
+      change.kind === 'put' ? this.#intentOf(id, change) : { kind: 'delete' },
+    );
+    this.#charges.set(id, writeCharge(status, old?.body.length ?? 0, put?.body.length ?? 0));
+    this.#onStep?.({ itemKey: key, kind: stepKindOf(change, status), body: put?.body ?? NO_RESULT });
+    if (this.#scope.retry !== undefined && change.kind !== 'keep') {
+      const { session, sequence, statement } = this.#scope.retry;
+      const { writeCount = 0, result = NO_RESULT } = this.#inner.retry ?? {};
+      this.#inner.retry = {
+        session,
+        sequence,
+        statement,
+        writeCount: writeCount + 1,
+        result: change.result ?? result,
+      };
+    }
+    return itemOf(put);
+  }
+
+  #intentOf(id: string, { body, edits, ttl, isUnindexed }: PutChange): PutIntent {
+    const item = readReplacement(
+      this.#handle,
+      body,
+      { id, partitionKey: this.#scope.partitionKey },
+      this.#itemBytesMax,
+    );
+    // In other data models `ttl` may be an ordinary field, so an invalid value is no error.
+    const intent = putIntent(this.#handle, item, {}, ownTtl);
+    if (this.#handle.record.definition.model?.mergeRule === 'cells')
+      return {
+        kind: 'put',
+        render: intent.render,
+        priority: CELLS_PRIORITY,
+        ttl,
+        isUnindexed: isUnindexed || undefined,
+      };
+    if (edits === undefined && ttl === undefined && isUnindexed !== true) return intent;
+    return {
+      ...intent,
+      edits,
+      ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),
+      isUnindexed: isUnindexed === true ? true : intent.isUnindexed,
+    };
+  }
+}

@@ -1,0 +1,24 @@
+/** Between a router and a shard, `transactMany` travels as a `transact` whose ids begin with their part. */
+import { DatabaseError } from '../../errors/index.ts';
+import type { ItemTransaction } from '../model-operations.ts';
+import type { JointResult, JointScope } from '../transaction-operations.ts';
+import { type ShardRouter, shardFor } from './shard-router.ts';
+
+export async function routeJoint(
+  router: ShardRouter,
+  scope: JointScope,
+  body: (parts: readonly ItemTransaction[]) => void,
+): Promise<JointResult> {
+  const all = [scope, ...scope.others];
+  if (new Set(all.map((one) => shardFor(router.containerOf(one.path), one))).size > 1)
+    throw new DatabaseError('BadRequest', 'The logical partitions of one transaction must be in one shard.');
+  const result = await router.transact(scope, (whole) =>
+    body(
+      all.map((_, part) => ({
+        get: (id) => whole.get(`${part} ${id}`),
+        write: (id, change) => whole.write(`${part} ${id}`, change),
+      })),
+    ),
+  );
+  return result as JointResult;
+}

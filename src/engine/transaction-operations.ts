@@ -1,0 +1,73 @@
+/** Transactions over several containers and logical partitions of one shard (decision 133). */
+import type { RetryKey } from '../partition/index.ts';
+import type { PartitionKey } from '../resource/index.ts';
+import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './engine.ts';
+import type { Change, ItemTransaction, ModifyTarget, PartitionScope, Retried } from './model-operations.ts';
+
+export type LogicalPartition = Pick<PartitionScope, 'path' | 'partitionKey' | 'intendedContainerRid'>;
+
+/** Distinct logical partitions. The first one's budget pays for the operation. */
+export interface JointScope extends PartitionScope {
+  readonly others: readonly LogicalPartition[];
+}
+
+/** The head is that of the first logical partition, with the charge of all. */
+export interface JointResult extends Retried {
+  /** One for each physical partition, with one of its logical partitions. */
+  readonly parts: readonly { readonly scope: LogicalPartition; readonly head: ResultHead }[];
+}
+
+/** Addresses the shard of a container's first partition, and an open transaction in it. */
+export interface OpenTransactionRequest extends RequestContext {
+  readonly path: ContainerPath;
+  /** Chosen by the caller, and unique in the account. */
+  readonly transaction: string;
+  /** Names the shard, for a container that may have moved or been deleted. */
+  readonly shard?: number;
+}
+
+export interface BeginRequest extends OpenTransactionRequest {
+  /** The shard forgets the transaction after this time. */
+  readonly lifetimeMs: number;
+}
+
+/** What a transaction has read of one container. */
+export interface ReadSet {
+  readonly containerRid: string;
+  /** Absent items included. Undefined stands for all items that the snapshot has. */
+  readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[] | undefined;
+}
+
+export interface CommitRequest extends OpenTransactionRequest {
+  readonly reads: readonly ReadSet[];
+  readonly retry?: RetryKey | undefined;
+}
+
+/**
+ * An open transaction lives in the memory of one shard. `scan` and `readMany` with its id see the shard as
+ * it was at `beginTransaction`, and its staged writes. Every use fails with `PreconditionFailed` once the
+ * shard has lost it: by a restart, a failover, a split or move of the partition, its age or lack of memory.
+ */
+export interface TransactionOperations {
+  /**
+   * Like `transact`, with one `ItemTransaction` for the scope's logical partition and then one for each of
+   * the `others`. All writes have one time, and are applied together in every region.
+   * @throws DatabaseError `BadRequest` if they lie in several shards (see `shardFor`), `ServiceUnavailable`
+   * while the account lacks the feature `jointCommits`.
+   */
+  transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;
+  /** Idempotent. The result has no rows. */
+  beginTransaction(request: BeginRequest): Promise<FeedResult>;
+  /**
+   * Keeps a write for the commit.
+   * @throws DatabaseError `PreconditionFailed` if the item has changed since the snapshot; UniqueViolation.
+   */
+  stage(target: ModifyTarget & OpenTransactionRequest, change: Change): Promise<ResultHead>;
+  /**
+   * Commits the staged writes, of which there must be one, as `transactMany` would.
+   * @throws DatabaseError `PreconditionFailed` if an item that was read or written has changed.
+   */
+  commitTransaction(request: CommitRequest): Promise<JointResult>;
+  /** Frees a transaction that has not committed, if the shard still has it. */
+  endTransaction(request: OpenTransactionRequest): Promise<unknown>;
+}

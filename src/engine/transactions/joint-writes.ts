@@ -1,0 +1,93 @@
+/** `transactMany`: like `transact`, callback and commit run in one synchronous step. */
+import { hasFeature } from '../../account/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import { JointCommit, type PartitionWriter } from '../../partition/index.ts';
+import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import { headOf } from '../consistency/request-gate.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import type { ItemTransaction } from '../model-operations.ts';
+import { ModelTransaction } from '../models/model-transaction.ts';
+import { type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
+import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
+import { ResultError } from '../requests/result-error.ts';
+import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
+
+type Opened = Awaited<ReturnType<ItemOperations['openForTransaction']>>;
+type Place = Opened & { readonly scope: LogicalPartition; readonly epk: string };
+
+/** See `TransactionOperations.transactMany`. */
+export function transactMany(
+  options: ModelWritesOptions,
+  scope: JointScope,
+  body: (parts: readonly ItemTransaction[]) => void,
+): Promise<JointResult> {
+  const { runtime, attempts, directory, containers } = options;
+  const { retry } = scope;
+  return throughSplits(async () => {
+    demandJointCommits(directory);
+    const places = await openAll(options, scope);
+    const physical = [...new Map(places.toReversed().map((one) => [one.partition, one])).values()];
+    const resultOf = (charge: number): JointResult => {
+      const headAt = ({ handle, record, partition }: Place, own: number) =>
+        headOf(directory.state, handle, record, partition, own);
+      const parts = physical.map((place) => ({ scope: place.scope, head: headAt(place, 0) }));
+      return { ...headAt(places[0] as Place, charge), parts };
+    };
+    for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
+    const earlier = retry && physical.map(({ partition }) => partition.retries.find(retry)).find(Boolean);
+    if (earlier !== undefined) {
+      await Promise.all(physical.map(({ partition }) => partition.settled(partition.applied.lsn)));
+      return { ...resultOf(LOOKUP_CHARGE), earlier };
+    }
+    requireUnfenced(runtime, attempts, scope);
+    const joint = new JointCommit();
+    try {
+      const parts = places.map(
+        ({ handle, partition, epk, scope: { partitionKey } }) =>
+          new ModelTransaction(
+            handle,
+            { partitionKey, retry },
+            joint.join(partition, epk),
+            directory.state,
+            (step) => joint.noteStep(partition, step),
+          ),
+      );
+      body(parts);
+      await joint.commit();
+      return resultOf(roundCharge(parts.reduce((sum, { charge }) => sum + charge, 0)));
+    } catch (error) {
+      // A refusal may tell of stored data, so it waits until that is durable.
+      await joint.settled();
+      throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));
+    }
+  });
+}
+
+/** @throws DatabaseError `ServiceUnavailable` while a node of an older release remains. */
+export function demandJointCommits({ state }: ModelWritesOptions['directory']): void {
+  if (hasFeature(state, 'jointCommits')) return;
+  throw new DatabaseError(
+    'ServiceUnavailable',
+    'Transactions over several logical partitions become available once all nodes are upgraded.',
+  );
+}
+
+/** Waits once for each physical partition. */
+async function openAll({ items }: ModelWritesOptions, joint: JointScope): Promise<Place[]> {
+  const { others, path, partitionKey, intendedContainerRid } = joint;
+  const first = { path, partitionKey, ...(intendedContainerRid && { intendedContainerRid }) };
+  const opened = new Map<PartitionWriter['number'], Opened>();
+  const places: Place[] = [];
+  for (const scope of [first, ...others]) {
+    const context = scope === first ? joint : scope;
+    const owner = items.owner(scope.path, context);
+    const epk = effectiveKeyOf(owner, scope.partitionKey);
+    const record = partitionFor(owner, epk);
+    const place =
+      opened.get(record.number) ?? (await items.openForTransaction(owner, record, epk, context, true));
+    if (place.record === record) opened.set(record.number, place);
+    places.push({ ...place, scope, epk });
+  }
+  return places;
+}

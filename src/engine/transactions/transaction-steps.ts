@@ -1,0 +1,89 @@
+/** The operations that begin, fill and end an open transaction; see `TransactionOperations`. */
+import { demandWriteRole } from '../../account/index.ts';
+import { assert } from '../../base/index.ts';
+import { itemKey, type PartitionHost } from '../../partition/index.ts';
+import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import { headOf } from '../consistency/request-gate.ts';
+import type { EngineOptions } from '../engine-options.ts';
+import type { ModelWritesOptions } from '../models/model-writes.ts';
+import { ResultError } from '../requests/result-error.ts';
+import type { ReadSet, TransactionOperations } from '../transaction-operations.ts';
+import { demandJointCommits, transactMany } from './joint-writes.ts';
+import { type OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
+import type { OpenTransactions } from './open-transactions.ts';
+
+interface StepOptions extends ModelWritesOptions, Pick<EngineOptions, 'region' | 'rolledBack'> {
+  readonly host: Pick<PartitionHost, 'get'>;
+  readonly transactions: OpenTransactions;
+}
+
+export function transactionOperations(options: StepOptions): TransactionOperations {
+  const { directory, region, containers, items, attempts, transactions, rolledBack } = options;
+  const open = async (request: Parameters<TransactionOperations['stage']>[0] | undefined, handle: Handle) => {
+    const epk = request === undefined ? '' : effectiveKeyOf(handle, request.partitionKey);
+    const record = partitionFor(handle, epk);
+    const partition = await containers.partition(handle, record);
+    return { handle, partition, epk, head: () => headOf(directory.state, handle, record, partition, 0) };
+  };
+  return {
+    transactMany: (scope, body) => transactMany(options, scope, body),
+    beginTransaction: (request) =>
+      throughSplits(async () => {
+        demandJointCommits(directory);
+        const { head } = await open(undefined, items.owner(request.path, request));
+        await rolledBack?.();
+        transactions.begin(request.transaction, request.lifetimeMs);
+        return { ...head(), rows: [], continuation: undefined, metrics: undefined };
+      }),
+    stage: (target, change) =>
+      throughSplits(async () => {
+        demandWriteRole(directory.state, region);
+        const place = await open(target, items.owner(target.path, target));
+        try {
+          transactions.get(target.transaction).stage(place, target, change, directory.state);
+          // A staged write tells nothing of stored items, so it waits for no commit.
+          return { ...place.head(), basedOn: 0 };
+        } catch (error) {
+          await place.partition.settled(place.partition.applied.lsn);
+          throw ResultError.withHead(error, place.head());
+        }
+      }),
+    async commitTransaction({ transaction: id, reads, retry }) {
+      const [first, ...others] = transactions.get(id).scopes;
+      assert(first !== undefined, 'only a transaction that has staged a write is committed');
+      if (retry !== undefined && attempts.stops(retry)) throw transactionLost();
+      return transactMany(options, { ...first, others, retry }, (parts) => {
+        const transaction = transactions.get(id);
+        for (const read of reads) validate(options, transaction, read);
+        transaction.replay(parts);
+        // Before its own writes, so that no version is kept for this snapshot.
+        transactions.end(id);
+      });
+    },
+    endTransaction: async ({ transaction }) => transactions.end(transaction),
+  };
+}
+
+type Handle = ReturnType<StepOptions['containers']['handle']>;
+
+function validate(
+  { directory, containers, host }: StepOptions,
+  transaction: OpenTransaction,
+  { containerRid, keys }: ReadSet,
+): void {
+  const container = directory.state.containers[containerRid];
+  if (container === undefined) throw writeConflict();
+  const handle = containers.handle(container);
+  const partitionOf = ({ number }: { readonly number: number }) => {
+    const partition = host.get(number);
+    if (partition === undefined) throw transactionLost();
+    return partition;
+  };
+  if (keys === undefined)
+    for (const record of container.partitions) transaction.demandUnchanged(partitionOf(record));
+  for (const { partitionKey, id } of keys ?? []) {
+    const epk = effectiveKeyOf(handle, partitionKey);
+    transaction.demandUnchanged(partitionOf(partitionFor(handle, epk)), itemKey(epk, id));
+  }
+}

@@ -1,0 +1,55 @@
+/** What the entries of a transaction over several logical partitions say about it (decision 133). */
+import type { ByteReader, ByteWriter } from '../../base/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import type { EffectivePartitionKey } from '../../resource/index.ts';
+import type { ItemKey } from './item-key.ts';
+
+/** Names one entry of a transaction in terms that survive splits and moves. All have the same origin. */
+export interface JointPart {
+  /** See `Partition.family`. */
+  readonly family: PartitionNumber;
+  /** The lowest and the highest of the logical partitions that the entry changes. */
+  readonly first: EffectivePartitionKey;
+  readonly last: EffectivePartitionKey;
+  /** Of the entry's dot. */
+  readonly n: number;
+}
+
+/** One write of a transaction that wrote some item more than once. Only change streams read it. */
+export interface WriteStep {
+  readonly itemKey: ItemKey;
+  readonly kind: 'create' | 'replace' | 'patch' | 'delete';
+  /** The item afterwards. Empty after a delete, and if the entry's own put has it. */
+  readonly body: Uint8Array;
+}
+
+export interface JointRecord {
+  /** All entries of the transaction, this one included. Empty if it changed one logical partition. */
+  readonly parts: readonly JointPart[];
+  /** This entry's writes in their order. Empty if its changes say the same, or the steps were too large. */
+  readonly steps: readonly WriteStep[];
+}
+
+const STEP_KINDS: readonly WriteStep['kind'][] = ['create', 'replace', 'patch', 'delete'];
+
+export function encodeJointRecord(writer: ByteWriter, { parts, steps }: JointRecord): void {
+  writer.uint(parts.length);
+  for (const { family, first, last, n } of parts) writer.uint(family).string(first).string(last).uint(n);
+  writer.uint(steps.length);
+  for (const { itemKey, kind, body } of steps)
+    writer.string(itemKey).u8(STEP_KINDS.indexOf(kind)).bytes(body);
+}
+
+/** The bodies are views of the reader's bytes. */
+export function decodeJointRecord(reader: ByteReader): JointRecord {
+  const parts: JointPart[] = [];
+  for (let left = reader.uint(); left > 0; left--)
+    parts.push({ family: reader.uint(), first: reader.string(), last: reader.string(), n: reader.uint() });
+  const steps: WriteStep[] = [];
+  for (let left = reader.uint(); left > 0; left--) {
+    const [itemKey, kind] = [reader.string(), STEP_KINDS[reader.u8()]];
+    if (kind === undefined) throw new RangeError('a step of a transaction has an unknown kind');
+    steps.push({ itemKey, kind, body: reader.bytes() });
+  }
+  return { parts, steps };
+}

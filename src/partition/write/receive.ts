@@ -1,0 +1,83 @@
+/** Applies the entries of other regions. */
+import type { Lsn } from '../../log/index.ts';
+import type { FlushablePartition, PartitionWriter } from '../partition-interfaces.ts';
+import { type Delivery, deliverable } from './delivery.ts';
+import { repeatOf, undoRepeat } from './repeated-writes.ts';
+import type { Rollback } from './rollback.ts';
+
+/** After a cut thousands of entries arrive at once: others get their turn every few milliseconds. */
+const RECEIVED_AT_ONCE = 256;
+
+interface Receiver extends PartitionWriter, Pick<FlushablePartition, 'horizon'> {
+  readonly rollback: Rollback;
+  /** Resolves when the disk and the store have room for the entries; undefined if they have. */
+  awaitRoom(entries: readonly Uint8Array[]): Promise<void> | undefined;
+}
+
+/** See `ReplicatedPartition.receive`. */
+export async function receive(
+  partition: Receiver,
+  entries: readonly Uint8Array[],
+  turn: () => Promise<void>,
+): Promise<void> {
+  await partition.awaitRoom(entries);
+  partition.demandOpen();
+  let durable: Promise<void> | undefined;
+  let basedOn: Lsn = 0;
+  for (let from = 0; from < entries.length; from += RECEIVED_AT_ONCE) {
+    if (from > 0) await turn();
+    while (partition.rollback.isDue) await partition.rollback.run();
+    const some = entries.slice(from, from + RECEIVED_AT_ONCE);
+    const fresh = admit(partition, some);
+    // What is here already may still be on its way into the log.
+    if (fresh.length < some.length) basedOn = partition.applied.lsn;
+    durable = apply(partition, fresh) ?? durable;
+  }
+  await durable;
+  await partition.settled(basedOn);
+}
+
+/** See `PartitionTable.receiveTogether`. */
+export async function receiveTogether(batches: ReadonlyMap<Receiver, readonly Uint8Array[]>): Promise<void> {
+  for (const [partition, entries] of batches) await partition.awaitRoom(entries);
+  const partitions = [...batches.keys()];
+  const due = () => partitions.find(({ rollback }) => rollback.isDue);
+  for (let partition = due(); partition !== undefined; partition = due()) await partition.rollback.run();
+  const admitted = [...batches].map(
+    ([partition, entries]) => [partition, admit(partition, entries)] as const,
+  );
+  const durable = partitions[0]?.history.log.atomically(() =>
+    admitted.map(([partition, fresh]) => apply(partition, fresh) ?? partition.settled(partition.applied.lsn)),
+  );
+  await Promise.all(durable ?? []);
+}
+
+/** The entries that are new. Every refusal happens here, before anything is applied. */
+function admit(partition: Receiver, entries: readonly Uint8Array[]): Delivery[] {
+  partition.demandOpen();
+  const fresh = deliverable(partition.applied.vector, entries);
+  if (fresh.length > 0) partition.horizon.admit(fresh, partition.applied.lsn, partition.number);
+  return fresh;
+}
+
+function apply(partition: Receiver, fresh: readonly Delivery[]): Promise<void> | undefined {
+  let durable: Promise<void> | undefined;
+  const commit = (entries: readonly Delivery[]) => {
+    if (entries.length === 0) return;
+    durable = partition.commitEntries(entries);
+    // A failure of this one is a failure of those after it.
+    durable.catch(() => undefined);
+  };
+  let start = 0;
+  for (const [at, entry] of fresh.entries()) {
+    if (repeatOf(partition, entry) === undefined) continue;
+    commit(fresh.slice(start, at));
+    start = at + 1;
+    // The correction needs the item as it is just before this entry.
+    const repeat = repeatOf(partition, entry);
+    commit([entry]);
+    if (repeat !== undefined) undoRepeat(partition, repeat);
+  }
+  commit(fresh.slice(start));
+  return durable;
+}

@@ -1,0 +1,47 @@
+import {
+  type AccountState,
+  type ContainerRecord,
+  familyOf,
+  isInShard,
+  type PartitionRecord,
+} from '../account/index.ts';
+import { servingPartition } from '../engine/index.ts';
+import type { PartitionNumber } from '../log/index.ts';
+import type { JointPart, PartitionTable } from '../partition/index.ts';
+
+type Keys = Omit<JointPart, 'n'>;
+
+const containersByFamily = new WeakMap<AccountState['containers'], Map<PartitionNumber, ContainerRecord>>();
+
+/** Whether the partition has any of the keys of a transaction's part. */
+export function holdsPart(record: PartitionRecord, { family, first, last }: Keys): boolean {
+  return familyOf(record) === family && record.range.min <= last && first < record.range.max;
+}
+
+/** See `JointDeliveryOptions.partitionsOf`. `state` is the shard's view of the account. */
+export function partitionsOfPart(
+  state: AccountState,
+  table: Pick<PartitionTable, 'get'>,
+  part: Keys,
+): PartitionNumber[] | undefined {
+  // The region that wrote the part may have heard sooner of a new container, or of the end of a move.
+  const { move, next, shard } = state;
+  if (part.family >= next.partition) return undefined;
+  if (move && move.to === shard && move.step === 'draining' && holdsPart(move.copy, part)) return undefined;
+  const container = containerOf(state, part.family);
+  const numbers = (container?.partitions ?? [])
+    .filter((record) => holdsPart(record, part) && container && isInShard(state, container, record))
+    .map((record) => servingPartition(table, record)?.number);
+  return numbers.every((number) => number !== undefined) ? numbers : undefined;
+}
+
+function containerOf({ containers }: AccountState, family: PartitionNumber): ContainerRecord | undefined {
+  let byFamily = containersByFamily.get(containers);
+  if (byFamily === undefined) {
+    byFamily = new Map();
+    for (const container of Object.values(containers))
+      for (const record of container.partitions) byFamily.set(familyOf(record), container);
+    containersByFamily.set(containers, byFamily);
+  }
+  return byFamily.get(family);
+}

@@ -1,0 +1,248 @@
+import { afterEach, describe, expect, test } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+
+const TRANSIENT = { errorLabels: ['TransientTransactionError'] };
+let opened: { regions; close(): Promise<void> } | undefined;
+let sessions = 0;
+
+afterEach(() => opened?.close());
+
+async function open(options = {}) {
+  const deployment = await openApiDeployment('mongo', options);
+  const { regions } = deployment;
+  opened = {
+    regions,
+    async close() {
+      await regions.close();
+      expect(regions.failures).toEqual([]);
+    },
+  };
+  const connect = async (region: string) => {
+    const client = await regions.until(connectMongo(deployment.endpoint(region)));
+    const run = (command: object) => regions.until(client.run(command));
+    const find = (collection: string, more = {}) => regions.until(client.find(collection, more));
+    /** Each call of the result is one statement of a new transaction. */
+    const begin = () => {
+      const session = { lsid: { id: ++sessions }, txnNumber: 1, autocommit: false };
+      let start: object = { startTransaction: true };
+      const statement = (command: object) => {
+        const whole = { ...command, ...session, ...start };
+        start = {};
+        return run(whole);
+      };
+      return Object.assign(statement, {
+        find: async (collection: string, more = {}) =>
+          (await statement({ find: collection, batchSize: 100_000, ...more })).cursor.firstBatch,
+        commit: (more = {}) => statement({ commitTransaction: 1, ...more }),
+      });
+    };
+    return { run, find, begin };
+  };
+  return { ...deployment, connect, ...(await connect('A')) };
+}
+
+const set = (collection: string, _id: unknown, u: object) => ({
+  update: collection,
+  updates: [{ q: { _id }, u }],
+});
+const idsOf = (documents) => documents.map(({ _id }) => _id);
+
+describe('writes', () => {
+  test('a commit changes several collections and databases in every region, and an abort none', async () => {
+    const { begin, find, run, regions, connect } = await open();
+    for (const end of ['abortTransaction', 'commitTransaction']) {
+      const transaction = begin();
+      await transaction({ insert: 'a', documents: [{ _id: 1 }] });
+      await transaction({ insert: 'b', documents: [{ _id: 2 }] });
+      await transaction({ insert: 'a', documents: [{ _id: 3 }], $db: 'other' });
+      expect([await find('a'), await find('b')]).toEqual([[], []]);
+      await transaction({ [end]: 1 });
+    }
+    expect((await run({ count: 'a', $db: 'other' })).n).toBe(1);
+    await regions.run(2_000);
+    const remote = await connect('C');
+    expect([await remote.find('a'), await remote.find('b')]).toEqual([[{ _id: 1 }], [{ _id: 2 }]]);
+  });
+
+  test('a commit spans the shard key values and ranges of a sharded collection', async () => {
+    const { begin, run, regions, connect } = await open();
+    await run({ customAction: 'CreateCollection', collection: 's', shardKey: 'k', offerThroughput: 30_000 });
+    const transaction = begin();
+    await transaction({ insert: 's', documents: Array.from({ length: 40 }, (_, k) => ({ _id: k, k })) });
+    await transaction({ insert: 'a', documents: [{ _id: 1 }] });
+    expect(await transaction.find('s')).toHaveLength(40);
+    await transaction.commit({ writeConcern: { w: 3 } });
+    await regions.run(10);
+    expect(await (await connect('B')).find('s')).toHaveLength(40);
+  });
+
+  test('a duplicate of a unique value fails its statement, and a value that is taken later the commit', async () => {
+    const { begin, run } = await open();
+    await run({ createIndexes: 'a', indexes: [{ key: { e: 1 }, name: 'e', unique: true }] });
+    await run({ insert: 'a', documents: [{ _id: 1, e: 'x' }] });
+    const duplicate = { code: 11000, keyValue: { e: 'x' } };
+    await expect(begin()({ insert: 'a', documents: [{ e: 'x' }] })).rejects.toMatchObject(duplicate);
+    await expect(begin()({ insert: 'a', documents: [{ e: 'y' }, { e: 'y' }] })).rejects.toMatchObject({
+      code: 11000,
+      index: 1,
+    });
+    const handover = begin();
+    await handover(set('a', 1, { e: 'z' }));
+    await handover({ insert: 'a', documents: [{ _id: 2, e: 'x' }] });
+    await handover.commit();
+    const late = begin();
+    await late({ insert: 'a', documents: [{ e: 'w' }] });
+    await run({ insert: 'a', documents: [{ e: 'w' }] });
+    await expect(late.commit()).rejects.toMatchObject({ code: 112, ...TRANSIENT });
+  });
+
+  test.each([
+    ['a document that it read', { _id: 1 }, set('a', 1, { v: 2 })],
+    ['a match of its query', { v: 1 }, { delete: 'a', deletes: [{ q: {}, limit: 0 }] }],
+    ['an _id that it found absent', { _id: 2 }, { insert: 'a', documents: [{ _id: 2 }] }],
+  ])('a commit fails whole after a change of %s', async (_, filter, change) => {
+    const { begin, run, find } = await open();
+    await run({ insert: 'a', documents: [{ _id: 1, v: 1 }] });
+    const transaction = begin();
+    await transaction.find('a', { filter, projection: { _id: 0, v: 1 } });
+    await run(change);
+    await transaction({ insert: 'b', documents: [{ _id: 3 }] });
+    await transaction({ insert: 'c', documents: [{ _id: 3 }] });
+    await expect(transaction.commit()).rejects.toMatchObject({ code: 112, ...TRANSIENT });
+    expect([await find('b'), await find('c')]).toEqual([[], []]);
+  });
+
+  test('a change of a document that a scan only passed by is no conflict', async () => {
+    const { begin, run } = await open();
+    await run({
+      insert: 'a',
+      documents: [
+        { _id: 1, v: 1 },
+        { _id: 2, v: 2 },
+      ],
+    });
+    const transaction = begin();
+    await transaction({ update: 'a', updates: [{ q: { v: 2 }, u: { $inc: { n: 1 } } }] });
+    await run(set('a', 1, { $inc: { n: 1 } }));
+    expect((await transaction.commit()).ok).toBe(1);
+  });
+
+  test('a repeated commit finds its outcome after a restart', async () => {
+    const { begin, crash, regions, connect } = await open();
+    const transaction = begin();
+    await transaction({ insert: 'a', documents: [{ _id: 1 }] });
+    await transaction({ insert: 'b', documents: [{ _id: 1 }] });
+    await transaction.commit();
+    crash('A');
+    await regions.start('A');
+    const { run } = await connect('A');
+    const again = { commitTransaction: 1, lsid: { id: sessions }, txnNumber: 1, autocommit: false };
+    expect((await run(again)).ok).toBe(1);
+  });
+
+  test('it creates collections, and indexes on empty ones', async () => {
+    const { begin, run } = await open();
+    const indexes = [{ key: { e: 1 }, name: 'e', unique: true }];
+    const transaction = begin();
+    await transaction({ create: 'a' });
+    await transaction({ createIndexes: 'a', indexes });
+    await transaction({ createIndexes: 'b', indexes });
+    await transaction({ insert: 'a', documents: [{ e: 1 }] });
+    await transaction.commit();
+    await expect(run({ insert: 'a', documents: [{ e: 1 }] })).rejects.toMatchObject({ code: 11000 });
+    await begin()({ createIndexes: 'a', indexes });
+    const other = [{ key: { f: 1 }, name: 'f' }];
+    await expect(begin()({ createIndexes: 'a', indexes: other })).rejects.toMatchObject({ code: 263 });
+    await expect(begin()({ drop: 'a' })).rejects.toMatchObject({ code: 263 });
+  });
+
+  test('--strict keeps a transaction in one collection', async () => {
+    const { begin, run } = await open({ settings: { strict: true } });
+    const transaction = begin();
+    await transaction({ insert: 'a', documents: [{ _id: 1 }, { _id: 2 }] });
+    await expect(transaction({ insert: 'b', documents: [{ _id: 1 }] })).rejects.toMatchObject({ code: 263 });
+    await expect(begin()({ create: 'c' })).rejects.toMatchObject({ code: 263 });
+    await expect(run({ find: 'a', readConcern: { level: 'snapshot' } })).rejects.toMatchObject({ code: 72 });
+  });
+});
+
+describe('reads', () => {
+  test('every kind of read sees one snapshot and its own writes, by index and by scan', async () => {
+    const { begin, run, regions } = await open();
+    await run({ createIndexes: 'a', indexes: [{ key: { v: 1 }, name: 'v' }] });
+    await run({ insert: 'a', documents: [1, 2, 3, 4].map((_id) => ({ _id, v: 10 * _id, w: 10 * _id })) });
+    await run({ insert: 'b', documents: [{ _id: 1, v: 10 }] });
+    const transaction = begin();
+    await transaction.find('missing');
+    await run(set('a', 1, { v: 99, w: 99 }));
+    await run({ delete: 'a', deletes: [{ q: { _id: 2 }, limit: 1 }] });
+    await run({
+      insert: 'a',
+      documents: [
+        { _id: 2, v: 0 },
+        { _id: 5, v: 20, w: 20 },
+      ],
+    });
+    await run(set('b', 1, { v: 0 }));
+    await transaction(set('a', 3, { v: 5, w: 5 }));
+    await transaction({ delete: 'a', deletes: [{ q: { v: 40 }, limit: 1 }] });
+    await transaction({ insert: 'a', documents: [{ _id: 6, v: 15, w: 15 }] });
+    // Before and after the store has taken the other client's writes.
+    for (const waitMs of [0, 5_000]) {
+      await regions.run(waitMs);
+      for (const field of ['v', 'w']) {
+        expect(idsOf(await transaction.find('a', { sort: { [field]: 1 } }))).toEqual([3, 1, 6, 2]);
+        expect(idsOf(await transaction.find('a', { filter: { [field]: 20 } }))).toEqual([2]);
+        expect((await transaction({ distinct: 'a', key: field })).values).toEqual([5, 10, 15, 20]);
+      }
+      expect((await transaction({ count: 'a' })).n).toBe(4);
+      expect(await transaction.find('a', { filter: { _id: 5 } })).toEqual([]);
+      const pipeline = [{ $lookup: { from: 'a', localField: 'v', foreignField: 'v', as: 'same' } }];
+      const { cursor } = await transaction({ aggregate: 'b', pipeline, cursor: {} });
+      expect(cursor.firstBatch).toEqual([{ _id: 1, v: 10, same: [{ _id: 1, v: 10, w: 10 }] }]);
+    }
+  });
+
+  test('queries use indexes, and a read of more than 32 MiB is no limit', async () => {
+    const { begin, run } = await open({ regions: ['A'] });
+    await run({ createIndexes: 'a', indexes: [{ key: { v: 1 }, name: 'v' }] });
+    const text = 'x'.repeat(100_000);
+    for (let from = 0; from < 400; from += 100)
+      await run({
+        insert: 'a',
+        documents: Array.from({ length: 100 }, (_, at) => ({ _id: from + at, v: from + at, text })),
+      });
+    const transaction = begin();
+    const chargeOf = async (command: object) => {
+      await transaction(command);
+      return (await run({ getLastRequestStatistics: 1 })).RequestCharge;
+    };
+    const all = await chargeOf({
+      aggregate: 'a',
+      pipeline: [{ $group: { _id: 0, n: { $sum: '$v' } } }],
+      cursor: {},
+    });
+    expect(await chargeOf({ find: 'a', sort: { v: -1 }, limit: 1 })).toBeLessThan(all / 20);
+    expect(await chargeOf({ find: 'a', filter: { v: 7 } })).toBeLessThan(all / 20);
+    await transaction({ insert: 'b', documents: [{}] });
+    expect((await transaction.commit()).ok).toBe(1);
+  });
+
+  test('a snapshot session reads one state, in any region, for five minutes', async () => {
+    const { run, find, regions, connect } = await open();
+    await run({ insert: 'a', documents: [{ _id: 1, v: 1 }] });
+    const { cursor } = await run({ find: 'a', readConcern: { level: 'snapshot' } });
+    const readConcern = { level: 'snapshot', atClusterTime: cursor.atClusterTime };
+    await run(set('a', 1, { v: 2 }));
+    await regions.run(2_000);
+    expect(await find('a', { readConcern })).toEqual([{ _id: 1, v: 1 }]);
+    expect(await (await connect('B')).run({ distinct: 'a', key: 'v', readConcern })).toMatchObject({
+      values: [1],
+      atClusterTime: cursor.atClusterTime,
+    });
+    await expect(run({ insert: 'a', documents: [{}], readConcern })).rejects.toMatchObject({ code: 72 });
+    await regions.run(305_000);
+    await expect(find('a', { readConcern })).rejects.toMatchObject({ code: 239 });
+  });
+});
