@@ -173,9 +173,7 @@ describe('bodies', () => {
     ['an id that is no text', '{"id":5,"pk":"p"}'],
     ['no id', '{"pk":"p"}'],
     ['an empty id', '{"id":"","pk":"p"}'],
-    ['an id with a slash', '{"id":"a/b","pk":"p"}'],
-    ['an id with a backslash', '{"id":"a\\\\b","pk":"p"}'],
-    ['an id with a hash', '{"id":"a#b","pk":"p"}'],
+    ['an unknown escape', '{"id":"a\\C","pk":"p"}'],
     ['nesting of 200', `{"id":"deep","pk":"p","d":${'['.repeat(200)}${']'.repeat(200)}}`],
     ['nesting of 100,000', `{"id":"deep","pk":"p","d":${'['.repeat(100_000)}${']'.repeat(100_000)}}`],
   ])('%s: 400', async (_, body) => {

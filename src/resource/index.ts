@@ -103,7 +103,7 @@ export {
   setAt,
   valueAt,
 } from './path-edit.ts';
-export { checkResourceId, isWellFormed, MODEL_ID_BYTES_MAX } from './resource-id.ts';
+export { checkItemId, checkResourceId, isWellFormed, MODEL_ID_BYTES_MAX } from './resource-id.ts';
 export {
   childRid,
   childSelfLink,

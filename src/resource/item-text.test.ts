@@ -88,7 +88,8 @@ describe('reading', () => {
     ['{"id":"a"}x', 'not JSON'],
     ['{"id":1}', 'non-empty string'],
     ['{}', "required properties - 'id; ' - are missing"],
-    ['{"id":"a/b"}', 'illegal chars'],
+    ['{"id":"a\n"x}', 'not JSON'],
+    ['{"id":"a\\\n"}', 'not JSON'],
   ])('refuses %j', (text, reason) => {
     expect(() => read(text)).toThrow(expect.objectContaining({ code: 'BadRequest' }));
     expect(() => read(text)).toThrow(reason);

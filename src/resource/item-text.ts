@@ -52,6 +52,7 @@ export function wantedMembers(paths: readonly (readonly string[])[]): WantedMemb
 
 const BACKSLASH = 0x5c;
 const BRACE_OPEN = 0x7b;
+const QUOTE = 0x22;
 const SPACE = 0x20;
 const UNDERSCORE = 0x5f;
 const COMMA = Buffer.from(',');
@@ -69,6 +70,40 @@ export function readItem(
   bytesMax = ITEM_BYTES_MAX,
 ): ReadItem {
   if (received.length > bytesMax + SYSTEM_BYTES_MAX) throw tooLarge();
+  try {
+    return readJsonItem(received, wanted, idBytesMax, bytesMax);
+  } catch (error) {
+    const escaped = withEscapes(received);
+    if (escaped === undefined) throw error;
+    return readJsonItem(escaped, wanted, idBytesMax, bytesMax);
+  }
+}
+
+/** The letter that stands for a tab, line feed or carriage return behind a backslash. */
+const ESCAPES: Readonly<Record<number, number>> = { 9: 0x74, 10: 0x6e, 13: 0x72 };
+
+/** Azure accepts bare tabs and line breaks in strings, which JSON forbids. Undefined when there are none. */
+function withEscapes(text: Buffer): Buffer | undefined {
+  const escaped = Buffer.allocUnsafe(2 * text.length);
+  let length = 0;
+  let isInString = false;
+  let isEscaped = false;
+  for (const byte of text) {
+    const letter = isInString && !isEscaped && byte < SPACE ? ESCAPES[byte] : undefined;
+    if (letter !== undefined) escaped[length++] = BACKSLASH;
+    escaped[length++] = letter ?? byte;
+    if (byte === QUOTE && !isEscaped) isInString = !isInString;
+    isEscaped = byte === BACKSLASH && !isEscaped;
+  }
+  return length === text.length ? undefined : escaped.subarray(0, length);
+}
+
+function readJsonItem(
+  received: Buffer,
+  wanted: WantedMembers,
+  idBytesMax: number | undefined,
+  bytesMax: number,
+): ReadItem {
   const text = trim(received);
   if (!isUtf8(text)) throw invalidContent('it is not UTF-8');
   const members: JsonObject = {};

@@ -26,17 +26,20 @@ export function checkResourceId(id: unknown): string {
 }
 
 /**
- * The id of an item, as found in its body.
- * @throws DatabaseError `BadRequest` unless it is a string of 1 to `bytesMax` bytes of UTF-8 without `/ \ #`.
+ * The id of an item, as found in its body. `modelBytesMax` is the limit in a container of another data model,
+ * whose ids must also be free of `/ \ #`. Azure's NoSQL API stores those characters.
+ * @throws DatabaseError `BadRequest` unless it is a non-empty string whose UTF-8 is within the limit.
  */
-export function checkItemId(id: unknown, bytesMax = ITEM_ID_BYTES_MAX): string {
+export function checkItemId(id: unknown, modelBytesMax?: number): string {
+  const bytesMax = modelBytesMax ?? ITEM_ID_BYTES_MAX;
   if (id === undefined) throw missingId();
   if (typeof id !== 'string' || id === '') throw invalid('Id must be a non-empty string.');
   // Counting bytes costs a call; a UTF-16 unit takes at most three.
   if (id.length * 3 > bytesMax && Buffer.byteLength(id) > bytesMax) {
     throw invalid(`Id must not be longer than ${bytesMax} bytes. ${lengthAdvice(bytesMax + 1)}`);
   }
-  if (/[/\\#]/.test(id)) throw invalid("Id contains illegal chars: '/', '\\' and '#' are not allowed.");
+  if (modelBytesMax !== undefined && /[/\\#]/.test(id))
+    throw invalid("Id contains illegal chars: '/', '\\' and '#' are not allowed.");
   checkWellFormed(id);
   return id;
 }

@@ -166,6 +166,8 @@ export class ContainerCopy {
     while (this.#hasWritten) {
       this.#hasWritten = false;
       for (const item of [...state.refused]) {
+        // No path addresses an id with a slash, and the 404 would pass for a delete.
+        if (item.id.includes('/')) continue;
         const headers = { 'x-ms-documentdb-partitionkey': printable(item.key, /[^ -~]/g) };
         const current = await source.demand({ method: 'GET', path: `${link}/docs/${item.id}`, headers }, 404);
         if (current.status === 404) state.refused = state.refused.filter((other) => other !== item);

@@ -16,7 +16,7 @@ import {
 } from '../../../base/index.ts';
 import type { Change, Item } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import type { PathEdit } from '../../../resource/index.ts';
+import { checkItemId, MODEL_ID_BYTES_MAX, type PathEdit } from '../../../resource/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
 import { Edge, type Element, elementKey, isScalar, stringOf, Vertex } from '../language/values.ts';
@@ -99,6 +99,7 @@ export class GraphWriter {
     const partitionKey = layout.partitionKeyOf(item);
     if (this.#context.strict && !ends && !layout.definition.systemKey && partitionKey.includes(undefined))
       fail('runtime', "Cannot add a vertex where the partition key property has value 'null'.");
+    checkItemId(item.id, MODEL_ID_BYTES_MAX);
     const body = this.#encode(item);
     const result = await graph.items.create({ path, partitionKey, body }).catch((error: unknown) => {
       if (error instanceof DatabaseError && error.code === 'Conflict')

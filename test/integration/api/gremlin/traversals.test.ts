@@ -107,6 +107,7 @@ test.each([
   ["g.V('a').addE('x').to(g.V('missing'))", 1000, 'existing vertex'],
   ["g.addV().property(id, 'a').property('pk', 'n')", 409, 'Conflict'],
   ["g.inject(1).repeat(project('a', 'b')).times(60)", 1003, 'One value'],
+  ["g.addV().property(id, 'a/b')", 400, 'illegal chars'],
   ['g.inject(1).repeat(fold())', 1003, 'nest'],
   ['g.V().repeat(both()).times(40).addV()', 1003, 'A traversal may hold'],
 ])('refuses %j and changes nothing', async (script, status, text) => {
