@@ -53,6 +53,25 @@ export function namesPlannedRange({ record }: ContainerHandle, request: QueryReq
   return epkRange.min === EVERYTHING.min && (epkRange.max === AS_ONE_MAX || epkRange.max >= first.range.max);
 }
 
+/**
+ * A client sends one request for each range that its feed range or key prefix overlaps. For a query that was
+ * planned as one it only concatenates the answers, so a group would appear once for each range.
+ * @throws DatabaseError `BadRequest` when the keys end where another range begins, or the reverse.
+ */
+export function checkSolePart({ confine, asked, records }: RequestScope): void {
+  const span = spanOf(records);
+  const wanted = intersectRanges(confine ?? EVERYTHING, asked);
+  const keys = wanted && intersectRanges(wanted, span);
+  const mayBeginBefore = keys?.min === span.min && span.min !== EVERYTHING.min;
+  const mayEndLater = keys?.max === span.max && span.max !== EVERYTHING.max;
+  if (!mayBeginBefore && !mayEndLater) return;
+  throw new DatabaseError(
+    'BadRequest',
+    'This client cannot merge the results of this query, so the query cannot be confined to a feed range ' +
+      'or key prefix that reaches the border of a partition key range. Confine it by a filter instead.',
+  );
+}
+
 function keyRangeOf(handle: ContainerHandle, scope: FeedScope): EpkRange | undefined {
   if (scope.partitionKey === undefined) return undefined;
   return partitionKeyRange(handle.record.definition.partitionKey, scope.partitionKey);

@@ -53,6 +53,7 @@ import { timedFunctionCaller } from '../scripts/function-caller.ts';
 import { compiledFor } from './compile-query.ts';
 import {
   checkResumption,
+  checkSolePart,
   namesPlannedRange,
   narrower,
   type RequestScope,
@@ -154,6 +155,7 @@ export class Feeds {
     // Code that never ran before is slow: all of a first query in one turn is long, however small it is.
     await pace.turn();
     const scope = scopeOf(handle, request);
+    if (request.rangeId !== undefined && isPlannedAsOne(request.spec)) checkSolePart(scope);
     const { confine, asked, records, all, ...found } =
       (scope.records.length === 1 && !this.#needsKeyFilter(handle, request)) || scope.isWhole
         ? scope

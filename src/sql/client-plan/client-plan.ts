@@ -98,7 +98,8 @@ function* planSteps(
   const frame = frameFor(compiled, spec.parameters, planningEnvironment(target.search));
   const queryRanges = yield* partitionKeyRanges(compiled, frame, target.partitionKey);
   const counted = countedDistinct(compiled, features);
-  if (isServableAsOne(compiled) && counted === undefined) return planAsOne(compiled, spec.query);
+  const isMerged = counted !== undefined || (target.keepsGroupOrder === true && hasMergeableGroups(compiled));
+  if (isServableAsOne(compiled) && !isMerged) return planAsOne(compiled, spec.query);
   if (features !== undefined) checkFeatures(compiled.tree, features, counted !== undefined);
   if (compiled.tree.isRanked) {
     const hybridSearchQueryInfo = hybridPlan({ compiled, parameters: spec.parameters, frame });
@@ -149,6 +150,8 @@ interface ClientPlan extends JsonObject {
 export interface PlanTarget {
   readonly partitionKey: PartitionKeyDefinition;
   readonly search: SearchPolicies;
+  /** Whether the client merges sorted rows before it groups them, and returns groups in that order. */
+  readonly keepsGroupOrder?: boolean;
 }
 
 /** Whether ranges can be read one after the other and their rows put side by side: nothing spans them. */
@@ -167,10 +170,22 @@ export function isServableAcrossPartitions(compiled: CompiledQuery): boolean {
 
 /**
  * Whether rows exist only when the items of all ranges were read, and no client knows how to put them
- * together, or groups in an order: then nobody but the server can.
+ * together, or groups in an order, which most clients lose: then the server has to.
  */
 export function isServableAsOne({ block, isGathering, order }: CompiledQuery): boolean {
   return block.inner !== undefined || (isGathering && order.length > 0);
+}
+
+/** Whether the .NET client can make the query's groups of those of single ranges. */
+function hasMergeableGroups({ block, tree }: CompiledQuery): boolean {
+  const { selection } = tree;
+  // The client applies DISTINCT before it groups.
+  if (block.inner !== undefined || tree.isDistinct || selection.kind === 'star') return false;
+  return (selection.kind === 'list' ? selection.items : [selection]).every(
+    ({ expression }) =>
+      !callsAggregate(expression) ||
+      (isAggregateCall(expression) && !['MakeList', 'MakeSet'].includes(typeOf(expression))),
+  );
 }
 
 /** Names of the aggregates in plans. */
@@ -294,12 +309,17 @@ function rewriteOrder(query: PlannedQuery, orderBy: readonly OrderItem[]): JsonO
 
 /** Aggregates and GROUP BY: each range gives its groups, with its share of every aggregate. */
 function rewriteGroups(compiled: CompiledQuery): JsonObject {
-  const { selection, where, groupBy } = compiled.tree;
+  const { selection, where, groupBy, orderBy } = compiled.tree;
   const rest = `${fromText(compiled)}${whereText(where)}`;
   const keys = (groupBy ?? []).map(printExpression);
   const items = keys.map((key) => `{"item": ${key}}`).join(', ');
-  const start = groupBy === undefined ? 'SELECT' : `SELECT [${items}] AS groupByItems,`;
-  const end = groupBy === undefined ? rest : `${rest} GROUP BY ${keys.join(', ')}`;
+  const end = `${rest} GROUP BY ${keys.join(', ')}`;
+  const rowsOf = (payload: string): JsonObject => {
+    if (groupBy === undefined) return { rewrittenQuery: `SELECT ${payload} AS payload${rest}` };
+    if (orderBy !== undefined)
+      return orderedGroups(orderBy, `{"groupByItems": [${items}], "payload": ${payload}}`, end);
+    return { rewrittenQuery: `SELECT [${items}] AS groupByItems, ${payload} AS payload${end}` };
+  };
   const group = { groupByExpressions: keys };
   assert(selection.kind !== 'star', 'only expressions are grouped');
   if (selection.kind === 'value') {
@@ -309,8 +329,7 @@ function rewriteGroups(compiled: CompiledQuery): JsonObject {
     return {
       ...group,
       aggregates: call === undefined ? [] : [typeOf(call)],
-      rewrittenQuery:
-        groupBy === undefined ? `SELECT VALUE ${payload}${rest}` : `${start} ${payload} AS payload${end}`,
+      ...(groupBy === undefined ? { rewrittenQuery: `SELECT VALUE ${payload}${rest}` } : rowsOf(payload)),
     };
   }
   const names = outputNames(selection.items);
@@ -325,7 +344,22 @@ function rewriteGroups(compiled: CompiledQuery): JsonObject {
     ...group,
     groupByAliases: names,
     groupByAliasToAggregateType: types,
-    rewrittenQuery: `${start} {${members.join(', ')}} AS payload${end}`,
+    ...rowsOf(`{${members.join(', ')}}`),
+  };
+}
+
+/** The client demands a well-formed `_rid` of every sorted row, but never resumes groups by it. */
+const GROUP_RID = 'AQAAAIAAAAABAAAAAAAAAA==';
+
+/** Groups as the payloads of sorted rows. */
+function orderedGroups(orderBy: readonly OrderItem[], group: string, end: string): JsonObject {
+  const keys = orderBy.map((item) => printExpression(item.expression));
+  const items = keys.map((key) => `{"item": ${key}}`).join(', ');
+  const selection = `"${GROUP_RID}" AS _rid, [${items}] AS orderByItems, ${group} AS payload`;
+  return {
+    orderBy: orderBy.map((item) => (item.isDescending ? 'Descending' : 'Ascending')),
+    orderByExpressions: keys,
+    rewrittenQuery: `SELECT ${selection}${end} ORDER BY ${printOrder(orderBy)}`,
   };
 }
 
@@ -372,8 +406,12 @@ function composition(): DatabaseError {
 /** The aggregate that the expression is; undefined when it calls none. */
 function soleAggregate(expression: Expression): CallNode | undefined {
   if (!callsAggregate(expression)) return undefined;
-  if (expression.kind !== 'call' || !callsAggregate({ ...expression, operands: [] })) throw composition();
+  if (!isAggregateCall(expression)) throw composition();
   return expression;
+}
+
+function isAggregateCall(expression: Expression): expression is CallNode {
+  return expression.kind === 'call' && callsAggregate({ ...expression, operands: [] });
 }
 
 function typeOf(call: CallNode): string {

@@ -2,6 +2,7 @@ import { rangesOf } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { ITEM_QUOTA, itemUsage } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import { KEYLESS_BODY } from '../../../resource/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
@@ -29,6 +30,7 @@ export function handleContainer(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   const { resources } = service.engine;
   const path = containerPath(route);
+  requireOwner(exchange, path);
   switch (request.method) {
     case 'GET':
     case 'HEAD':
@@ -43,6 +45,16 @@ export function handleContainer(exchange: Exchange): Reply {
         .then(() => emptyResponse(exchange, 204, METADATA_CHARGE.write));
     default:
       throw methodNotAllowed(request);
+  }
+}
+
+/** The substatus 1003 tells a missing database from a missing container. */
+function requireOwner({ service }: Exchange, { database }: ContainerPath): void {
+  try {
+    service.engine.resources.databaseRid(database);
+  } catch (cause) {
+    if (!(cause instanceof DatabaseError) || cause.code !== 'NotFound') throw cause;
+    throw new DatabaseError('OwnerNotFound', 'Owner resource does not exist', { cause });
   }
 }
 

@@ -1,4 +1,5 @@
 import type { QueryMetrics, QueryRequest } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
 import { searchPolicies } from '../../../resource/index.ts';
 import { CooperativeScheduler, type HttpRequest, type HttpResponse } from '../../../runtime/index.ts';
 import {
@@ -27,9 +28,11 @@ export async function handleQueryPlan(exchange: Exchange): Promise<HttpResponse>
   const spec = (await longQuerySpecOf(request, runtime)) ?? querySpecOf(request);
   const turn = new CooperativeScheduler(runtime).begin();
   await prepareQuery(spec.query, turn);
+  const { definition } = container;
+  const keepsGroupOrder = headerOf(request, 'user-agent')?.includes('cosmos-netstandard-sdk/') === true;
   const body = await planTextInTurns(
     spec,
-    { partitionKey: container.definition.partitionKey, search: searchPolicies(container.definition) },
+    { partitionKey: definition.partitionKey, search: searchPolicies(definition), keepsGroupOrder },
     features === undefined ? undefined : parseFeatures(features),
     turn,
   );
@@ -41,6 +44,8 @@ const EXPLAIN = 'x-orrery-explain';
 
 export function handleItemQuery(exchange: Exchange): Reply {
   const { request, service } = exchange;
+  if (headerOf(request, 'a-im') !== undefined)
+    throw new DatabaseError('BadRequest', "A query over the change feed (header 'A-IM') is not supported.");
   const long = longQuerySpecOf(request, service.runtime);
   return long === undefined
     ? runItemQuery(exchange, querySpecOf(request))

@@ -45,26 +45,95 @@ test('index metrics name the partition key that confines a query', async () => {
   expect((await used({})).SingleIndexes).toEqual([]);
 });
 
-test('groups in an order stay within the feed range of the request', async () => {
-  await client.send('DELETE /dbs/d');
-  await deployment.makeContainer({}, 20_000);
-  await Promise.all(Array.from({ length: 40 }, (_, n) => client.upsert({ id: `${n}`, pk: `${n}` })));
-  const text = 'SELECT VALUE c.pk FROM c GROUP BY c.pk ORDER BY c.pk';
-  const plan = await client.query(text, { 'x-ms-cosmos-is-query-plan-request': 'true' });
-  const [first, second] = (await client.send('GET /dbs/d/colls/c/pkranges')).json.PartitionKeyRanges;
-  const scope = (range, max?) => ({
+describe('with a feed range', () => {
+  let ranges = [];
+  const scope = (range, max?, min = range.minInclusive) => ({
     'x-ms-documentdb-partitionkeyrangeid': range.id,
-    ...(max && { 'x-ms-start-epk': range.minInclusive, 'x-ms-end-epk': max }),
+    ...(max && { 'x-ms-start-epk': min, 'x-ms-end-epk': max }),
   });
-  const groups = (headers) => client.rows(plan.json.queryInfo.rewrittenQuery, 100, headers);
-  for (const headers of [scope(second), scope(first, '08')]) {
-    const inside = await client.rows('SELECT VALUE c.pk FROM c', 100, headers);
-    expect(inside.length).toBeLessThan(40);
-    expect(await groups(headers)).toEqual(inside.sort());
-  }
-  // How clients ask for the range that the plan names.
-  for (const max of [undefined, '00', first.maxExclusive])
-    expect(await groups(scope(first, max))).toHaveLength(40);
+  const planOf = async (text, agent = 'cosmos-netstandard-sdk/3.64.0') =>
+    (await client.query(text, { 'x-ms-cosmos-is-query-plan-request': 'true', 'user-agent': agent })).json;
+  const keysIn = async (headers) => (await client.rows('SELECT VALUE c.pk FROM c', 100, headers)).sort();
+
+  beforeEach(async () => {
+    await client.send('DELETE /dbs/d');
+    await deployment.makeContainer({}, 20_000);
+    await Promise.all(Array.from({ length: 40 }, (_, n) => client.upsert({ id: `${n}`, pk: `${n}` })));
+    ranges = (await client.send('GET /dbs/d/colls/c/pkranges')).json.PartitionKeyRanges;
+  });
+
+  test('the .NET client gets the sorted groups of each range, also of the first, to merge', async () => {
+    const plan = await planOf('SELECT c.pk, COUNT(1) AS n FROM c GROUP BY c.pk ORDER BY c.pk DESC');
+    expect(plan).toMatchObject({
+      queryInfo: { orderBy: ['Descending'], groupByAliasToAggregateType: { pk: null, n: 'Count' } },
+      queryRanges: [{ min: '', max: 'FF' }],
+    });
+    for (const range of ranges) {
+      const keys = (await keysIn(scope(range))).reverse();
+      expect(keys.length).toBeLessThan(40);
+      expect(await client.rows(plan.queryInfo.rewrittenQuery, 7, scope(range))).toEqual(
+        keys.map((pk) => ({
+          _rid: expect.stringMatching(/^\w{22}==$/),
+          orderByItems: [{ item: pk }],
+          payload: { groupByItems: [{ item: pk }], payload: { pk, n: { item: 1 } } },
+        })),
+      );
+    }
+  });
+
+  test.each([
+    ['SELECT VALUE c.pk FROM c GROUP BY c.pk ORDER BY c.pk', 'azsdk-java-cosmos/4.70.0'],
+    ['SELECT VALUE g.pk FROM (SELECT c.pk FROM c GROUP BY c.pk) g', undefined],
+    ['SELECT VALUE d FROM (SELECT DISTINCT VALUE c.pk FROM c) d', undefined],
+  ])('%s is refused for what may be one of several parts', async (text, agent) => {
+    const { rewrittenQuery } = (await planOf(text, agent)).queryInfo;
+    const rows = async (headers) => (await client.rows(rewrittenQuery, 100, headers)).sort();
+    const [first, second] = ranges;
+    for (const part of [scope(second), scope(first, first.maxExclusive, '08')]) {
+      const { status, json } = await client.query(rewrittenQuery, part);
+      expect([status, json.message]).toEqual([400, expect.stringContaining('feed range')]);
+    }
+    expect(await rows(scope(first, '08'))).toEqual(await keysIn(scope(first, '08')));
+    // How clients ask for the range that the plan names.
+    for (const max of [undefined, '00', first.maxExclusive])
+      expect(await rows(scope(first, max))).toHaveLength(40);
+  });
+});
+
+test.each(['a/b', 'a\\b', 'a#b', '#/\\?'])(
+  'an item with the id %j is stored, and repaired by its rid',
+  async (id) => {
+    const { status, json } = await client.upsert({ id });
+    expect(status).toBe(201);
+    expect(await client.rows('SELECT VALUE c.id FROM c', 100)).toEqual([id]);
+    const path = json._self.slice(0, -1);
+    const { engine } = deployment.region(0);
+    const [, database, , container] = path.split('/');
+    const target = { path: { database, container }, id: json._rid, partitionKey: ['p'] };
+    await engine.items.replace(target, Buffer.from('{"id":"plain","pk":"p"}'));
+    expect(await client.rows('SELECT VALUE c.id FROM c', 100)).toEqual(['plain']);
+  },
+);
+
+test('a query over the change feed is refused, not answered from the items', async () => {
+  const { status, json } = await client.query('SELECT * FROM c', { 'a-im': 'Full-Fidelity Feed' });
+  expect([status, json.message]).toEqual([400, expect.stringContaining('A-IM')]);
+});
+
+test('the substatus tells a missing database from a missing container', async () => {
+  const answers = await Promise.all(
+    ['x/colls/c', 'd/colls/x'].map((path) => client.send(`GET /dbs/${path}`)),
+  );
+  expect(answers.map(({ status, headers }) => [status, headers['x-ms-substatus']])).toEqual([
+    [404, '1003'],
+    [404, undefined],
+  ]);
+});
+
+test('bare tabs and line breaks in the strings of an item are stored as escapes', async () => {
+  const text = '{\n\t"id": "a\tb", "pk": "p", "q": "\\"\r\n\\\\",\n"n": 1}';
+  const created = await client.send(`POST ${DOCS}`, text, KEY_P);
+  expect(created).toMatchObject({ status: 201, json: { id: 'a\tb', q: '"\r\n\\', n: 1 } });
 });
 
 test('a replace finds its item missing before it finds fault with the body', async () => {
