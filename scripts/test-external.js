@@ -7,6 +7,7 @@ const SUITES = {
   az: 'az/run.mjs',
   terraform: 'terraform/run.mjs',
   'cassandra-python': 'cassandra-python/run.mjs',
+  'mongo-apps': 'mongo-apps/run.mjs',
   'mongo-tools': 'mongo-judges/tools.mjs',
   'mongo-crud': 'mongo-judges/crud-specification.mjs',
   'mongo-oracle': 'mongo-judges/oracle.mjs',

@@ -1,7 +1,7 @@
 // Runs the first program of docs/clients.md and the tests of this folder against a fresh server.
 // `--short` leaves out the tests that start servers of their own; `--filter TEXT` selects tests by name.
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,27 +9,14 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { start } from '../../dist/cli/library.js';
+import { buildProject, requireDotnet } from './sdk.mjs';
 
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 const ARTIFACTS = pathOf('../../node_modules/.cache/dotnet');
 const ASSEMBLY = join(ARTIFACTS, 'bin/Conformance/debug/Conformance.dll');
-/** Without these, the SDK sends telemetry and the Cosmos client asks a cloud's metadata address. */
-const QUIET = {
-  COSMOS_DISABLE_IMDS_ACCESS: 'true',
-  DOTNET_CLI_TELEMETRY_OPTOUT: '1',
-  DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE: '1',
-  DOTNET_NOLOGO: '1',
-  NUGET_CERT_REVOCATION_MODE: 'offline',
-  TESTINGPLATFORM_TELEMETRY_OPTOUT: '1',
-};
 
 const { values } = parseArgs({ options: { short: { type: 'boolean' }, filter: { type: 'string' } } });
-Object.assign(process.env, QUIET);
-const sdks = spawnSync('dotnet', ['--list-sdks'], { encoding: 'utf8' }).stdout ?? '';
-if (!/^10\./m.test(sdks)) {
-  process.stderr.write('The .NET SDK 10 is missing: install it, and put `dotnet` on PATH\n');
-  process.exit(1);
-}
+requireDotnet();
 
 const page = readFileSync(pathOf('../../docs/clients.md'), 'utf8');
 const [, program, printed] = /```csharp\n(.*?)```.*?It prints `(.*?)`/s.exec(page);
@@ -47,9 +34,7 @@ function build(firstProgram) {
   assert.match(firstProgram, /args\[0\]/, 'the first program must name the default endpoint');
   mkdirSync(ARTIFACTS, { recursive: true });
   writeFileSync(join(ARTIFACTS, 'FirstProgram.cs'), firstProgram);
-  const flags = ['-p:RestoreLockedMode=true', '-p:UseSharedCompilation=false', '-nodeReuse:false'];
-  const command = ['build', pathOf('Conformance.csproj'), '--artifacts-path', ARTIFACTS, ...flags];
-  if (spawnSync('dotnet', command, { stdio: 'inherit' }).status !== 0) process.exit(1);
+  buildProject(pathOf('Conformance.csproj'), ARTIFACTS);
 }
 
 /** The step that docs/clients.md describes. */

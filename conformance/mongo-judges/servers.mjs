@@ -6,6 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { BSON, MongoClient, MongoServerError } from 'mongodb';
 
@@ -34,23 +35,36 @@ export function quit(message) {
 }
 
 export function startOrrery() {
+  return startDefaultOrrery('--regions', 'West US');
+}
+
+export function startDefaultOrrery(...flags) {
   return start(
     process.execPath,
-    (folder) => [LAUNCHER, 'start', '--data', folder, '--port', '0', '--regions', 'West US', '--json'],
+    (folder) => [LAUNCHER, 'start', '--data', folder, '--port', '0', '--json', ...flags],
     (line) => JSON.parse(line).apis?.mongo,
   );
 }
 
-export async function startMongod() {
+export async function startMongod(...flags) {
   const probe = createServer().listen(0, '127.0.0.1');
   await once(probe, 'listening');
   const { port } = probe.address();
   await once(probe.close(), 'close');
   return start(
     'mongod',
-    (folder) => ['--dbpath', folder, '--port', `${port}`, '--bind_ip', '127.0.0.1', '--nounixsocket'],
-    (line) => line.includes('Waiting for connections') && `mongodb://127.0.0.1:${port}`,
+    (folder) => ['--dbpath', folder, '--port', `${port}`, '--bind_ip', '127.0.0.1', '--nounixsocket', ...flags],
+    (line) => line.includes('Waiting for connections') && `mongodb://127.0.0.1:${port}/?directConnection=true`,
   );
+}
+
+/** A mongod with transactions and change streams. */
+export async function startReplicaSet() {
+  const client = await startMongod('--replSet', 'globaldb');
+  const admin = client.db('admin');
+  await admin.command({ replSetInitiate: {} });
+  while (!(await admin.command({ hello: 1 })).isWritablePrimary) await sleep(100);
+  return client;
 }
 
 /** Gives `{ rows }`, the documents of the cursor or else the reply, or `{ code, error }`. */
