@@ -35,6 +35,8 @@ export interface PutChange extends Write {
   readonly ttl?: number | undefined;
   /** Hides the item from SQL queries and from all scans except those in key order. */
   readonly isUnindexed?: boolean | undefined;
+  /** The change feed's details call the write a patch, although it has no edits. */
+  readonly isUpdate?: boolean | undefined;
 }
 
 /** What to do with an item. Deleting a missing item does nothing. */

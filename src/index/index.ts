@@ -58,6 +58,7 @@ export {
   type Shape,
 } from './spatial/shape.ts';
 export { bm25Score } from './text/bm25.ts';
+export { stopWordsOf } from './text/stop-words.ts';
 export {
   type AnalyzedText,
   analyzePhraseSteps,

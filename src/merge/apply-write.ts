@@ -221,10 +221,10 @@ function alone(put: StoredPut): StoredPut {
 }
 
 /** What not all writes have. */
-export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed'>;
+export type PutMarks = Pick<Put, 'keeps' | 'contestsDeletes' | 'isUnindexed' | 'isUpdate'>;
 
-export function isUnmarked({ keeps, contestsDeletes, isUnindexed }: PutMarks): boolean {
-  return keeps !== true && contestsDeletes !== true && isUnindexed !== true;
+export function isUnmarked({ keeps, contestsDeletes, isUnindexed, isUpdate }: PutMarks): boolean {
+  return keeps !== true && contestsDeletes !== true && isUnindexed !== true && isUpdate !== true;
 }
 
 /**
@@ -232,10 +232,11 @@ export function isUnmarked({ keeps, contestsDeletes, isUnindexed }: PutMarks): b
  * Assign them to a new put rather than spreading both: on Node.js 20 each such copy gets a hidden class of
  * its own, and every write of an account with one write region has a mark.
  */
-export function marksOf({ keeps, contestsDeletes, isUnindexed }: PutMarks): PutMarks {
+export function marksOf({ keeps, contestsDeletes, isUnindexed, isUpdate }: PutMarks): PutMarks {
   return {
     ...(keeps === true ? { keeps } : {}),
     ...(contestsDeletes === true ? { contestsDeletes } : {}),
     ...(isUnindexed === true ? { isUnindexed } : {}),
+    ...(isUpdate === true ? { isUpdate } : {}),
   };
 }

@@ -36,6 +36,8 @@ export interface Put extends Operation {
   readonly contestsDeletes?: true | undefined;
   /** Excludes this version of the item from indexes; queries skip it. */
   readonly isUnindexed?: true | undefined;
+  /** A full write that change streams report as an update. Only the log keeps it; no merge reads it. */
+  readonly isUpdate?: true | undefined;
   /** The losers that the origin had seen and that this write supersedes; see conflict.ts. */
   readonly losers?: readonly Loser[] | undefined;
   /** The complete item as JSON text, as visible at the origin after the write. */

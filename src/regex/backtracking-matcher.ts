@@ -32,6 +32,7 @@ const NO_PLACES = [0, -1] as const;
 export class BacktrackingMatcher {
   readonly #pattern: BacktrackingPattern;
   readonly #text: string;
+  readonly #stepsMax: number;
   readonly #registers: number[];
   /**
    * What is to be done when a way leads nowhere, in pairs: an instruction to go on from and its place in the
@@ -49,7 +50,8 @@ export class BacktrackingMatcher {
   /** What of it was kept. */
   #kept = 0;
 
-  constructor(pattern: BacktrackingPattern, text: string) {
+  constructor(pattern: BacktrackingPattern, text: string, stepsMax = STEPS_MAX) {
+    this.#stepsMax = stepsMax;
     this.#pattern = pattern;
     this.#text = text;
     this.#registers = new Array<number>(pattern.registerCount).fill(-1);
@@ -84,7 +86,7 @@ export class BacktrackingMatcher {
           this.#registers[1] = this.#place;
           return [start, this.#place];
         }
-        if (this.#steps > STEPS_MAX)
+        if (this.#steps > this.#stepsMax)
           throw refusePattern(this.#pattern.source, 'the backtracking limit was exceeded');
         yield;
       }

@@ -8,12 +8,16 @@ import { refusePattern, translatePattern } from './pcre-pattern.ts';
 import { RegexSearch } from './regex-search.ts';
 import { type BacktrackingPattern, compileBacktracking } from './tried-program.ts';
 
-/** Longer ones take too long to be read. */
-const PATTERN_LENGTH_MAX = 4_096;
-/** Instructions of a compiled pattern. */
-const PROGRAM_SIZE_MAX = 1_000;
-/** The same by estimate, which may be wrong by some factor. */
-const ESTIMATE_MAX = 4 * PROGRAM_SIZE_MAX;
+export interface PatternLimits {
+  /** Characters; longer patterns take too long to be read. */
+  readonly length: number;
+  /** Instructions of a compiled pattern. */
+  readonly programSize: number;
+}
+
+const SQL_LIMITS: PatternLimits = { length: 4_096, programSize: 1_000 };
+/** An estimate may be wrong by this factor, and a backtracking program may be so much larger. */
+const SIZE_MARGIN = 4;
 /**
  * Instructions times characters of one search: the work of the worst pattern, some 12 ns each when measured.
  * A query has to end some time.
@@ -34,8 +38,13 @@ export type Regex = RE2JS | BacktrackingPattern;
  * Undefined when pattern or modifiers are not valid.
  * @throws DatabaseError `BadRequest` for a valid pattern that is not searched for.
  */
-export function compileRegex(pattern: string, modifiers: string, isTest: boolean): Regex | undefined {
-  if (pattern.length > PATTERN_LENGTH_MAX) throw refusePattern(pattern, 'it is too long');
+export function compileRegex(
+  pattern: string,
+  modifiers: string,
+  isTest: boolean,
+  limits = SQL_LIMITS,
+): Regex | undefined {
+  if (pattern.length > limits.length) throw refusePattern(pattern, 'it is too long');
   let flags = RE2JS.LOOKBEHINDS;
   for (const modifier of modifiers) {
     if (!Object.hasOwn(MODIFIERS, modifier)) return undefined;
@@ -46,11 +55,13 @@ export function compileRegex(pattern: string, modifiers: string, isTest: boolean
     isMultiline: modifiers.includes('m'),
     isTest,
   });
-  if (translated === undefined) return compileBeyond(pattern, modifiers, isTest);
+  if (translated === undefined)
+    return compileBeyond(pattern, modifiers, isTest, SIZE_MARGIN * limits.programSize);
   // Those that would be far too large are not even made.
-  if (estimatedSize(translated) > ESTIMATE_MAX) throw refusePattern(pattern, 'it repeats too much');
+  if (estimatedSize(translated) > SIZE_MARGIN * limits.programSize)
+    throw refusePattern(pattern, 'it repeats too much');
   const regex = compileTranslated(pattern, translated, flags);
-  if (regex !== undefined && regex.programSize() > PROGRAM_SIZE_MAX)
+  if (regex !== undefined && regex.programSize() > limits.programSize)
     throw refusePattern(pattern, 'it is too large');
   return regex;
 }
@@ -67,9 +78,14 @@ function compileTranslated(pattern: string, source: string, flags: number): RE2J
 }
 
 /** What no automaton can search for. */
-function compileBeyond(pattern: string, modifiers: string, isTest: boolean): BacktrackingPattern | undefined {
+function compileBeyond(
+  pattern: string,
+  modifiers: string,
+  isTest: boolean,
+  sizeMax: number,
+): BacktrackingPattern | undefined {
   try {
-    return compileBacktracking(pattern, modifiers, isTest);
+    return compileBacktracking(pattern, modifiers, isTest, sizeMax);
   } catch (error) {
     if (error instanceof UnknownConstruct) throw refusePattern(pattern, `it has ${error.message}`);
     if (error instanceof InvalidPattern) return undefined;
@@ -105,8 +121,15 @@ export function isShort(regex: Regex, text: string, group = 0): regex is RE2JS {
   return isAutomaton(regex) && effortOf(regex, text, group) <= UNINTERRUPTED_EFFORT_MAX;
 }
 
-export function searchFor(regex: Regex, text: string, group = 0): RegexSearch | BacktrackingMatcher {
-  return isAutomaton(regex) ? new RegexSearch(regex, text, group) : new BacktrackingMatcher(regex, text);
+export function searchFor(
+  regex: Regex,
+  text: string,
+  group = 0,
+  stepsMax?: number,
+): RegexSearch | BacktrackingMatcher {
+  return isAutomaton(regex)
+    ? new RegexSearch(regex, text, group)
+    : new BacktrackingMatcher(regex, text, stepsMax);
 }
 
 export function checkCost(pattern: string, regex: Regex, text: string, group: number): void {

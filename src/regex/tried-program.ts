@@ -63,9 +63,14 @@ export interface BacktrackingPattern {
  * `isTest`: nobody will ask what groups took.
  * @throws InvalidPattern for what is no pattern; UnknownConstruct, whose message says what is not known.
  */
-export function compileBacktracking(pattern: string, modifiers: string, isTest = false): BacktrackingPattern {
+export function compileBacktracking(
+  pattern: string,
+  modifiers: string,
+  isTest = false,
+  sizeMax = PROGRAM_SIZE_MAX,
+): BacktrackingPattern {
   const { root, groupCount } = parsePattern(pattern, modifiers);
-  const assembler = new Assembler(2 * (groupCount + 1), !isTest || has(root, 'reference'));
+  const assembler = new Assembler(2 * (groupCount + 1), !isTest || has(root, 'reference'), sizeMax);
   assembler.addRoot(root);
   const { program, registerCount, runCount } = assembler;
   return { source: pattern, program, registerCount, groupCount, runCount };
@@ -95,8 +100,10 @@ class Assembler {
   registerCount: number;
   runCount = 0;
   readonly #catches: boolean;
+  readonly #sizeMax: number;
 
-  constructor(registerCount: number, catches: boolean) {
+  constructor(registerCount: number, catches: boolean, sizeMax: number) {
+    this.#sizeMax = sizeMax;
     this.registerCount = registerCount;
     this.#catches = catches;
   }
@@ -120,7 +127,7 @@ class Assembler {
   }
 
   emit(instruction: Instruction): void {
-    if (this.program.length >= PROGRAM_SIZE_MAX) throw new UnknownConstruct('too many repetitions');
+    if (this.program.length >= this.#sizeMax) throw new UnknownConstruct('too many repetitions');
     this.program.push(instruction);
   }
 

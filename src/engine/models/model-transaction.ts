@@ -109,7 +109,7 @@ export class ModelTransaction implements ItemTransaction {
     return itemOf(put);
   }
 
-  #intentOf(id: string, { body, edits, ttl, isUnindexed }: PutChange): PutIntent {
+  #intentOf(id: string, { body, edits, ttl, isUnindexed, isUpdate }: PutChange): PutIntent {
     const item = readReplacement(
       this.#handle,
       body,
@@ -126,12 +126,13 @@ export class ModelTransaction implements ItemTransaction {
         ttl,
         isUnindexed: isUnindexed || undefined,
       };
-    if (edits === undefined && ttl === undefined && isUnindexed !== true) return intent;
+    if (edits === undefined && ttl === undefined && isUnindexed !== true && isUpdate !== true) return intent;
     return {
       ...intent,
       edits,
       ttl: ttl === undefined ? intent.ttl : checkTtl(ttl, 'ttl'),
       isUnindexed: isUnindexed === true ? true : intent.isUnindexed,
+      isUpdate: isUpdate || undefined,
     };
   }
 }

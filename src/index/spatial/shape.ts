@@ -93,13 +93,13 @@ const POSITIONS_BETWEEN_TURNS = 256;
 const PLACES_BETWEEN_TURNS = 100;
 
 /** Points, LineStrings, Polygons and MultiPolygons; anything else is invalid, with the reason. */
-export function parseShape(value: Json, surface: Surface): ParsedShape {
-  return finish(parseShapeSteps(value, surface));
+export function parseShape(value: Json, surface: Surface, positionsMax?: number): ParsedShape {
+  return finish(parseShapeSteps(value, surface, positionsMax));
 }
 
 /** `parseShape` that can be left in the middle. */
-export function* parseShapeSteps(value: Json, surface: Surface): Steps<ParsedShape> {
-  const parsed = yield* readShapeSteps(value, surface);
+export function* parseShapeSteps(value: Json, surface: Surface, positionsMax?: number): Steps<ParsedShape> {
+  const parsed = yield* readShapeSteps(value, surface, positionsMax);
   if (parsed.kind === 'invalid' || parsed.shape.areas.length === 0) return parsed;
   yield;
   try {
@@ -116,9 +116,13 @@ export function readShape(value: Json, surface: Surface): ParsedShape {
 }
 
 /** `readShape` that can be left in the middle. */
-export function* readShapeSteps(value: Json, surface: Surface): Steps<ParsedShape> {
+export function* readShapeSteps(
+  value: Json,
+  surface: Surface,
+  positionsMax = POSITIONS_MAX,
+): Steps<ParsedShape> {
   try {
-    return { kind: 'shape', shape: yield* new ShapeReader(surface).readSteps(value) };
+    return { kind: 'shape', shape: yield* new ShapeReader(surface, positionsMax).readSteps(value) };
   } catch (error) {
     return invalid(error);
   }
@@ -139,8 +143,10 @@ function refuse(reason: string): never {
 class ShapeReader {
   readonly #surface: Surface;
   readonly #counter = new StepCounter(POSITIONS_BETWEEN_TURNS);
+  readonly #positionsMax: number;
 
-  constructor(surface: Surface) {
+  constructor(surface: Surface, positionsMax: number) {
+    this.#positionsMax = positionsMax;
     this.#surface = surface;
   }
 
@@ -192,7 +198,8 @@ class ShapeReader {
     const [first, second, ...rest] = arrayOf(value);
     const [x, y] = [rounded(first), rounded(second)];
     this.#counter.add();
-    if (this.#counter.total > POSITIONS_MAX) refuse(`A geometry has at most ${POSITIONS_MAX} positions.`);
+    if (this.#counter.total > this.#positionsMax)
+      refuse(`A geometry has at most ${this.#positionsMax} positions.`);
     const isPosition =
       typeof x === 'number' && typeof y === 'number' && rest.length <= 1 && rest.every(isNumeric);
     if (!isPosition) refuse('A position must be an array of two or three numbers.');

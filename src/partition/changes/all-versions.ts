@@ -231,7 +231,7 @@ function toldOf(
     time,
     body: operation.body,
     isExpired: false,
-    ...(operation.patch && { isPatch: true }),
+    ...((operation.patch || operation.isUpdate) && { isPatch: true }),
   };
 }
 

@@ -21,7 +21,8 @@ import { decodeRetryRecord, encodeRetryRecord, type RetryRecord } from './retry-
  *   put, delete, settle, expiry, refer:  item key, fields
  *   transaction:  count, then for each change: kind, item key, length of the fields, fields
  * Fields of a put: incarnation, flags (1 = priority, 2 = patch, 4 = time to live, 8 = keeps, 16 = losers,
- * 32 = unindexed, 64 = contests deletes), [priority], [time to live + 1],
+ * 32 = unindexed, 64 = contests deletes, 128 = update, which older releases ignore),
+ * [priority], [time to live + 1],
  * [patch: origin and n of its base, edits], [losers], body to the end;
  * of a delete: count, incarnations, [losers]; of an expiry: [losers]; of a settle or refer: count,
  * (origin, n) of each conflict.
@@ -78,8 +79,9 @@ const FLAG_KEEPS = 8;
 const FLAG_LOSERS = 16;
 const FLAG_UNINDEXED = 32;
 const FLAG_CONTESTS_DELETES = 64;
+const FLAG_UPDATE = 128;
 /** What few puts have. */
-const MARKED = FLAG_KEEPS | FLAG_LOSERS | FLAG_UNINDEXED | FLAG_CONTESTS_DELETES;
+const MARKED = FLAG_KEEPS | FLAG_LOSERS | FLAG_UNINDEXED | FLAG_CONTESTS_DELETES | FLAG_UPDATE;
 
 const KINDS = {
   put: KIND_PUT,
@@ -178,6 +180,7 @@ function encodeFields(writer: ByteWriter, operation: ItemOperation): void {
     (ttl === undefined ? 0 : FLAG_TTL) |
     (keeps === true ? FLAG_KEEPS : 0) |
     (losers === undefined ? 0 : FLAG_LOSERS) |
+    (operation.isUpdate === true ? FLAG_UPDATE : 0) |
     (operation.isUnindexed === true ? FLAG_UNINDEXED : 0) |
     (operation.contestsDeletes === true ? FLAG_CONTESTS_DELETES : 0);
   writer.uint(incarnation).u8(flags);
@@ -330,7 +333,8 @@ function decodeFields(reader: ByteReader, kind: number, head: EntryHead): ItemOp
   const keeps = (flags & FLAG_KEEPS) === 0 ? undefined : (true as const);
   const isUnindexed = (flags & FLAG_UNINDEXED) === 0 ? undefined : (true as const);
   const contestsDeletes = (flags & FLAG_CONTESTS_DELETES) === 0 ? undefined : (true as const);
-  return Object.assign(put, { keeps, losers, isUnindexed, contestsDeletes });
+  const isUpdate = (flags & FLAG_UPDATE) === 0 ? undefined : (true as const);
+  return Object.assign(put, { keeps, losers, isUnindexed, contestsDeletes, isUpdate });
 }
 
 function decodePatch(reader: ByteReader) {

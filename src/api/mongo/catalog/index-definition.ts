@@ -15,7 +15,7 @@ import {
   type Value,
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
-import { compileFilter } from '../match/index.ts';
+import { isTextLanguage } from '../match/index.ts';
 
 const INDEXES_MAX = 64;
 const FIELDS_MAX = 32;
@@ -109,12 +109,7 @@ function normalizeText(options: Fields, pattern: Doc, spec: Doc): Map<string, nu
   const given = options.nested('weights');
   for (const field of given?.body.keys() ?? []) weights.set(field, given?.count(field) ?? 1);
   const language = options.string('default_language') ?? 'english';
-  // Refuses an unknown language.
-  compileFilter(doc({ $text: { $search: '', $language: language } }), {
-    nowMs: 0,
-    random: () => 0,
-    textFields: weights,
-  });
+  if (!isTextLanguage(language)) throw cannotCreateIndex(`default_language is not valid: ${show(language)}`);
   if ((options.string('language_override') ?? 'language') !== 'language')
     throw unsupported('language_override');
   spec.set('key', key).set('weights', new Map([...weights].sort()));

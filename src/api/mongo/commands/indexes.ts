@@ -9,6 +9,7 @@ import type { Fields } from '../fields.ts';
 import type { Commands, Operation } from '../operation.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
+import { checkStoredGeometries } from '../write/geo-indexes.ts';
 
 const BUILD_POLL_MS = 10;
 /** A longer build continues in the background; queries scan until it ends. */
@@ -57,6 +58,7 @@ async function createIndexes(operation: Operation): Promise<Doc> {
   const added = (operation.documents('indexes') ?? operation.missing('indexes')).map(parseIndex);
   if (added.length === 0) throw new MongoError('BadValue', 'Must specify at least one index to create');
   const before = catalog.find(namespace);
+  if (before !== undefined) await checkStoredGeometries(operation, before, added);
   await catalog.ensure(namespace, {
     ...DEFAULT_SCHEMA,
     indexes: added.reduce(withIndex, DEFAULT_SCHEMA.indexes),

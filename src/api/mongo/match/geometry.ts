@@ -9,7 +9,7 @@ export type Pair = [number, number];
 /** The radius of MongoDB's spherical earth, in metres. */
 export const EARTH_RADIUS = 6_378_100;
 const RADIANS = Math.PI / 180;
-const STRICT_WINDING = 'urn:x-mongodb:crs:strictwinding:EPSG:4326';
+export const STRICT_WINDING = 'urn:x-mongodb:crs:strictwinding:EPSG:4326';
 const SYSTEMS: MaybeValue[] = ['EPSG:4326', 'urn:ogc:def:crs:OGC:1.3:CRS84', STRICT_WINDING];
 
 /** The elements of an array or the values of a document. */
@@ -19,7 +19,7 @@ export const isOnEarth = ([x, y]: Pair): boolean => Math.abs(x) <= 180 && Math.a
 
 /** A legacy pair: the first two members of an array or a document. */
 export function pairIn(value: MaybeValue): Pair | undefined {
-  const [x, y] = membersOf(value);
+  const [x, y] = isDoc(value) || Array.isArray(value) ? value.values() : [];
   const pair: Pair = [toNumber(x), toNumber(y)];
   return pair.every(Number.isFinite) ? pair : undefined;
 }
@@ -47,7 +47,7 @@ function coordinatesOf(value: MaybeValue): Json {
 
 /** A shape, or the reason why there is none. */
 export function shapeOf(type: string, coordinates: Json, surface = EARTH): Shape | string {
-  const parsed = parseShape({ type, coordinates }, surface);
+  const parsed = parseShape({ type, coordinates }, surface, Infinity);
   return parsed.kind === 'shape' ? parsed.shape : parsed.reason;
 }
 
@@ -55,7 +55,7 @@ export function shapeOf(type: string, coordinates: Json, surface = EARTH): Shape
 function polygonOf(rings: Json, isStrict: boolean): Shape | string {
   if (isStrict || !Array.isArray(rings) || !Array.isArray(rings[0])) return shapeOf('Polygon', rings);
   const outer = shapeOf('Polygon', [rings[0]]);
-  if (typeof outer === 'string') return outer;
+  if (typeof outer === 'string' || (rings.length === 1 && !outer.areas[0]?.isInverse)) return outer;
   return shapeOf('Polygon', outer.areas[0]?.isInverse ? rings.with(0, rings[0].toReversed()) : rings);
 }
 

@@ -53,8 +53,13 @@ export function compileSchema(spec: MaybeValue): ValueTest {
   return (value) => tests.every((test) => test(value));
 }
 
+/** Whether a value passes one keyword of a valid schema. */
+export function passesKeyword(schema: Doc, name: string, value: Value): boolean {
+  return entryOf(KEYWORDS, name)?.(schema.get(name) as Value, name, schema)?.(value) ?? true;
+}
+
 /** In a schema, documents are equal whatever the order of their fields. */
-function withSortedFields(value: Value): Value {
+export function withSortedFields(value: Value): Value {
   if (Array.isArray(value)) return value.map(withSortedFields);
   if (!isDoc(value)) return value;
   return new Map([...value.keys()].sort().map((name) => [name, withSortedFields(value.get(name) as Value)]));

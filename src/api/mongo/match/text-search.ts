@@ -1,34 +1,7 @@
-import { analyzerFor } from '../../../index/index.ts';
-import { type Doc, fail, isDoc, type MaybeValue, show, unsupported, type Value } from '../bson/index.ts';
+import { type Doc, fail, isDoc, type MaybeValue, type Value } from '../bson/index.ts';
 import { type Context, needBoolean, needString, optionsOf, TEXT_SCORES } from '../expression/index.ts';
 import type { ValueTest } from './path-walk.ts';
-
-const LANGUAGES = {
-  english: 'en',
-  german: 'de',
-  spanish: 'es',
-  french: 'fr',
-  italian: 'it',
-  portuguese: 'pt',
-} as const;
-
-const withoutMarks = (text: string): string => text.normalize('NFD').replace(/\p{M}/gu, '');
-
-/** Splits a text into stems without stop words. A stem keeps the case of its word. */
-function termsIn(language: MaybeValue): (text: string) => string[] {
-  const wordsOf = (text: string): string[] => text.match(/[\p{L}\p{N}_']+/gu) ?? [];
-  if (language === 'none') return wordsOf;
-  const code = Object.entries(LANGUAGES).find((names) => names.includes(language as string))?.[1];
-  if (code === undefined) throw unsupported(`Text search in the language ${show(language)}`);
-  const analyzer = analyzerFor(code);
-  return (text) =>
-    wordsOf(text).flatMap((word) =>
-      analyzer
-        .analyze(word)
-        .filter((stem) => stem !== undefined)
-        .map((stem) => (word === word.toLowerCase() ? stem : word.slice(0, stem.length))),
-    );
-}
+import { folded, termsIn } from './text-terms.ts';
 
 function* weightedTexts(
   value: MaybeValue,
@@ -60,20 +33,17 @@ export function textTest(operand: Value, { textFields, textLanguage }: Context):
     $caseSensitive = false,
     $diacriticSensitive = false,
   } = optionsOf(operand, '$text', '$search $language? $caseSensitive? $diacriticSensitive?');
-  const [keepsCase, keepsMarks] = [$caseSensitive, $diacriticSensitive].map((flag) =>
-    needBoolean(flag, '$text', 14),
-  );
-  const folded = (text: string): string => {
-    const cased = keepsCase ? text : text.toLowerCase();
-    return keepsMarks ? cased : withoutMarks(cased);
+  const sensitivity = {
+    keepsCase: needBoolean($caseSensitive, '$text', 14),
+    keepsMarks: needBoolean($diacriticSensitive, '$text', 14),
   };
-  const termsOf = termsIn($language);
+  const termsOf = termsIn($language, sensitivity);
   const [wanted, banned] = [new Set<string>(), new Set<string>()];
   const phrases: { phrase: string; isWanted: boolean }[] = [];
-  for (const [, minus, phrase, word = ''] of folded(needString($search, '$search', 14)).matchAll(
+  for (const [, minus, phrase, word = ''] of needString($search, '$search', 14).matchAll(
     /(-?)(?:"([^"]*)"|([^\s"]+))/g,
   )) {
-    if (phrase) phrases.push({ phrase, isWanted: !minus });
+    if (phrase) phrases.push({ phrase: folded(phrase, sensitivity), isWanted: !minus });
     for (const term of termsOf(minus ? word : (phrase ?? word))) (minus ? banned : wanted).add(term);
   }
   if (textFields === undefined) fail('IndexNotFound', 'text index required for $text query');
@@ -81,8 +51,8 @@ export function textTest(operand: Value, { textFields, textLanguage }: Context):
     const texts: string[] = [];
     let score = 0;
     for (const [original, weight] of weightedTexts(root, '', textFields)) {
-      const text = folded(original);
-      const terms = termsOf(text);
+      const text = folded(original, sensitivity);
+      const terms = termsOf(original);
       if (terms.some((term) => banned.has(term))) return false;
       score += weight * scoreOf(text, terms, wanted);
       texts.push(text);

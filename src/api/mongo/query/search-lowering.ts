@@ -4,6 +4,7 @@ import type { Filter } from '../../../resource/index.ts';
 import { isDoc, isNumeric, jsonOf, toNumber } from '../bson/index.ts';
 import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
 import type { Index } from '../catalog/index-definition.ts';
+import { isIndexedText } from '../match/index.ts';
 import { anyOf, type Operator } from './lowering.ts';
 
 const EARTH_METERS = 6_378_100;
@@ -27,6 +28,7 @@ export function lowerText({ weights, spec }: Index, operators: readonly Operator
   const search = options.get('$search');
   const language = options.get('$language') ?? spec.get('default_language');
   if (typeof search !== 'string' || (language !== 'english' && language !== 'en')) return undefined;
+  if (!isIndexedText(search)) return undefined;
   const text = search.normalize('NFD').replace(/\p{M}/gu, '');
   const terms: Filter[] = [];
   for (const field of weights?.keys() ?? []) {

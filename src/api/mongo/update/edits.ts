@@ -3,14 +3,17 @@ import type { PathEdit } from '../../../resource/index.ts';
 import {
   ANNOTATION,
   annotationOf,
+  bsonSize,
   type Doc,
   doc,
   isDoc,
   isIdentical,
+  isIndex,
   itemPath,
   jsonOf,
   type MaybeValue,
   toNumber,
+  type Value,
   valueAtPath,
 } from '../bson/index.ts';
 import { isDecimal } from '../expression/index.ts';
@@ -55,18 +58,49 @@ export function editsOf(before: Doc, after: Doc, touches: readonly Touch[]): Pat
   return edits;
 }
 
+/** A field whose value differs; without `value`, it was removed. */
+interface Difference {
+  readonly parts: string[];
+  readonly value?: Value;
+}
+
+function differencesOf(before: Doc, after: Doc, prefix: string[] = []): Difference[] {
+  const removed = [...before.keys()].filter((name) => !after.has(name));
+  const changed = [...after].flatMap(([name, value]): Difference[] => {
+    const [previous, parts] = [before.get(name), [...prefix, name]];
+    if (isDoc(previous) && isDoc(value)) return differencesOf(previous, value, parts);
+    return isIdentical(previous, value) ? [] : [{ parts, value }];
+  });
+  return [...removed.map((name) => ({ parts: [...prefix, name] })), ...changed];
+}
+
+/** What MongoDB's log takes for a list of changes, besides the changed fields. */
+const DELTA_BYTES = 28;
+
+/** MongoDB reports the result of a pipeline as an update if the changes take less room than the document. */
+export function isReportedAsUpdate(before: Doc, after: Doc): boolean {
+  const differences = differencesOf(before, after);
+  const bytes = differences.reduce(
+    (sum, { parts, value = false }) => sum + 2 + Buffer.byteLength(parts.at(-1) ?? '') + bsonSize(value),
+    DELTA_BYTES,
+  );
+  return differences.length > 0 && bytes < bsonSize(after, bytes);
+}
+
 /** The `updateDescription` of a change event. A changed array is reported whole. */
-export function describeUpdate(before: Doc, after: Doc): Doc {
-  const updatedFields: Doc = new Map();
+export function describeUpdate(before: Doc, after: Doc, isExpanded = false): Doc {
+  const [updatedFields, ambiguous] = [doc(), doc()];
   const removedFields: string[] = [];
-  const visit = (old: Doc, current: Doc, prefix: string): void => {
-    for (const name of old.keys()) if (!current.has(name)) removedFields.push(prefix + name);
-    for (const [name, value] of current) {
-      const previous = old.get(name);
-      if (isDoc(previous) && isDoc(value)) visit(previous, value, `${prefix}${name}.`);
-      else if (!isIdentical(previous, value)) updatedFields.set(prefix + name, value);
-    }
-  };
-  visit(before, after, '');
-  return doc({ updatedFields, removedFields, truncatedArrays: [] });
+  for (const { parts, value } of differencesOf(before, after)) {
+    const path = parts.join('.');
+    if (value === undefined) removedFields.push(path);
+    else updatedFields.set(path, value);
+    if (parts.some((part, at) => part.includes('.') || (at > 0 && isIndex(part)))) ambiguous.set(path, parts);
+  }
+  return doc({
+    updatedFields,
+    removedFields,
+    truncatedArrays: [],
+    disambiguatedPaths: isExpanded ? ambiguous : undefined,
+  });
 }

@@ -17,15 +17,15 @@ import { type Context, splitPath } from '../expression/index.ts';
 import { isOperatorDoc, type Matcher } from '../match/index.ts';
 import { compileReshapes, type Reshape } from '../projection/index.ts';
 import { Draft } from './draft.ts';
-import { editsOf } from './edits.ts';
+import { editsOf, isReportedAsUpdate } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
 import { compileArrayFilters, inPathOrder } from './update-paths.ts';
 
 /** A compiled update. Its methods change nothing that they are given. */
 export interface Updater {
   readonly kind: 'operators' | 'replacement' | 'pipeline';
-  /** `edits` is undefined if the document is written whole. */
-  apply(original: Doc): { doc: Doc; isModified: boolean; edits: PathEdit[] | undefined };
+  /** `edits` is undefined if the document is written whole; `isUpdate` then says how it is reported. */
+  apply(original: Doc): { doc: Doc; isModified: boolean; edits: PathEdit[] | undefined; isUpdate?: boolean };
   /** The document to insert when nothing matches the filter. */
   upsert(filter: Doc, newId: () => Value): Doc;
   /** How operators made the document that `upsert` gave; undefined for the other kinds. */
@@ -96,7 +96,8 @@ function wholeUpdater(kind: Updater['kind'], reshape: Reshape): Updater {
     kind,
     apply(original) {
       const result = run(original);
-      return { doc: result, isModified: !isIdentical(original, result), edits: undefined };
+      const isUpdate = kind === 'pipeline' && isReportedAsUpdate(original, result);
+      return { doc: result, isModified: !isIdentical(original, result), edits: undefined, isUpdate };
     },
     upsert: (filter, newId) => withId(run(seedOf(filter, kind === 'replacement')), newId),
   };

@@ -15,10 +15,11 @@ import {
 } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { timeOf } from '../catalog/time-series.ts';
-import { compileFilter, type Matcher } from '../match/index.ts';
+import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
+import { checkGeometries } from './geo-indexes.ts';
 import { withParents } from './merge-edits.ts';
 import { type RetryableStatement, recordAttempt } from './retry.ts';
 
@@ -26,6 +27,8 @@ export interface NewVersion {
   readonly document: Doc;
   /** Lets regions merge concurrent updates by field. */
   readonly edits?: readonly PathEdit[] | undefined;
+  /** Change streams report an update, although the document is written whole. */
+  readonly isUpdate?: boolean | undefined;
 }
 
 export type Decision = NewVersion | 'keep' | 'delete';
@@ -50,6 +53,16 @@ export function withId({ services }: Operation, document: Doc): Doc {
   );
 }
 
+/** A document for which `$expr` throws fails the validation. */
+function passes(matcher: Matcher, document: Doc): boolean {
+  try {
+    return matcher.test(document);
+  } catch (error) {
+    if (error instanceof MongoError) return false;
+    throw error;
+  }
+}
+
 function validate(
   operation: Operation,
   collection: Collection,
@@ -67,9 +80,10 @@ function validate(
       ? known.matcher
       : compileFilter(validator, operation.contextFor(collection));
   validators.set(operation, { collection, matcher });
-  if (matcher.test(document) || (level === 'moderate' && before !== undefined && !matcher.test(before)))
+  if (passes(matcher, document) || (level === 'moderate' && before !== undefined && !passes(matcher, before)))
     return;
-  const errInfo = { failingDocumentId: document.get('_id'), details: { specifiedAs: validator } };
+  const details = explainMismatch(validator, document, operation.contextFor(collection));
+  const errInfo = { failingDocumentId: document.get('_id'), details };
   throw new MongoError('DocumentValidationFailure', 'Document failed validation', doc({ errInfo }));
 }
 
@@ -93,12 +107,13 @@ function checkParallelArrays({ indexes }: Collection, document: Doc): void {
 export function putOf(
   operation: Operation,
   collection: Collection,
-  { document, edits }: NewVersion,
+  { document, edits, isUpdate }: NewVersion,
   before?: Doc,
 ): PutChange {
   validate(operation, collection, document, before);
   checkParallelArrays(collection, document);
   if (collection.timeSeries !== undefined) timeOf(collection.timeSeries, document);
+  checkGeometries(operation, collection, document, before);
   if (collection.shardKey !== undefined && collection.shardValueOf(document) === undefined)
     throw new MongoError(
       'ShardKeyNotFound',
@@ -109,7 +124,13 @@ export function putOf(
   const body = Buffer.from(toItemText(document));
   checkDocumentSize(operation, document, body.length, before === undefined);
   const hasEdits = edits !== undefined && body.length <= EDITED_BYTES_MAX;
-  return { kind: 'put', body, edits: hasEdits ? withParents(operation, edits) : undefined, ttl };
+  return {
+    kind: 'put',
+    body,
+    edits: hasEdits ? withParents(operation, edits) : undefined,
+    ttl,
+    isUpdate: isUpdate || (edits && !hasEdits),
+  };
 }
 
 /** Atomic read-modify-write. `decide` may run more than once. @throws AlreadyExecuted */

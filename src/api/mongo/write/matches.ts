@@ -42,7 +42,9 @@ export async function writeMatches(
       if (before === undefined) return 'keep';
       if (updater === 'delete') return 'delete';
       update = updater.apply(before);
-      return update.isModified ? { document: checkStorable(update.doc), edits: update.edits } : 'keep';
+      return update.isModified
+        ? { document: checkStorable(update.doc), edits: update.edits, isUpdate: update.isUpdate }
+        : 'keep';
     };
     await modifyDocument(operation, collection, key, decide, retry);
     if (before === undefined) return false;

@@ -1,0 +1,54 @@
+/** What a geospatial index demands of the values at its path. */
+import {
+  type Doc,
+  fail,
+  isDoc,
+  isIdentical,
+  isNullish,
+  isNumeric,
+  show,
+  type Value,
+  valueAtPath,
+} from '../bson/index.ts';
+import { splitPath } from '../expression/index.ts';
+import { membersOf, pairIn, STRICT_WINDING, shapesIn } from './geometry.ts';
+import { valuesAlong } from './path-walk.ts';
+
+const isContainer = (value: Value): boolean => isDoc(value) || Array.isArray(value);
+const isEmpty = (value: Value): boolean =>
+  isNullish(value) || (isContainer(value) && membersOf(value).length === 0);
+
+function checkOnSphere(value: Value, id: string): void {
+  const isStrict = valueAtPath(value, ['crs', 'properties', 'name']) === STRICT_WINDING;
+  const reason = isStrict
+    ? 'a polygon with strict winding cannot be indexed'
+    : shapesIn(value).find((shape) => typeof shape === 'string');
+  if (reason !== undefined)
+    fail(16755, `Can't extract geo keys: { _id: ${id} } has an invalid geometry: ${reason}`);
+}
+
+function checkOnPlane(value: Value, id: string): void {
+  const members = membersOf(value);
+  if (members.length === 0) return;
+  for (const point of isNumeric(members[0]) ? [value] : members) {
+    if (!isContainer(point)) fail(16804, 'location object expected, location array not in correct format');
+    if (isEmpty(point)) continue;
+    if (membersOf(point).length === 1)
+      fail(13068, `geo field only has 1 element :: caused by :: { _id: ${id} }`);
+    const pair = pairIn(point) ?? fail(13026, `geo values must be 'legacy coordinate pairs' for 2d indexes`);
+    if (pair.some((coordinate) => Math.abs(coordinate) > 180))
+      fail(13027, `point not in interval of [ -180, 180 ] :: caused by :: { _id: ${id} }`);
+  }
+}
+
+/** Throws MongoDB's error if an index with this key cannot hold the document. What `before` had passes. */
+export function checkGeoKeys(key: Doc, document: Doc, before?: Doc): void {
+  for (const [path, type] of key) {
+    if (type !== '2dsphere' && type !== '2d') continue;
+    const parts = splitPath(path);
+    const values = valuesAlong(document, parts);
+    if (before !== undefined && isIdentical(values, valuesAlong(before, parts))) continue;
+    const check = type === '2d' ? checkOnPlane : checkOnSphere;
+    for (const value of values) if (!isEmpty(value)) check(value, show(document.get('_id')));
+  }
+}

@@ -1,0 +1,138 @@
+/** From a text to the terms that `$text` compares, as MongoDB's text index of version 3 makes them. */
+import { stemmer as danish } from '@orama/stemmers/danish';
+import { stemmer as dutch } from '@orama/stemmers/dutch';
+import { stemmer as english } from '@orama/stemmers/english';
+import { stemmer as finnish } from '@orama/stemmers/finnish';
+import { stemmer as french } from '@orama/stemmers/french';
+import { stemmer as german } from '@orama/stemmers/german';
+import { stemmer as hungarian } from '@orama/stemmers/hungarian';
+import { stemmer as italian } from '@orama/stemmers/italian';
+import { stemmer as norwegian } from '@orama/stemmers/norwegian';
+import { stemmer as portuguese } from '@orama/stemmers/portuguese';
+import { stemmer as romanian } from '@orama/stemmers/romanian';
+import { stemmer as russian } from '@orama/stemmers/russian';
+import { stemmer as spanish } from '@orama/stemmers/spanish';
+import { stemmer as swedish } from '@orama/stemmers/swedish';
+import { stemmer as turkish } from '@orama/stemmers/turkish';
+import { analyzerFor, stopWordsOf } from '../../../index/index.ts';
+import { fail, type MaybeValue, show } from '../bson/index.ts';
+import { STOP_WORDS } from './text-stop-words.ts';
+
+type Code = keyof typeof STOP_WORDS;
+
+const LANGUAGES: Readonly<Record<Code, readonly [name: string, stem: (word: string) => string]>> = {
+  da: ['danish', danish],
+  nl: ['dutch', dutch],
+  en: ['english', english],
+  fi: ['finnish', finnish],
+  fr: ['french', french],
+  de: ['german', german],
+  hu: ['hungarian', hungarian],
+  it: ['italian', italian],
+  nb: ['norwegian', norwegian],
+  pt: ['portuguese', portuguese],
+  ro: ['romanian', romanian],
+  ru: ['russian', russian],
+  es: ['spanish', spanish],
+  sv: ['swedish', swedish],
+  tr: ['turkish', turkish],
+};
+
+const DELIMITERS =
+  '\\p{Dash}\\p{Pattern_Syntax}\\p{Quotation_Mark}' +
+  '\\p{Terminal_Punctuation}\\p{Sentence_Terminal}\\p{White_Space}';
+const WORD = new RegExp(`[^${DELIMITERS}]+`, 'gu');
+/** In English an apostrophe belongs to its word. */
+const ENGLISH_WORD = new RegExp(`[^${DELIMITERS}]+(?:['’][^${DELIMITERS}]+)*`, 'gu');
+/** No language has longer words, and a stemmer's time grows faster than their length. */
+const STEMMED_LENGTH_MAX = 128;
+const STEMS_MAX = 50_000;
+
+export interface Sensitivity {
+  readonly keepsCase: boolean;
+  readonly keepsMarks: boolean;
+}
+
+const withoutMarks = (text: string): string => text.normalize('NFD').replace(/\p{M}/gu, '');
+
+class Language {
+  readonly #code: Code;
+  readonly #stopWords: ReadonlySet<string>;
+  readonly #stems = new Map<string, string>();
+
+  constructor(code: Code) {
+    this.#code = code;
+    this.#stopWords = new Set(STOP_WORDS[code].trim().split(/\s+/));
+  }
+
+  /** A stem keeps the case of its word if the search does. */
+  termsOf(text: string, { keepsCase, keepsMarks }: Sensitivity): string[] {
+    const isEnglish = this.#code === 'en';
+    return (text.match(isEnglish ? ENGLISH_WORD : WORD) ?? []).flatMap((given) => {
+      const word = isEnglish ? given.replaceAll('’', "'") : given;
+      const lower = this.#code === 'tr' ? word.toLocaleLowerCase('tr') : word.toLowerCase();
+      if (this.#stopWords.has(lower)) return [];
+      // The English stemmer takes a letter with a mark for a consonant.
+      const base = isEnglish && !keepsMarks ? withoutMarks(lower) : lower;
+      const stem = this.#stemOf(isEnglish ? base.replace(/'s$/, '') : base);
+      const cased = keepsCase && word !== lower ? word.slice(0, stem.length) : stem;
+      return keepsMarks ? cased : withoutMarks(cased);
+    });
+  }
+
+  #stemOf(word: string): string {
+    if (word.length > STEMMED_LENGTH_MAX) return word;
+    let stem = this.#stems.get(word);
+    if (stem === undefined) {
+      // A copy, since a slice would keep its whole text in memory.
+      const own = Buffer.from(word).toString();
+      stem = LANGUAGES[this.#code][1](own);
+      if (this.#stems.size >= STEMS_MAX) this.#stems.clear();
+      this.#stems.set(own, stem);
+    }
+    return stem;
+  }
+}
+
+const languages = new Map<Code, Language>();
+
+const codeOf = (name: string): Code | undefined =>
+  (Object.keys(LANGUAGES) as Code[]).find((code) => code === name || LANGUAGES[code][0] === name);
+
+export const isTextLanguage = (name: string): boolean =>
+  name.toLowerCase() === 'none' || codeOf(name.toLowerCase()) !== undefined;
+
+/** Splits a text into stems without stop words. The language is a name, a code or `none`. */
+export function termsIn(language: MaybeValue, sensitivity: Sensitivity): (text: string) => string[] {
+  const name = typeof language === 'string' ? language.toLowerCase() : '';
+  if (name === 'none') return (text) => (text.match(WORD) ?? []).map((word) => folded(word, sensitivity));
+  const code =
+    codeOf(name) ?? fail('BadValue', `unsupported language: ${show(language)} for text index version 3`);
+  const known = languages.get(code) ?? new Language(code);
+  languages.set(code, known);
+  return (text) => known.termsOf(text, sensitivity);
+}
+
+export function folded(text: string, { keepsCase, keepsMarks }: Sensitivity): string {
+  const cased = keepsCase ? text : text.toLowerCase();
+  return keepsMarks ? cased : withoutMarks(cased);
+}
+
+const INSENSITIVE: Sensitivity = { keepsCase: false, keepsMarks: false };
+let unindexedStems: ReadonlySet<string> | undefined;
+
+/**
+ * Whether the engine's English index finds every document that has a word of a search. It has more stop words
+ * than MongoDB, and no symbols.
+ */
+export function isIndexedText(search: string): boolean {
+  const termsOf = termsIn('en', INSENSITIVE);
+  unindexedStems ??= new Set(termsOf([...stopWordsOf('en')].join(' ')));
+  return (withoutMarks(search).match(ENGLISH_WORD) ?? []).every((word) => {
+    const [term] = termsOf(word);
+    if (term === undefined) return true;
+    // The engine splits `order_id`, and finds it by its first part.
+    const [first] = analyzerFor('en').analyze(word);
+    return first !== undefined && !unindexedStems?.has(first) && !unindexedStems?.has(term);
+  });
+}

@@ -1,0 +1,126 @@
+import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { connectMongo } from '../../../kit/mongo-client.ts';
+
+// The expected values are answers of MongoDB 7.0.
+vi.setConfig({ testTimeout: 120_000 });
+const { regions, endpoint } = await openApiDeployment('mongo');
+const client = await regions.until(connectMongo(endpoint('A')));
+const run = (command) => regions.until(client.run(command));
+const ids = async (name, filter) =>
+  (await regions.until(client.find(name, { filter }))).map(({ _id }) => _id);
+const index = (name, key, more = {}) => run({ createIndexes: name, indexes: [{ key, name: 'i', ...more }] });
+const insert = (name, field, values) =>
+  run({ insert: name, documents: values.map((value, _id) => ({ _id, [field]: value })) });
+afterEach(() => expect(regions.failures).toEqual([]));
+afterAll(() => regions.close());
+
+const words = Array.from(
+  { length: 800 },
+  (_, n) => `${[...(1e9 + n * 1_299_709).toString(36)].reverse().join('')}w`,
+);
+await insert('words', 's', [
+  'none of them',
+  `${'filler text '.repeat(1000)}${words[799]}`,
+  words[5].toUpperCase(),
+]);
+
+test.each([
+  [words.join('|'), '', [1]],
+  [`\\b(${words.join('|')})\\b`, 'i', [1, 2]],
+  [`^(?!.*(?:${words.join('|')}))`, '', [0, 2]],
+])('a pattern of 800 words matches (%#)', async ($regex, $options, expected) => {
+  expect(await ids('words', { s: { $regex, $options } })).toEqual(expected);
+});
+
+test('a short pattern searches a text of some megabytes', async () => {
+  await insert('long', 's', [`${'filler text '.repeat(300_000)}needle 42`]);
+  expect((await run({ count: 'long', query: { s: { $regex: '[m-o]eedle \\d+$' } } })).n).toBe(1);
+});
+
+test('a polygon of 5,000 points is stored, found and searched with', async () => {
+  const ring = Array.from({ length: 5000 }, (_, n) =>
+    [Math.cos, Math.sin].map((f) => 10 + f((n * Math.PI) / 2500)),
+  );
+  const polygon = { type: 'Polygon', coordinates: [[...ring, ring[0]]] };
+  const centre = { type: 'Point', coordinates: [10, 10] };
+  await index('shapes', { at: '2dsphere' });
+  await insert('shapes', 'at', [polygon, centre, [0, 0]]);
+  expect(await ids('shapes', { at: { $geoIntersects: { $geometry: centre } } })).toEqual([0, 1]);
+  expect(await ids('shapes', { _id: { $gt: 0 }, at: { $geoWithin: { $geometry: polygon } } })).toEqual([1]);
+});
+
+test.each([
+  ['2dsphere', [37, -122], 16755],
+  ['2dsphere', 'text', 16755],
+  ['2dsphere', { type: 'Point', coordinates: [] }, 16755],
+  ['2dsphere', { type: 'LineString', coordinates: [[1, 2]] }, 16755],
+  ['2d', [200, 0], 13027],
+  ['2d', [1], 13068],
+  ['2d', { type: 'Point', coordinates: [1, 2] }, 16804],
+])('a %s index refuses %j', async (type, at, code) => {
+  await index('places', { at: type });
+  await insert('places', 'at', [null, [], { x: 1, y: 2 }]);
+  await expect(run({ insert: 'places', documents: [{ at }] })).rejects.toMatchObject({ code });
+  await expect(run({ update: 'places', updates: [{ q: {}, u: { $set: { at } } }] })).rejects.toMatchObject({
+    code,
+  });
+  await run({ dropIndexes: 'places', index: 'i' });
+  await run({ insert: 'places', documents: [{ at }] });
+  await expect(index('places', { at: type })).rejects.toMatchObject({ code });
+  await run({ drop: 'places' });
+});
+
+await index('texts', { t: 'text' });
+await insert('texts', 't', ['ann@example.test', 'order_id', "the dog's second café", 'an order']);
+
+test.each([
+  ['example', [0]],
+  ['examples', [0]],
+  ['order', [3]],
+  ['order_id', [1]],
+  ['second', [2]],
+  ['dogs CAFE', [2]],
+  ['the', []],
+  ['ann order -example', [3]],
+])('$text finds %s', async ($search, expected) => {
+  expect(await ids('texts', { $text: { $search } })).toEqual(expected);
+});
+
+test.each([
+  ['dutch', 'de katten', 'kat', 'de'],
+  ['russian', 'и кошками', 'кошки', 'и'],
+  ['sv', 'och katterna', 'katt', 'och'],
+  ['turkish', 've KİTAPLARI', 'kitap', 've'],
+])('a text index in %s stems, and leaves out stop words', async (language, text, found, stopWord) => {
+  await index(language, { t: 'text' }, { default_language: language });
+  await insert(language, 't', [text]);
+  expect(await ids(language, { $text: { $search: found } })).toEqual([0]);
+  expect(await ids(language, { $text: { $search: stopWord } })).toEqual([]);
+});
+
+test('an unknown language is refused', async () => {
+  await expect(index('other', { t: 'text' }, { default_language: 'xx' })).rejects.toMatchObject({ code: 67 });
+  await expect(ids('texts', { $text: { $search: 'a', $language: 'xx' } })).rejects.toMatchObject({ code: 2 });
+});
+
+test('only an inserting upsert may set a field whose name starts with $', async () => {
+  const upsert = (_id, u) => run({ update: 'dollar', updates: [{ q: { _id }, u, upsert: true }] });
+  for (const [_id, update] of [{ $inc: { $a: 1 } }, { x: 1, $a: 1 }].entries()) {
+    await upsert(_id, update);
+    await expect(upsert(_id, update)).rejects.toMatchObject({ code: 52 });
+  }
+  const found = await regions.until(client.find('dollar', { oplogReplay: false }));
+  expect(found).toEqual([
+    { _id: 0, $a: 1 },
+    { _id: 1, x: 1, $a: 1 },
+  ]);
+});
+
+test('a failed validation says which rule failed', async () => {
+  await run({ create: 'checked', validator: { $jsonSchema: { required: ['a'] } } });
+  await expect(run({ insert: 'checked', documents: [{ _id: 1 }] })).rejects.toMatchObject({
+    code: 121,
+    errInfo: { failingDocumentId: 1, details: { schemaRulesNotSatisfied: [{ missingProperties: ['a'] }] } },
+  });
+});
