@@ -34,6 +34,7 @@ const SLOW = suites(
   ...[
     'mongo/large-documents',
     'mongo/replica-set',
+    'cassandra/change-feed',
     'cassandra/regions',
     'cassandra/reconnection',
     'table/endpoints',

@@ -8,6 +8,8 @@ const SUITES = {
   terraform: 'terraform/run.mjs',
   'cassandra-python': 'cassandra-python/run.mjs',
   'mongo-apps': 'mongo-apps/run.mjs',
+  cqlsh: 'cqlsh/run.mjs',
+  gocql: 'gocql/run.mjs',
   'mongo-tools': 'mongo-judges/tools.mjs',
   'mongo-crud': 'mongo-judges/crud-specification.mjs',
   'mongo-oracle': 'mongo-judges/oracle.mjs',

@@ -1,20 +1,15 @@
-// Runs the Python driver's tests against a built server: `npm run test:external cassandra-python`.
-import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+// Runs the Python driver and cqlengine against a built server: `npm run test:external cassandra-python`.
 import { startOrreryWithApis } from '../../bench/lib/api-bench.mjs';
+import { pythonWith, runPython } from '../harness/python.mjs';
 
-if (spawnSync('python3', ['-c', 'import cassandra.cluster']).status !== 0) {
-  console.error('python3 with the package cassandra-driver is not on PATH.');
-  process.exit(1);
-}
+const python = pythonWith('cassandra.cluster, lz4', 'python3-cassandra python3-lz4');
 const server = await startOrreryWithApis();
-const { status } = spawnSync('python3', [fileURLToPath(new URL('test_driver.py', import.meta.url))], {
-  stdio: 'inherit',
-  env: {
-    ...process.env,
-    CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra),
-    CQLENG_ALLOW_SCHEMA_MANAGEMENT: '1',
-  },
-});
+const variables = {
+  CASSANDRA_SETTINGS: JSON.stringify(server.apis.cassandra),
+  CQLENG_ALLOW_SCHEMA_MANAGEMENT: '1',
+};
+for (const file of ['test_driver.py', 'test_cqlengine.py']) {
+  const code = await runPython(python, new URL(file, import.meta.url), variables);
+  process.exitCode ||= code;
+}
 await server.dispose();
-process.exit(status ?? 1);

@@ -1,17 +1,17 @@
-"""The unmodified Python driver, and its object mapper, against the server that run.mjs starts."""
+"""The unmodified Python driver against the server that run.mjs starts."""
 import datetime
 import decimal
 import json
 import os
+import random
 import unittest
 import uuid
 
 from cassandra import AlreadyExists, InvalidRequest, util
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import Cluster
-from cassandra.cqlengine import columns, connection, management, models, query
 from cassandra.policies import WhiteListRoundRobinPolicy
-from cassandra.query import BatchStatement, SimpleStatement, dict_factory
+from cassandra.query import BatchStatement, SimpleStatement
 
 
 def connect(keyspace=None, **options):
@@ -22,14 +22,6 @@ def connect(keyspace=None, **options):
                       control_connection_timeout=30, **options)
     unittest.addModuleCleanup(cluster.shutdown)
     return cluster.connect(keyspace)
-
-
-class Person(models.Model):
-    __keyspace__ = "ks"
-    id = columns.Integer(primary_key=True)
-    name = columns.Text(index=True)
-    scores = columns.List(columns.Integer)
-    phones = columns.Map(columns.Text, columns.Text)
 
 
 class DriverTest(unittest.TestCase):
@@ -89,7 +81,7 @@ class DriverTest(unittest.TestCase):
         session = connect("ks", load_balancing_policy=policy)
         run, metadata = session.execute, session.cluster.metadata
         [local] = run("select * from system.local where key = 'local'")
-        self.assertEqual((local.release_version, local.cql_version), ("3.11.2", "3.4.4"))
+        self.assertEqual((local.release_version, local.cql_version), ("5.0.0", "3.4.7"))
         self.assertIn("CREATE TABLE system.local", metadata.export_schema_as_string())
         self.assertIn("ks", [row.name for row in run("desc keyspaces;")])
         self.assertIn(("ks", "shell"), [(row.keyspace_name, row.name) for row in run("desc tables;")])
@@ -103,17 +95,20 @@ class DriverTest(unittest.TestCase):
         ranges = [run(f"SELECT k FROM shell WHERE token(k) {side} {token.value}") for side in ("<=", ">")]
         self.assertCountEqual([row.k for rows in ranges for row in rows], range(20))
 
-    def test_object_mapper(self):
-        session = connect("ks")
-        session.row_factory = dict_factory
-        connection.set_session(session)
-        management.sync_table(Person)
-        person = Person.create(id=1, name="Ada", scores=[2], phones={"home": "1"})
-        person.update(scores=[1, 2, 3], phones={"work": "2"})
-        self.assertEqual(dict(Person.get(name="Ada")), dict(person))
-        self.assertRaises(query.LWTException, Person.if_not_exists().create, id=1)
-        person.delete()
-        self.assertEqual(Person.objects.count(), 0)
+    def test_reads_the_virtual_schema(self):
+        keyspace = self.session.cluster.metadata.keyspaces["system_virtual_schema"]
+        self.assertTrue(keyspace.virtual)
+        self.assertIn("column_name", keyspace.tables["columns"].columns)
+
+    def test_lz4_in_both_directions(self):
+        session = connect("ks", compression="lz4")
+        session.execute("CREATE TABLE packed (k int PRIMARY KEY, v blob)")
+        insert = session.prepare("INSERT INTO packed (k, v) VALUES (?, ?)")
+        chance = random.Random(1)
+        for k in range(60):
+            parts = [chance.randbytes(chance.randrange(400)) * chance.randrange(40) for _ in range(k)]
+            session.execute(insert, [k, b"".join(parts)])
+            self.assertEqual(session.execute(f"SELECT v FROM packed WHERE k = {k}").one().v, b"".join(parts))
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ export class CqlNode implements Node {
 
   constructor(context: ApiContext) {
     this.context = context;
-    this.#catalog = new Catalog(context.engine.account);
+    this.#catalog = new Catalog(context.engine.account, context.strict);
   }
 
   get catalog(): Catalog {
@@ -44,7 +44,7 @@ export class CqlNode implements Node {
   #refresh(): void {
     const earlier = this.#catalog;
     if (earlier.account === this.context.engine.account) return;
-    this.#catalog = new Catalog(this.context.engine.account);
+    this.#catalog = new Catalog(this.context.engine.account, this.context.strict);
     for (const change of this.#catalog.changesSince(earlier))
       for (const listener of this.#listeners) listener(change);
   }

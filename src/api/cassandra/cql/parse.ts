@@ -148,23 +148,24 @@ function parseBatch(tokens: Tokens): Batch {
   return { kind: 'batch', type, using, statements };
 }
 
+const DESCRIBED = {
+  unnamed: ['cluster', 'schema', 'keyspaces', 'tables', 'types', 'functions', 'aggregates'],
+  named: ['table', 'type', 'index', 'function', 'aggregate'],
+};
+
 function parseDescribe(tokens: Tokens): Describe {
-  const isOnly = tokens.oneOf('only', 'full') === 'only';
-  const object = tokens.oneOf(
-    'cluster',
-    'schema',
-    'keyspaces',
-    'tables',
-    'types',
-    'functions',
-    'aggregates',
-    'keyspace',
-    'table',
-    'type',
-    'index',
-  );
-  const needsName = object === undefined || ['table', 'type', 'index'].includes(object);
-  const target = needsName || (object === 'keyspace' && tokens.isName()) ? tokens.qualifiedName() : undefined;
-  tokens.accept('with', 'internals');
-  return { kind: 'describe', object, isOnly, target };
+  const isOnly = tokens.is('keyspace', 1) && tokens.accept('only');
+  const isFull = tokens.is('schema', 1) && tokens.accept('full');
+  const object = tokens.is('.', 1) ? undefined : parseDescribed(tokens);
+  const isNamed = object === 'keyspace' ? tokens.isName() : !DESCRIBED.unnamed.includes(object ?? '');
+  const target = isNamed ? tokens.qualifiedName() : undefined;
+  const hasInternals = tokens.accept('with', 'internals');
+  return { kind: 'describe', object, isOnly, isFull, hasInternals, target };
+}
+
+function parseDescribed(tokens: Tokens): string | undefined {
+  if (tokens.accept('columnfamily')) return 'table';
+  if (tokens.accept('columnfamilies')) return 'tables';
+  if (tokens.accept('materialized', 'view')) return 'materialized view';
+  return tokens.oneOf('keyspace', ...DESCRIBED.unnamed, ...DESCRIBED.named);
 }

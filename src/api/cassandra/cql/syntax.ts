@@ -116,6 +116,8 @@ export interface Describe {
   /** The keyword after DESCRIBE, if any. */
   readonly object: string | undefined;
   readonly isOnly: boolean;
+  readonly isFull: boolean;
+  readonly hasInternals: boolean;
   readonly target: QualifiedName | undefined;
 }
 

@@ -6,9 +6,9 @@ import { type ColumnSpec, type Request, type Result, VOID } from '../request.ts'
 import { commitMutations, type Mutation, truncate } from '../rows/mutations.ts';
 import { type Catalog, checkModifiable } from '../schema/catalog.ts';
 import { define } from '../schema/define.ts';
-import { describe } from '../schema/describe.ts';
 import type { Table } from '../schema/table.ts';
-import { TYPES } from '../types/cql-type.ts';
+import { compileChangeFeed, isChangeFeed } from './change-feed.ts';
+import { compileDescribe } from './description.ts';
 import { compileModification } from './modification.ts';
 import { compileSelect } from './select.ts';
 
@@ -42,7 +42,7 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
         table,
         isRead: true,
         readsTopology,
-        ...compileSelect(statement, { table, variables }),
+        ...(isChangeFeed(statement) ? compileChangeFeed : compileSelect)(statement, { table, variables }),
       };
     }
     case 'insert':
@@ -73,11 +73,8 @@ export function compilePlan(statement: CqlStatement, catalog: Catalog, keyspace:
       };
       return { variables, isRead: true, run };
     }
-    case 'describe': {
-      const { names, rows } = describe(catalog, statement, keyspace);
-      const columns = names.map((name) => ({ name, type: TYPES.text }));
-      return { variables, isRead: true, columns, run: async () => ({ kind: 'rows', columns, rows }) };
-    }
+    case 'describe':
+      return { variables, isRead: true, ...compileDescribe(statement, catalog, keyspace) };
     default: {
       const run: Plan['run'] = async ({ node }) => {
         const change = await define(node.context.engine, statement, keyspace);

@@ -89,7 +89,8 @@ export class RowReader {
   async read(): Promise<void> {
     const { partitions } = this.#access;
     const { after } = this.#options;
-    if (this.#table.keyspace.isSystem) this.#offerUnordered(systemItems(this.#table, this.#request), []);
+    if (this.#table.keyspace.isSystem)
+      this.#offerUnordered(await systemItems(this.#table, this.#request, this.#access), []);
     else if (partitions !== undefined) {
       const start = after === undefined ? 0 : partitions.indexOf(after._pk);
       if (start < 0) refuse('The paging state belongs to another query');

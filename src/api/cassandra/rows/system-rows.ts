@@ -1,19 +1,28 @@
 /** The contents of the system tables. */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { releaseOf } from '../release.ts';
 import type { Request } from '../request.ts';
-import { uuidOfText } from '../schema/catalog.ts';
+import { tableIdOf, uuidOfText } from '../schema/catalog.ts';
 import { indexTarget } from '../schema/describe.ts';
 import { tableOptions } from '../schema/options.ts';
 import { type Column, type Keyspace, type Table, typeText } from '../schema/table.ts';
 import { SCALARS } from '../types/native.ts';
 import { collectionOf } from '../types/values.ts';
-import { type ItemKey, itemKeyOf, tokenOf } from './keys.ts';
+import { afterPrefix, type ItemKey, itemKeyOf, rowIdOf, type Slice, tokenOf } from './keys.ts';
+import { sizeEstimate } from './size-estimates.ts';
 
-export const CQL_VERSION = '3.4.4';
+/** The keys that a query selects. Rows that are costly to compute are left out unless they are among them. */
+interface Selected {
+  readonly partitions: readonly string[] | undefined;
+  readonly slices: readonly Slice[];
+}
 
 /** Items in no particular order. */
-export function systemItems(table: Table, request: Request): ItemKey[] {
-  return recordsOf(table.name, request).map((record) => {
+export async function systemItems(table: Table, request: Request, selected: Selected): Promise<ItemKey[]> {
+  const records = table.name.endsWith('_estimates')
+    ? await estimateRecords(table, request, selected)
+    : recordsOf(table, request);
+  return records.map((record) => {
     const valueIn = ({ name, type }: Column): Json => {
       const found = record[name] ?? null;
       return isJsonObject(found)
@@ -29,24 +38,50 @@ export function systemItems(table: Table, request: Request): ItemKey[] {
   });
 }
 
-function recordsOf(name: string, request: Request): JsonObject[] {
+async function estimateRecords(
+  estimates: Table,
+  request: Request,
+  { partitions, slices }: Selected,
+): Promise<JsonObject[]> {
+  const records: JsonObject[] = [];
+  for (const { name, isSystem, tables } of request.node.catalog.keyspaces.values()) {
+    if (isSystem || partitions?.includes(name) === false) continue;
+    for (const table of tables.values()) {
+      const prefix = rowIdOf(estimates, [table.name]);
+      if (slices.some(({ from, to }) => from < afterPrefix(prefix) && prefix < to))
+        records.push(await sizeEstimate(table, request));
+    }
+  }
+  return records;
+}
+
+function recordsOf({ name, keyspace: { isVirtual = false } }: Table, request: Request): JsonObject[] {
   const { catalog } = request.node;
   if (name === 'local') return [localRecord(request)];
-  if (name === 'peers') return peerRecords(request);
+  if (name === 'peers' || name === 'peers_v2') return peerRecords(request);
   if (name === 'roles') return [{ role: catalog.account.id, can_login: true, is_superuser: true }];
-  return [...catalog.keyspaces.values()].flatMap((keyspace) =>
-    keyspaceRecords(name, keyspace).map((record) => ({ keyspace_name: keyspace.name, ...record })),
-  );
+  return [...catalog.keyspaces.values()]
+    .filter((keyspace) => (keyspace.isVirtual ?? false) === isVirtual)
+    .flatMap((keyspace) =>
+      keyspaceRecords(name, keyspace).map((record) => ({ keyspace_name: keyspace.name, ...record })),
+    );
+}
+
+/** For each node's token, the addresses of the nodes that hold its range: all of them. */
+export function rangeOwners(request: Request): { key: string; value: Json[] }[] {
+  const nodes = [localRecord(request), ...peerRecords(request)];
+  const value = nodes.map((node) => node.rpc_address as string);
+  return nodes.flatMap(({ tokens }) => (tokens as string[]).map((key) => ({ key, value })));
 }
 
 const addressOf = (host: string) => SCALARS.inet.parse(host.replace(/[[\]]/g, ''));
 
-function nodeRecord({ node: { catalog } }: Request, region: string, address: string): JsonObject {
+function nodeRecord({ node: { catalog, context } }: Request, region: string, address: string): JsonObject {
   return {
     data_center: region,
     host_id: uuidOfText(`${catalog.account.id}/${region}`),
     rack: 'rack1',
-    release_version: '3.11.2',
+    release_version: releaseOf(context.strict).version,
     rpc_address: address,
     schema_version: catalog.version,
     tokens: [String(tokenOf(region))],
@@ -54,7 +89,7 @@ function nodeRecord({ node: { catalog } }: Request, region: string, address: str
 }
 
 function localRecord(request: Request): JsonObject {
-  const { engine } = request.node.context;
+  const { engine, strict } = request.node.context;
   const address = addressOf(request.session.host) ?? '127.0.0.1';
   // A driver ignores a node that leaves its data center, so the global port keeps one name through failovers.
   const region = (request.session.isGlobal && engine.account.foundingRegions[0]) || engine.region;
@@ -65,13 +100,16 @@ function localRecord(request: Request): JsonObject {
     broadcast_address: address,
     listen_address: address,
     cluster_name: engine.account.id,
-    cql_version: CQL_VERSION,
+    cql_version: releaseOf(strict).cqlVersion,
     native_protocol_version: '4',
     partitioner: 'org.apache.cassandra.dht.Murmur3Partitioner',
   };
 }
 
-/** Drivers dial peers at the contact point's port, so only regions with that port can be listed. */
+/**
+ * Some drivers dial peers at the contact point's port, so only regions with that port are listed. `peers_v2`
+ * lists no more, or a driver's default policy would send writes to read regions of a development server.
+ */
 function peerRecords(request: Request): JsonObject[] {
   const {
     session,
@@ -81,7 +119,9 @@ function peerRecords(request: Request): JsonObject[] {
   return context.addresses(session).flatMap(({ name, host, port }) => {
     const peer = addressOf(host);
     const isPeer = name !== context.engine.region && port === session.port && host !== session.host;
-    return isPeer && peer !== undefined ? [{ peer, ...nodeRecord(request, name, peer) }] : [];
+    if (!isPeer || peer === undefined) return [];
+    const address = { peer, peer_port: port, native_address: peer, native_port: port };
+    return [{ ...address, ...nodeRecord(request, name, peer) }];
   });
 }
 
@@ -107,9 +147,11 @@ function tableRecords(name: string, table: Table): JsonObject[] {
       return [
         {
           ...tableOptions(stored.options),
+          additional_write_policy: '99p',
+          read_repair: 'BLOCKING',
           extensions: {},
           flags,
-          id: uuidOfText(`${keyspace.name}.${table.name}`),
+          id: tableIdOf(table),
         },
       ];
     }

@@ -4,7 +4,7 @@ import type { QualifiedName } from '../cql/syntax.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { uuidOf } from '../types/native.ts';
 import type { StoredKeyspace, StoredTable } from './stored.ts';
-import { SYSTEM_KEYSPACES } from './system-keyspaces.ts';
+import { STRICT_SYSTEM_KEYSPACES, SYSTEM_KEYSPACES } from './system-keyspaces.ts';
 import { type Keyspace, Table } from './table.ts';
 
 /** The strings of a schema change result or event: change, target, keyspace and, for some targets, name. */
@@ -15,16 +15,19 @@ export function uuidOfText(text: string): string {
   return uuidOf(createHash('md5').update(text).digest('hex'));
 }
 
+export const tableIdOf = ({ keyspace, name }: Table): string => uuidOfText(`${keyspace.name}.${name}`);
+
 /** All keyspaces and tables as of one state of the account. */
 export class Catalog {
   readonly account: AccountState;
-  readonly keyspaces = new Map(SYSTEM_KEYSPACES);
+  readonly keyspaces: Map<string, Keyspace>;
   readonly version: string;
   /** The text of each definition, by the JSON of its target, keyspace and name. */
   readonly #definitions = new Map<string, string>();
 
-  constructor(account: AccountState) {
+  constructor(account: AccountState, isStrict = false) {
     this.account = account;
+    this.keyspaces = new Map(isStrict ? STRICT_SYSTEM_KEYSPACES : SYSTEM_KEYSPACES);
     const byRid = new Map<string, Keyspace>();
     for (const { id: name, rid, model } of Object.values(account.databases)) {
       if (model?.api !== 'cassandra') continue;

@@ -1,10 +1,11 @@
-/** DESCRIBE, with the result columns that Cassandra 4 has. */
+/** The schema as the statements that would create it. */
 import { isJsonObject, type Json } from '../../../base/index.ts';
 import type { Describe } from '../cql/syntax.ts';
 import { quoteName, quoteString } from '../cql/tokens.ts';
 import { refuse } from '../errors.ts';
 import { containsType } from '../types/cql-type.ts';
-import type { Catalog } from './catalog.ts';
+import { compareText } from '../types/values.ts';
+import { type Catalog, tableIdOf } from './catalog.ts';
 import { tableOptions } from './options.ts';
 import type { StoredIndex, StoredType } from './stored.ts';
 import { type Keyspace, namesOf, resolveType, type Table, typeText } from './table.ts';
@@ -19,37 +20,51 @@ export function describe(
   statement: Describe,
   current: string | undefined,
 ): { names: string[]; rows: string[][] } {
-  const { object } = statement;
-  if (object === 'cluster')
-    return {
-      names: ['cluster', 'partitioner', 'snitch'],
-      rows: [[catalog.account.id, 'Murmur3Partitioner', 'SimpleSnitch']],
-    };
-  const all = [...catalog.keyspaces.values()];
-  if (object === 'schema')
-    return { names: COLUMNS, rows: all.filter(({ isSystem }) => !isSystem).flatMap(describeKeyspace) };
-  if (!object?.endsWith('s')) return { names: COLUMNS, rows: describeOne(catalog, statement, current) };
+  const { object, isFull, hasInternals } = statement;
+  const all = byName(catalog.keyspaces.values());
+  const statementsOf = (keyspace: Keyspace) => describeKeyspace(keyspace, hasInternals);
+  const quoted = ([keyspace, type, name, text]: Description) => [
+    quoteName(keyspace),
+    type,
+    quoteName(name),
+    text,
+  ];
+  if (object === 'schema') {
+    const listed = all.filter(({ isSystem }) => isFull || !isSystem);
+    return { names: COLUMNS, rows: listed.flatMap(statementsOf).map(quoted) };
+  }
+  if (!object?.endsWith('s'))
+    return { names: COLUMNS, rows: describeOne(catalog, statement, current).map(quoted) };
   const listed = object === 'keyspaces' || current === undefined ? all : [catalog.keyspace(current)];
-  const rows = listed.flatMap(describeKeyspace).filter(([, type]) => `${type}s` === object);
-  return { names: COLUMNS.slice(0, 3), rows: rows.map((row) => row.slice(0, 3)) };
+  const rows = listed.flatMap(statementsOf).filter(([, type]) => `${type}s` === object);
+  return { names: COLUMNS.slice(0, 3), rows: rows.map((row) => quoted(row).slice(0, 3)) };
+}
+
+function byName<T extends { readonly name: string }>(named: Iterable<T>): T[] {
+  return [...named].sort((a, b) => compareText(a.name, b.name));
 }
 
 function describeOne(
   catalog: Catalog,
-  { object, target, isOnly }: Describe,
+  { object, target, isOnly, hasInternals }: Describe,
   current: string | undefined,
 ): Description[] {
   const namesKeyspace =
-    object === undefined && !target?.keyspace && catalog.keyspaces.has(target?.name ?? '');
-  if (target === undefined || object === 'keyspace' || namesKeyspace)
-    return describeKeyspace(catalog.keyspace(target?.name ?? current)).slice(0, isOnly ? 1 : undefined);
+    object === undefined &&
+    !target?.keyspace &&
+    (current === undefined || catalog.keyspaces.has(target?.name ?? ''));
+  if (target === undefined || object === 'keyspace' || namesKeyspace) {
+    const statements = describeKeyspace(catalog.keyspace(target?.name ?? current), hasInternals);
+    return isOnly ? statements.slice(0, 1) : statements;
+  }
   const keyspace = catalog.keyspace(target.keyspace ?? current);
   const table = keyspace.tables.get(target.name);
-  if (table && (object ?? 'table') === 'table') return describeTable(table);
-  const found = describeKeyspace(keyspace).find(
+  if (table && (object ?? 'table') === 'table') return describeTable(table, hasInternals);
+  const found = describeKeyspace(keyspace, hasInternals).find(
     ([, type, name]) => name === target.name && type === (object ?? type),
   );
-  return [found ?? refuse(`'${target.name}' not found in keyspace '${keyspace.name}'`)];
+  const subject = object === undefined ? '' : `${object.charAt(0).toUpperCase()}${object.slice(1)} `;
+  return [found ?? refuse(`${subject}'${target.name}' not found in keyspace '${keyspace.name}'`)];
 }
 
 function literalOf(value: Json): string {
@@ -59,15 +74,17 @@ function literalOf(value: Json): string {
     .join(', ')}}`;
 }
 
-function describeKeyspace(keyspace: Keyspace): Description[] {
+function describeKeyspace(keyspace: Keyspace, hasInternals: boolean): Description[] {
   const { name, stored, tables } = keyspace;
   const { replication, durableWrites } = stored;
   const options = `replication = ${literalOf(replication)} AND durable_writes = ${durableWrites}`;
-  const types = stored.types.toSorted((a, b) => dependencyCount(keyspace, a) - dependencyCount(keyspace, b));
+  const types = byName(stored.types).sort(
+    (a, b) => dependencyCount(keyspace, a) - dependencyCount(keyspace, b),
+  );
   return [
     [name, 'keyspace', name, `CREATE KEYSPACE ${quoteName(name)} WITH ${options};`],
     ...types.map((type) => describeType(name, type)),
-    ...[...tables.values()].flatMap(describeTable),
+    ...byName(tables.values()).flatMap((table) => describeTable(table, hasInternals)),
   ];
 }
 
@@ -89,15 +106,8 @@ export function indexTarget({ column, part }: StoredIndex): string {
   return part === '' ? quoteName(column) : `${part}(${quoteName(column)})`;
 }
 
-function describeTable({
-  keyspace,
-  name,
-  columns,
-  partitionKey,
-  clustering,
-  primaryKey,
-  stored,
-}: Table): Description[] {
+function describeTable(table: Table, hasInternals: boolean): Description[] {
+  const { keyspace, name, columns, partitionKey, clustering, primaryKey, stored } = table;
   const qualified = `${quoteName(keyspace.name)}.${quoteName(name)}`;
   const lines = columns.map(
     (column) => `${quoteName(column.name)} ${column.typeText}${column.kind === 'static' ? ' static' : ''}`,
@@ -113,6 +123,7 @@ function describeTable({
     );
     options.unshift(`CLUSTERING ORDER BY (${order.join(', ')})`);
   }
+  if (hasInternals) options.unshift(`ID = ${tableIdOf(table)}`);
   if (primaryKey.length === 1) lines[0] += ' PRIMARY KEY';
   else lines.push(`PRIMARY KEY (${key.join(', ')})`);
   return [

@@ -1,4 +1,4 @@
-/** The system tables that drivers and tools read, with the columns of Cassandra 3.11. */
+/** The system tables that drivers and tools read: those of Cassandra 3.11, and what later releases add. */
 import { parseCql } from '../cql/parse.ts';
 import type { Definition } from '../cql/syntax.ts';
 import { type Keyspace, Table } from './table.ts';
@@ -19,7 +19,13 @@ function keyOf(...clustering: string[]): string {
   return `${names.map((name) => `${name} text`).join()}, PRIMARY KEY (${names.join()})`;
 }
 
-const DEFINITIONS = [
+const COLUMNS = `${keyOf('table_name', 'column_name')}, clustering_order text, column_name_bytes blob,
+  kind text, position int, type text`;
+const LATER_OPTIONS = `${OPTIONS}, additional_write_policy text, read_repair text`;
+const VIRTUAL_SCHEMA = 'system_virtual_schema';
+
+/** `system.local` has no ports: behind a proxy or a port mapping they would lead drivers astray. */
+const definitionsWith = (options: string) => [
   `system.local (key text PRIMARY KEY, ${NODE}, bootstrapped text, broadcast_address inet, cluster_name text,
     cql_version text, gossip_generation int, listen_address inet, native_protocol_version text,
     partitioner text, thrift_version text, truncated_at map<uuid, blob>)`,
@@ -29,14 +35,13 @@ const DEFINITIONS = [
   'system."IndexInfo" (table_name text, index_name text, PRIMARY KEY (table_name, index_name))',
   `system.built_views (${keyOf('view_name')})`,
   `system_schema.keyspaces (${keyOf()}, durable_writes boolean, replication ${MAP})`,
-  `system_schema.tables (${keyOf('table_name')}, ${OPTIONS}, flags frozen<set<text>>)`,
-  `system_schema.columns (${keyOf('table_name', 'column_name')}, clustering_order text,
-    column_name_bytes blob, kind text, position int, type text)`,
+  `system_schema.tables (${keyOf('table_name')}, ${options}, flags frozen<set<text>>)`,
+  `system_schema.columns (${COLUMNS})`,
   `system_schema.dropped_columns (${keyOf('table_name', 'column_name')}, dropped_time timestamp, type text)`,
   `system_schema.types (${keyOf('type_name')}, field_names ${LIST}, field_types ${LIST})`,
   `system_schema.indexes (${keyOf('table_name', 'index_name')}, kind text, options ${MAP})`,
   `system_schema.triggers (${keyOf('table_name', 'trigger_name')}, options ${MAP})`,
-  `system_schema.views (${keyOf('view_name')}, ${OPTIONS}, base_table_id uuid, base_table_name text,
+  `system_schema.views (${keyOf('view_name')}, ${options}, base_table_id uuid, base_table_name text,
     include_all_columns boolean, where_clause text)`,
   `system_schema.functions (${keyOf('function_name')}, argument_types ${LIST}, argument_names ${LIST},
     body text, called_on_null_input boolean, language text, return_type text)`,
@@ -46,21 +51,38 @@ const DEFINITIONS = [
     salted_hash text)`,
 ];
 
-function build(): ReadonlyMap<string, Keyspace> {
+const LATER_DEFINITIONS = [
+  `system.peers_v2 (peer inet, peer_port int, data_center text, host_id uuid, native_address inet,
+    native_port int, preferred_ip inet, preferred_port int, rack text, release_version text,
+    schema_version uuid, tokens set<text>, PRIMARY KEY (peer, peer_port))`,
+  `system.table_estimates (${keyOf('table_name', 'range_type', 'range_start', 'range_end')},
+    mean_partition_size bigint, partitions_count bigint)`,
+  `system_schema.column_masks (${keyOf('table_name', 'column_name')}, function_keyspace text,
+    function_name text, function_argument_types ${LIST}, function_argument_values ${LIST},
+    function_argument_nulls frozen<list<boolean>>)`,
+  `${VIRTUAL_SCHEMA}.keyspaces (${keyOf()})`,
+  `${VIRTUAL_SCHEMA}.tables (${keyOf('table_name')}, comment text)`,
+  `${VIRTUAL_SCHEMA}.columns (${COLUMNS})`,
+];
+
+function build(definitions: readonly string[]): ReadonlyMap<string, Keyspace> {
   const keyspaces = new Map<string, Keyspace>();
   const stored = {
     replication: { class: 'org.apache.cassandra.locator.LocalStrategy' },
     durableWrites: true,
     types: [],
   };
-  for (const text of DEFINITIONS) {
+  for (const text of definitions) {
     const definition = parseCql(`CREATE TABLE ${text}`) as Definition;
     const { keyspace: name = '', name: table } = definition.target;
-    const keyspace = keyspaces.get(name) ?? { name, stored, tables: new Map(), isSystem: true };
+    const isVirtual = name === VIRTUAL_SCHEMA;
+    const keyspace = keyspaces.get(name) ?? { name, stored, tables: new Map(), isSystem: true, isVirtual };
     keyspaces.set(name, keyspace);
     keyspace.tables.set(table, new Table(keyspace, table, newTable(definition)));
   }
   return keyspaces;
 }
 
-export const SYSTEM_KEYSPACES = build();
+export const SYSTEM_KEYSPACES = build([...definitionsWith(LATER_OPTIONS), ...LATER_DEFINITIONS]);
+/** Azure has those of Cassandra 3.11. */
+export const STRICT_SYSTEM_KEYSPACES = build(definitionsWith(OPTIONS));

@@ -12,6 +12,8 @@ export interface Keyspace {
   readonly stored: StoredKeyspace;
   readonly tables: Map<string, Table>;
   readonly isSystem?: boolean;
+  /** Listed in `system_virtual_schema` instead of `system_schema`. */
+  readonly isVirtual?: boolean;
 }
 
 export interface Column extends Readonly<Omit<StoredColumn, 'type'>> {

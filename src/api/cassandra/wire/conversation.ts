@@ -5,8 +5,8 @@ import type { Cancel } from '../../../runtime/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
 import { type Plan, runBatch } from '../plan/plan.ts';
+import { releaseOf } from '../release.ts';
 import type { Request, Result, Session } from '../request.ts';
-import { CQL_VERSION } from '../rows/system-rows.ts';
 import { noteIfSlow } from '../slow-report.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
 import { bindValues, readParameters, readStatement, violation } from './requests.ts';
@@ -38,11 +38,22 @@ export interface Response {
 
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
 const EVENT_TYPES = ['TOPOLOGY_CHANGE', 'STATUS_CHANGE', 'SCHEMA_CHANGE'];
-const SUPPORTED: Response = {
-  opcode: OPCODES.supported,
-  write: (out) =>
-    out.short(2).string('CQL_VERSION').short(1).string(CQL_VERSION).string('COMPRESSION').short(0),
-};
+
+function supported(isStrict: boolean): Response {
+  const options = Object.entries({
+    CQL_VERSION: [releaseOf(isStrict).cqlVersion],
+    COMPRESSION: ['lz4'],
+    PROTOCOL_VERSIONS: ['3/v3', '4/v4'],
+  });
+  const write = (out: Writer) => {
+    out.short(options.length);
+    for (const [name, values] of options) {
+      out.string(name).short(values.length);
+      for (const value of values) out.string(value);
+    }
+  };
+  return { opcode: OPCODES.supported, write };
+}
 
 /** Cassandra uses this code too while it shuts down. */
 const ending = () => new CqlError('overloaded', 'The region no longer serves this connection');
@@ -56,6 +67,8 @@ export class Conversation {
   #unsubscribe: Cancel | undefined;
   /** Set when the region no longer serves the connection: a driver can only finish its set-up. */
   isEnding = false;
+  /** Whether STARTUP chose LZ4. */
+  isCompressed = false;
 
   constructor(node: CqlNode, session: Session, sendEvent: (event: Response) => void) {
     this.#node = node;
@@ -74,7 +87,7 @@ export class Conversation {
 
   /** Fills in `attempt` as the request is decoded. */
   respond(opcode: number, body: Reader, attempt: Attempt): Response | Promise<Response> {
-    if (opcode === OPCODES.options) return SUPPORTED;
+    if (opcode === OPCODES.options) return supported(this.#node.context.strict);
     if (!this.#isStarted)
       return opcode === OPCODES.startup
         ? this.#start(body)
@@ -109,7 +122,10 @@ export class Conversation {
   #start(body: Reader): Response {
     const options = new Map(body.list(() => [body.string(), body.string()] as const));
     if (!options.has('CQL_VERSION')) violation('Missing value CQL_VERSION in STARTUP message');
-    if (options.get('COMPRESSION')) violation(`Unknown compression algorithm: ${options.get('COMPRESSION')}`);
+    const compression = options.get('COMPRESSION')?.toLowerCase() ?? '';
+    if (compression !== '' && compression !== 'lz4')
+      violation(`Unknown compression algorithm: ${compression}`);
+    this.isCompressed = compression !== '';
     this.#isStarted = true;
     return {
       opcode: OPCODES.authenticate,

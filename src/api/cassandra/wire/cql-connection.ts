@@ -5,6 +5,7 @@ import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { Reader, Writer } from '../types/bytes.ts';
 import { Conversation, OPCODES, type Response } from './conversation.ts';
+import { compress, decompress } from './lz4.ts';
 import { violation } from './requests.ts';
 import { type Attempt, toCqlError, writeError } from './responses.ts';
 
@@ -14,6 +15,8 @@ const FLAGS = { compressed: 0x01, payload: 0x04 };
 const EVENT_STREAM = -1;
 const BODY_BYTES_MAX = { anonymous: 64 << 10, authenticated: 16 << 20 };
 const IN_FLIGHT_MAX = { count: 256, bytes: 32 << 20 };
+/** Each frame says whether it is compressed, and a shorter body gains too little. */
+const COMPRESSED_BYTES_MIN = 512;
 /** Time for a driver to read the last response of its set-up. */
 const LAST_RESPONSE_MS = 250;
 /** A custom payload up to its only value, a double. */
@@ -100,6 +103,10 @@ export class CqlConnection implements ConnectionHandler {
     return this.#inFlight.count >= IN_FLIGHT_MAX.count || this.#inFlight.bytes >= IN_FLIGHT_MAX.bytes;
   }
 
+  get #bodyBytesMax(): number {
+    return this.#conversation.isAuthenticated ? BODY_BYTES_MAX.authenticated : BODY_BYTES_MAX.anonymous;
+  }
+
   #serveBuffered(): void {
     while (!this.#isClosed && !this.#isFull && this.#buffered >= this.#needed) {
       const frame = this.#takeFrame();
@@ -127,9 +134,7 @@ export class CqlConnection implements ConnectionHandler {
       );
     this.#version = version;
     const length = data.readUInt32BE(5);
-    const limit = this.#conversation.isAuthenticated
-      ? BODY_BYTES_MAX.authenticated
-      : BODY_BYTES_MAX.anonymous;
+    const limit = this.#bodyBytesMax;
     if (length > limit)
       return this.#abort(
         stream,
@@ -158,11 +163,12 @@ export class CqlConnection implements ConnectionHandler {
     const [flags, stream, opcode] = [frame.readUInt8(1), frame.readInt16BE(2), frame.readUInt8(4)];
     const attempt: Attempt = { consistency: undefined, writeType: undefined };
     this.#inFlight.count++;
-    this.#inFlight.bytes += frame.length;
+    let bytes = 0;
     let hasRoom: boolean;
     try {
-      const body = new Reader(frame.subarray(HEADER_BYTES));
-      if (flags & FLAGS.compressed) violation('The frame is compressed, but no compression was negotiated');
+      const body = new Reader(this.#bodyOf(frame, flags));
+      bytes = body.remaining;
+      this.#inFlight.bytes += bytes;
       if (flags & FLAGS.payload) body.list(() => [body.string(), body.value()]);
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
       hasRoom = this.#send(stream, await this.#conversation.respond(opcode, body, attempt));
@@ -172,8 +178,16 @@ export class CqlConnection implements ConnectionHandler {
     // Always yields, so that a run of bad frames does not recurse.
     await (hasRoom || this.#connection.drained());
     this.#inFlight.count--;
-    this.#inFlight.bytes -= frame.length;
+    this.#inFlight.bytes -= bytes;
     if (this.#isPaused) this.#serveBuffered();
+  }
+
+  #bodyOf(frame: Buffer, flags: number): Buffer {
+    const body = frame.subarray(HEADER_BYTES);
+    if ((flags & FLAGS.compressed) === 0) return body;
+    if (!this.#conversation.isCompressed)
+      violation('The frame is compressed, but no compression was negotiated');
+    return body.length === 0 ? body : decompress(body, this.#bodyBytesMax);
   }
 
   #sendError(stream: number, error: CqlError, attempt: Attempt): boolean {
@@ -190,6 +204,17 @@ export class CqlConnection implements ConnectionHandler {
     const start = out.begin();
     if (hasCharge) out.raw(CHARGE_PREFIX).float(Math.round(charge * 100) / 100, 8);
     write?.(out, this.#version);
-    return this.#connection.write(out.end(start).finish());
+    const frame = out.end(start).finish();
+    const isWorthIt = this.#conversation.isCompressed && frame.length >= HEADER_BYTES + COMPRESSED_BYTES_MIN;
+    return this.#connection.write(isWorthIt ? compressed(frame) : frame);
   }
+}
+
+/** The frame with its body compressed, if that is shorter. */
+function compressed(frame: Buffer): Buffer {
+  const body = compress(frame.subarray(HEADER_BYTES));
+  if (HEADER_BYTES + body.length >= frame.length) return frame;
+  frame.writeUInt8(frame.readUInt8(1) | FLAGS.compressed, 1);
+  frame.writeUInt32BE(body.length, HEADER_BYTES - 4);
+  return frame.subarray(0, HEADER_BYTES + body.copy(frame, HEADER_BYTES));
 }

@@ -1,0 +1,128 @@
+// gocql with its default settings, against the server that run.mjs starts.
+package conformance
+
+import (
+	"encoding/json"
+	"errors"
+	"math/big"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/gocql/gocql"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func equal(t *testing.T, got, want interface{}) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %#v, want %#v", got, want)
+	}
+}
+
+// connect opens a session and runs the statements in it.
+func connect(t *testing.T, statements ...string) *gocql.Session {
+	var settings struct{ ContactPoint, Username, Password string }
+	check(t, json.Unmarshal([]byte(os.Getenv("CASSANDRA_SETTINGS")), &settings))
+	cluster := gocql.NewCluster(settings.ContactPoint)
+	cluster.Authenticator = gocql.PasswordAuthenticator{Username: settings.Username, Password: settings.Password}
+	// The defaults of 600 ms would make the tests depend on the machine's load.
+	cluster.Timeout, cluster.ConnectTimeout = 30*time.Second, 30*time.Second
+	session, err := cluster.CreateSession()
+	check(t, err)
+	t.Cleanup(session.Close)
+	keyspace := "CREATE KEYSPACE IF NOT EXISTS ks WITH replication = {'class': 'SimpleStrategy'}"
+	for _, statement := range append([]string{keyspace}, statements...) {
+		check(t, session.Query(statement).Exec())
+	}
+	return session
+}
+
+func TestTypes(t *testing.T) {
+	type point struct {
+		X int `cql:"x"`
+	}
+	type row struct {
+		ID     gocql.UUID
+		Text   string
+		At     time.Time
+		Huge   *big.Int
+		Bytes  []byte
+		Scores map[string]float64
+		Points []point
+	}
+	session := connect(t, "CREATE TYPE ks.point (x int)", `CREATE TABLE ks.every (id timeuuid PRIMARY KEY,
+		t text, at timestamp, huge varint, b blob, scores map<text, double>, points list<frozen<point>>)`)
+	in := row{gocql.TimeUUID(), "ü", time.UnixMilli(1e12).UTC(), new(big.Int).Lsh(big.NewInt(-1), 100),
+		[]byte{0, 255}, map[string]float64{"a": 0.5}, []point{{2}, {1}}}
+	const columns = "id, t, at, huge, b, scores, points"
+	check(t, session.Query("INSERT INTO ks.every ("+columns+") VALUES (?, ?, ?, ?, ?, ?, ?)",
+		in.ID, in.Text, in.At, in.Huge, in.Bytes, in.Scores, in.Points).Exec())
+	var out row
+	check(t, session.Query("SELECT "+columns+" FROM ks.every WHERE id = ?", in.ID).
+		Scan(&out.ID, &out.Text, &out.At, &out.Huge, &out.Bytes, &out.Scores, &out.Points))
+	equal(t, out, in)
+	equal(t, session.Query("SELECT t FROM ks.every WHERE id = now()").Scan(&out.Text), gocql.ErrNotFound)
+}
+
+func TestBatchesAndPages(t *testing.T) {
+	session := connect(t, "CREATE TABLE ks.pages (k int, c int, PRIMARY KEY (k, c))")
+	batch := session.NewBatch(gocql.LoggedBatch)
+	var want, got []int
+	for c := 0; c < 25; c++ {
+		batch.Query("INSERT INTO ks.pages (k, c) VALUES (1, ?)", c)
+		want = append(want, c)
+	}
+	check(t, session.ExecuteBatch(batch))
+	rows := session.Query("SELECT c FROM ks.pages WHERE k = ?", 1).PageSize(7).Iter()
+	for c := 0; rows.Scan(&c); {
+		got = append(got, c)
+	}
+	check(t, rows.Close())
+	equal(t, got, want)
+}
+
+func TestLightweightTransactions(t *testing.T) {
+	session := connect(t, "CREATE TABLE ks.claims (k int PRIMARY KEY, owner text)")
+	for _, owner := range []string{"first", "second"} {
+		current := map[string]interface{}{}
+		applied, err := session.Query("INSERT INTO ks.claims (k, owner) VALUES (1, ?) IF NOT EXISTS", owner).
+			MapScanCAS(current)
+		check(t, err)
+		equal(t, applied, owner == "first")
+		equal(t, current["owner"] == "first", !applied)
+	}
+}
+
+func TestSchemaMetadata(t *testing.T) {
+	const create = "CREATE TABLE ks.shaped (a int, b text, c int, PRIMARY KEY ((a, b), c)) WITH CLUSTERING ORDER BY (c DESC)"
+	session := connect(t, create)
+	keyspace, err := session.KeyspaceMetadata("ks")
+	check(t, err)
+	table := keyspace.Tables["shaped"]
+	equal(t, len(table.PartitionKey), 2)
+	equal(t, table.ClusteringColumns[0].ClusteringOrder, "desc")
+	var exists *gocql.RequestErrAlreadyExists
+	equal(t, errors.As(session.Query(create).Exec(), &exists), true)
+}
+
+func TestChangeFeed(t *testing.T) {
+	session := connect(t, "CREATE TABLE ks.fed (k int PRIMARY KEY)")
+	var state []byte
+	for k := 0; k < 3; k++ {
+		check(t, session.Query("INSERT INTO ks.fed (k) VALUES (?)", k).Exec())
+		page := session.Query("SELECT k FROM ks.fed WHERE COSMOS_CHANGEFEED_START_TIME() = ?", time.UnixMilli(1)).
+			PageState(state).Iter()
+		state = page.PageState()
+		rows, err := page.SliceMap()
+		check(t, err)
+		equal(t, rows, []map[string]interface{}{{"k": k}})
+	}
+}

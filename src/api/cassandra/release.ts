@@ -1,0 +1,11 @@
+/** The release of Cassandra that a region announces. */
+export interface Release {
+  readonly version: string;
+  readonly cqlVersion: string;
+}
+
+/** cqlsh sends DESCRIBE only to Cassandra 4 and later. */
+const CURRENT: Release = { version: '5.0.0', cqlVersion: '3.4.7' };
+const AZURE: Release = { version: '3.11.2', cqlVersion: '3.4.4' };
+
+export const releaseOf = (isStrict: boolean): Release => (isStrict ? AZURE : CURRENT);
