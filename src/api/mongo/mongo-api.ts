@@ -23,7 +23,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   const { runtime } = context;
   const newObjectId = objectIdGenerator(runtime);
   const processId = newObjectId();
-  const catalog = new Catalog(context.engine);
+  const catalog = new Catalog(context.engine, runtime);
   const services: Services = {
     ...context,
     catalog,

@@ -22,7 +22,7 @@ export function versionRow(handle: ContainerHandle, version: ItemVersion, withDe
     metadata.id = idIn(key);
     if (previous?.body !== undefined) metadata.partitionKey = keyOf(handle, previous.body);
   }
-  if (withDetails) Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time) });
+  if (withDetails) Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time), time });
   const current = body ?? Buffer.from('{}');
   return Buffer.concat([
     Buffer.from('{"current":'),

@@ -10,7 +10,7 @@
 import { assert } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, UniqueViolation } from '../../errors/index.ts';
-import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
+import { ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
 import { appendEdit, type EffectivePartitionKey, hasSeed, type PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/item-cache.ts';
@@ -150,6 +150,8 @@ export class Transaction {
       return undefined;
     }
     const isCreation = touched.shown === undefined;
+    // Whoever rewrites a large item, such as a merge of upserts, needs an entry that holds it.
+    if ((touched.initial?.body.length ?? 0) > ENTRY_BYTES_MAX / 4) this.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
     const created = isCreation ? this.#host.takeNumber() : touched.created;
     const put = this.#render(touched, created, intent);
     const bytes = this.#writtenBytes + put.body.length - writtenBytes(touched);

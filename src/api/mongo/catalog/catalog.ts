@@ -2,11 +2,13 @@ import { type AccountState, hasFeature } from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import type { ErrorCode } from '../../../errors/index.ts';
 import type { Throughput } from '../../../resource/index.ts';
+import type { Runtime } from '../../../runtime/index.ts';
 import { MongoError, unsupported } from '../bson/index.ts';
 import { isEngineError } from '../error-reply.ts';
 import { Collection, DEFAULT_SCHEMA, type Namespace, nameOf, type Schema } from './collection.ts';
 import { containerBodyOf, containerModelOf } from './container-definition.ts';
-import { checkNewName, containerIdOf } from './namespace.ts';
+import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
+import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
@@ -16,11 +18,13 @@ const GATED_OPTIONS = ['viewOn', 'capped', 'timeseries', 'clusteredIndex'];
 /** The account's MongoDB collections and views. Containers of other APIs are invisible. */
 export class Catalog {
   readonly #engine: Engine;
+  readonly #runtime: Runtime;
   #account: AccountState | undefined;
   #byRid = new Map<string, Collection>();
   #byDatabase = new Map<string, Map<string, Collection>>();
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, runtime: Runtime) {
+    this.#runtime = runtime;
     this.#engine = engine;
   }
 
@@ -83,7 +87,9 @@ export class Catalog {
     const gated = id.includes('$') ? 'This name' : GATED_OPTIONS.find((option) => given.options.has(option));
     if (gated !== undefined && !hasFeature(this.#engine.account, 'mongoCatalog'))
       throw unsupported(`${gated}, until every node of the cluster is upgraded,`);
-    const schema = completeSchema(given);
+    const createdMs = Math.floor(this.#runtime.nowMs());
+    const history = extended([], changesOfCreation(given), createdMs);
+    const schema = completeSchema({ ...given, createdMs, history });
     const body = containerBodyOf(id, schema);
     const model = containerModelOf(schema);
     await this.createDatabase(database);
@@ -98,9 +104,12 @@ export class Catalog {
     const { resources } = this.#engine;
     for (let attempt = 0; attempt < ALTER_ATTEMPTS_MAX; attempt++) {
       const current = this.findAny(namespace) ?? this.require(namespace);
-      const schema = completeSchema({ ...current, ...change(current) });
-      if (current.view !== undefined && schema.indexes !== current.indexes) this.require(namespace);
-      if (schema.indexes === current.indexes && schema.options === current.options) return;
+      const changed = completeSchema({ ...current, ...change(current) });
+      const { indexes, options, history = [] } = changed;
+      if (current.view !== undefined && indexes !== current.indexes) this.require(namespace);
+      if (indexes === current.indexes && options === current.options && history === current.history) return;
+      const changes = changesBetween(current, changed);
+      const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
       const body = containerBodyOf(current.path.container, schema);
       const replacement = resources.replaceContainer(
         current.path,
@@ -133,9 +142,15 @@ export class Catalog {
         throw new MongoError('NamespaceNotFound', 'The source collection was dropped');
       // A concurrent rename has given it the name.
       if (this.findAny(to)?.record.rid === record.rid) return;
-      const deleted = [this.checkRenameTarget(to, dropsTarget), replaced].flatMap(
-        (one) => one?.record.rid ?? [],
-      );
+      const dropped = this.checkRenameTarget(to, dropsTarget);
+      const deleted = [dropped, replaced].flatMap((one) => one?.record.rid ?? []);
+      await this.alter((this.byRid(record.rid) as Collection).path, (current) => ({
+        history: extended(
+          current.history,
+          [changeOfRename(current, collectionNameOf(id), dropped)],
+          this.#runtime.nowMs(),
+        ),
+      }));
       if (await succeeds(resources.renameContainer(record.rid, id, deleted), 'Conflict', 'NotFound')) return;
       if (this.findAny(to) === undefined && resources.listContainers(database).some((one) => one.id === id))
         throw new MongoError('NamespaceExists', `${nameOf(to)} is a container of another API`);

@@ -17,6 +17,7 @@ import {
   MongoError,
 } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
+import { type DefinitionChange, decodeHistory } from './definition-history.ts';
 import { ID_INDEX, type Index, parseIndex } from './index-definition.ts';
 import { collectionNameOf, type Namespace } from './namespace.ts';
 import { type TimeSeries, timeSeriesOf } from './time-series.ts';
@@ -33,8 +34,9 @@ export interface Schema {
   readonly options: Doc;
   readonly indexes: readonly Index[];
   readonly shardKey: string | undefined;
-  /** Omitted until the first change, which overwrites the container's own timestamp. */
+  /** The catalog sets these two. Older releases stored the time only with the first change. */
   readonly createdMs?: number;
+  readonly history?: readonly DefinitionChange[];
 }
 
 /** The limits of a capped collection. */
@@ -53,8 +55,13 @@ export const DEFAULT_SCHEMA: Schema = { options: new Map(), indexes: [ID_INDEX],
 export const UNSHARDED: PartitionKey = [undefined];
 
 /** Stored as BSON, because validators and key patterns depend on types and field order. */
-export function encodeSchema({ options, indexes, shardKey, createdMs }: Schema): JsonObject {
+export function encodeSchema({ options, indexes, shardKey, createdMs, history = [] }: Schema): JsonObject {
   const stored = doc({ options, indexes: indexes.map(({ spec }) => spec), shardKey, createdMs });
+  if (history.length > 0)
+    stored.set(
+      'history',
+      history.map((change) => doc({ ...change })),
+    );
   // Tells a region to load this API, which deletes what is due, without waiting for a client.
   const hasTtlIndex =
     options.has('capped') ||
@@ -77,6 +84,7 @@ export class Collection implements Schema {
   readonly indexes: readonly Index[];
   readonly shardKey: string | undefined;
   readonly createdMs: number;
+  readonly history: readonly DefinitionChange[];
   readonly collation: Doc | undefined;
   readonly textIndex: Index | undefined;
   readonly view: ViewDefinition | undefined;
@@ -94,6 +102,7 @@ export class Collection implements Schema {
     this.indexes = (stored.documents('indexes') ?? []).map(parseIndex);
     this.shardKey = stored.string('shardKey');
     this.createdMs = stored.count('createdMs') ?? record.ts * 1000;
+    this.history = decodeHistory(stored.documents('history') ?? []);
     this.collation = stored.nested('options')?.document('collation');
     this.textIndex = this.indexes.find(({ weights }) => weights !== undefined);
     const options = new Fields('options', this.options);

@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../../base/index.ts';
-import { DateTime, type Doc, doc, fromItem } from '../bson/index.ts';
-import type { Collection, Namespace } from '../catalog/collection.ts';
-import { collectionNameOf } from '../catalog/namespace.ts';
+import { type Binary, DateTime, type Doc, doc, fromItem } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import type { DefinitionChange } from '../catalog/definition-history.ts';
 import { timestampAt } from '../session/cluster-time.ts';
 import { describeUpdate } from '../update/index.ts';
 
@@ -14,36 +14,65 @@ export interface ChangeRow {
     readonly id?: string;
     readonly isPatch: boolean;
     readonly timeMs: number;
+    /** The write's hybrid time, which older nodes leave out. */
+    readonly time?: number;
   };
 }
 
-/** Which versions of the document an event carries besides those that it always has. */
-export interface Images {
+/** What an event carries besides the fields that it always has. */
+export interface Shown {
+  /** Versions of the document. */
   readonly after: boolean;
   readonly before: boolean;
+  /** The stream has `showExpandedEvents`. */
+  readonly isExpanded: boolean;
+}
+
+/** The collection of an event, as it was named then. Little is known of one that was dropped long ago. */
+export interface Subject {
+  readonly database: string | undefined;
+  readonly name: string | undefined;
+  /** Only for expanded events. */
+  readonly uuid: Binary | undefined;
 }
 
 /** The fields that all events have. */
-export function eventHead(token: Doc, operationType: string, timeMs: number, path?: Namespace): Doc {
-  const ns = path && { db: path.database, coll: collectionNameOf(path.container) };
+export function eventHead(token: Doc, operationType: string, timeMs: number, subject?: Subject): Doc {
   return doc({
     _id: token,
     operationType,
     clusterTime: timestampAt(timeMs),
+    collectionUUID: subject?.uuid,
     wallTime: new DateTime(Math.floor(timeMs)),
-    ns,
+    ns: subject?.database === undefined ? undefined : { db: subject.database, coll: subject.name },
   });
+}
+
+export function definitionEvent(
+  subject: Subject,
+  { type, timeMs, description, before }: DefinitionChange,
+  token: Doc,
+  isExpanded: boolean,
+): Doc {
+  const details = doc({
+    to: type === 'rename' ? description.get('to') : undefined,
+    operationDescription: isExpanded && type !== 'drop' ? description : undefined,
+    stateBeforeChange: before,
+  });
+  return new Map([...eventHead(token, type, timeMs, subject), ...details]);
 }
 
 export function changeEvent(
   collection: Collection,
+  named: Subject,
   { current, previous, metadata }: ChangeRow,
   token: Doc,
-  images: Images,
+  images: Shown,
 ): Doc {
   const before = previous && fromItem(previous);
   const after = metadata.operationType === 'delete' ? undefined : fromItem(current);
-  const update = metadata.isPatch && before && after ? describeUpdate(before, after) : undefined;
+  const update =
+    metadata.isPatch && before && after ? describeUpdate(before, after, images.isExpanded) : undefined;
   const type = metadata.operationType === 'create' ? 'insert' : update ? 'update' : metadata.operationType;
   const subject = after ?? before ?? fromItem({ id: metadata.id ?? '' });
   const shardKey =
@@ -54,5 +83,5 @@ export function changeEvent(
     updateDescription: update,
     fullDocumentBeforeChange: images.before && type !== 'insert' ? (before ?? null) : undefined,
   });
-  return new Map([...eventHead(token, type, metadata.timeMs, collection.path), ...details]);
+  return new Map([...eventHead(token, type, metadata.timeMs, named), ...details]);
 }

@@ -1,10 +1,9 @@
 /** Change streams on a collection, a database or the account, over the engine's change feed. */
-import { createHash } from 'node:crypto';
-import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, firstName, keyOf, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
+import { type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
+import { collectionNameOf } from '../catalog/namespace.ts';
 import { Fields } from '../fields.ts';
 import type { Operation } from '../operation.ts';
 import { type Batches, runPipeline } from '../pipeline/index.ts';
@@ -12,8 +11,10 @@ import { batchesOf } from '../query/aggregation.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
 import { unixMsOf } from '../session/cluster-time.ts';
 import type { CursorSource } from '../session/cursors.ts';
-import { type ChangeRow, changeEvent, eventHead, type Images } from './change-event.ts';
-import { decodeToken, encodeToken, type StreamPosition } from './resume-token.ts';
+import { settleAll } from '../write/write-batch.ts';
+import { changeEvent, definitionEvent, eventHead, type Shown, type Subject } from './change-event.ts';
+import { CollectionFeed, type Pending, precedes } from './collection-feed.ts';
+import { decodeToken, emptyPosition, encodeToken, type StreamPosition } from './resume-token.ts';
 
 const STAGES = [
   '$match',
@@ -36,14 +37,19 @@ const OPTIONS = [
 /** A stream on several collections polls; a stream on one waits in the engine. */
 const POLL_MS = 100;
 const WAIT_MS_MAX = 30_000;
-/** A write's clock may be behind the clock that dated the collection. */
-const CLOCK_SKEW_MS = 60_000;
+const READS_AT_ONCE = 16;
+/** Of one step of a stream. */
+const EVENTS_MAX = 1000;
 
-interface StreamOptions {
-  readonly collections: () => Collection[];
-  /** Set for a stream on one collection, which ends when that collection is dropped. */
-  readonly namespace: Namespace | undefined;
-  readonly images: Images;
+interface Watched {
+  /** Undefined for the account. */
+  readonly database: string | undefined;
+  /** Set for a stream on one collection, which ends when that collection is dropped or renamed. */
+  readonly name: string | undefined;
+}
+
+interface StreamOptions extends Watched {
+  readonly shown: Shown;
   readonly transform: (events: Doc[]) => Batches;
 }
 
@@ -53,12 +59,12 @@ export async function openChangeStream(
   container: string | undefined,
   [first = new Map(), ...stages]: Doc[],
 ): Promise<CursorSource> {
-  const { database, services, transaction } = operation;
+  const { database, transaction } = operation;
   if (transaction)
     throw new MongoError('OperationNotSupportedInTransaction', '$changeStream cannot run in a transaction');
   const options =
     new Fields('aggregate', first).nested('$changeStream') ?? operation.missing('$changeStream');
-  options.allow(OPTIONS).refuse(['showExpandedEvents']);
+  options.allow(OPTIONS);
   if (STARTS.filter((start) => options.value(start)).length > 1)
     throw new MongoError(40674, 'Only one type of resume option is allowed, but multiple were found.');
   const context = pipelineContext(operation, operation.contextFor(undefined));
@@ -70,14 +76,21 @@ export async function openChangeStream(
   const after =
     options.choice('fullDocument', ['default', 'updateLookup', 'whenAvailable', 'required']) ?? 'default';
   const before = options.choice('fullDocumentBeforeChange', ['off', 'whenAvailable', 'required']) ?? 'off';
-  const scope = options.flag('allChangesForCluster') ? undefined : database;
-  const collections = () =>
-    services.catalog.list(scope).filter(({ path }) => (container ?? path.container) === path.container);
+  const watched = {
+    database: options.flag('allChangesForCluster') ? undefined : database,
+    name: container && collectionNameOf(container),
+  };
   const token = options.nested('resumeAfter') ?? options.nested('startAfter');
-  const position = token ? decodeToken(token) : await startPosition(operation, collections(), options);
-  const namespace = container === undefined ? undefined : { database, container };
-  const images = { after: after !== 'default', before: before !== 'off' };
-  return new ChangeStream(operation, { collections, namespace, images, transform }, position);
+  const position = token
+    ? decodeToken(token)
+    : await startPosition(operation, collectionsOf(operation, watched), options);
+  const isExpanded = options.flag('showExpandedEvents');
+  const shown = { after: after !== 'default', before: before !== 'off', isExpanded };
+  return new ChangeStream(operation, { ...watched, shown, transform }, position);
+}
+
+function collectionsOf({ services }: Operation, { database, name }: Watched): Collection[] {
+  return services.catalog.list(database).filter((one) => (name ?? one.name) === one.name);
 }
 
 /** One resume token for each physical partition, for parallel readers. */
@@ -93,34 +106,48 @@ async function startPosition(
   options: Fields,
 ): Promise<StreamPosition> {
   const time = options.value('startAtOperationTime');
-  if (time instanceof Timestamp) return { etags: new Map(), sinceMs: unixMsOf(time) };
+  if (time instanceof Timestamp) return { ...emptyPosition(), sinceMs: unixMsOf(time) };
   if (time !== undefined) options.wrongType('startAtOperationTime', 'timestamp');
-  const etags = new Map<string, string>();
-  for (const { path, record } of collections) {
+  const position = emptyPosition();
+  for (const collection of collections) {
+    const { path, record } = collection;
     // A write that lands during this read is concurrent with opening the stream.
     const { etag } = await operation.services.engine.items.changes({
       path,
       mode: 'all',
       start: { kind: 'now' },
     });
-    etags.set(record.rid, etag);
+    position.etags.set(record.rid, etag);
+    const last = historyOf(collection).at(-1);
+    if (last !== undefined) position.defined.set(record.rid, last.timeMs);
   }
-  return { etags };
+  return position;
 }
 
 class ChangeStream implements CursorSource {
   readonly #operation: Operation;
   readonly #options: StreamOptions;
   readonly #position: StreamPosition;
-  /** The names of the collections that were read, by rid, for their `drop` events. */
-  readonly #paths = new Map<string, Namespace>();
-  #turn = 0;
+  readonly #feeds = new Map<string, CollectionFeed>();
+  /** Counts the times that the stream has read its collections. */
+  #round = 0;
   #isInvalidated = false;
 
   constructor(operation: Operation, options: StreamOptions, position: StreamPosition) {
     this.#operation = operation;
     this.#options = options;
     this.#position = position;
+    for (const rid of [...position.etags.keys(), ...position.defined.keys(), ...position.delivered.keys()])
+      this.#feeds.set(rid, new CollectionFeed(rid, position));
+    this.#follow();
+    const { database, name } = options;
+    const isForeign = (feed: CollectionFeed): boolean =>
+      feed.collection === undefined
+        ? Object.hasOwn(operation.services.engine.account.containers, feed.rid)
+        : (database ?? feed.collection.path.database) !== feed.collection.path.database ||
+          (position.etags.has(feed.rid) && (name ?? feed.name) !== feed.name);
+    if ([...this.#feeds.values()].some(isForeign))
+      throw new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
   }
 
   resumeToken(): Doc {
@@ -146,89 +173,102 @@ class ChangeStream implements CursorSource {
     return undefined;
   }
 
-  /** The next page of one collection. Collections take turns. */
+  /** Reads until some events can be delivered, or none is pending. */
   async #read(waitMs: number): Promise<Doc[]> {
-    const collections = this.#options.collections();
-    const drops = this.#drops(collections);
-    if (drops.length > 0) return drops;
-    const resumed = collections.findIndex(({ record }) => record.rid === this.#position.delivered?.rid);
-    if (resumed >= 0) this.#turn = resumed;
-    const isSingle = this.#options.namespace !== undefined;
-    for (let left = collections.length; left > 0; left--) {
-      const collection = collections[this.#turn++ % collections.length] as Collection;
-      const page = await this.#page(collection, isSingle ? waitMs : 0);
-      const events = page === undefined ? [] : this.#eventsOf(collection, page);
-      if (isSingle || events.length > 0) return events;
-    }
-    await sleep(this.#operation.services.runtime, Math.min(waitMs, POLL_MS));
-    return [];
-  }
-
-  #drops(collections: Collection[]): Doc[] {
-    const { etags } = this.#position;
-    const { namespace } = this.#options;
-    const { runtime, engine } = this.#operation.services;
-    for (const { record, path } of collections) this.#paths.set(record.rid, path);
-    const rid = [...etags.keys()].find((one) => !collections.some(({ record }) => record.rid === one));
-    if (rid === undefined) return [];
-    if (Object.values(engine.account.containers).some((record) => record.rid === rid))
-      throw new MongoError('InvalidResumeToken', 'The resume token belongs to another namespace');
-    etags.delete(rid);
-    const drop = eventHead(this.resumeToken(), 'drop', runtime.nowMs(), namespace ?? this.#paths.get(rid));
-    if (namespace === undefined) return [drop];
-    this.#isInvalidated = true;
-    return [drop, eventHead(this.resumeToken(), 'invalidate', runtime.nowMs())];
-  }
-
-  /** Undefined if the collection was dropped meanwhile. */
-  async #page({ path, record, createdMs }: Collection, waitMs: number): Promise<ChangeResult | undefined> {
-    const { engine, catalog } = this.#operation.services;
-    const { etags, range, sinceMs = 0 } = this.#position;
-    const etag = etags.get(record.rid);
-    const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
-    const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
-    try {
-      return await engine.items.changes({
-        path,
-        mode: 'all',
-        withDetails: true,
-        start,
-        waitMs,
-        ...(range && { epkRange: range }),
-      });
-    } catch (error) {
-      if (catalog.find(path)?.record.rid !== record.rid) return undefined;
-      const isLost = error instanceof DatabaseError && error.code === 'BadRequest';
-      throw isLost ? new MongoError('ChangeStreamHistoryLost', error.message) : error;
+    const operation = this.#operation;
+    const hasPending = (): boolean => [...this.#feeds.values()].some(({ next }) => next !== undefined);
+    for (let isFirst = true; ; isFirst = false) {
+      this.#follow();
+      const round = ++this.#round;
+      const waits = isFirst && this.#options.name !== undefined && this.#feeds.size > 0 && !hasPending();
+      const due = [...this.#feeds.values()].filter(({ needsRead }) => needsRead);
+      for (let at = 0; at < due.length; at += READS_AT_ONCE)
+        await settleAll(
+          due.slice(at, at + READS_AT_ONCE).map((feed) => feed.read(operation, round, waits ? waitMs : 0)),
+        );
+      this.#follow();
+      const events = this.#merge();
+      if (events.length > 0) return events;
+      if (!hasPending()) {
+        if (isFirst && !waits) await sleep(operation.services.runtime, Math.min(waitMs, POLL_MS));
+        return [];
+      }
+      await operation.pause();
     }
   }
 
-  /** Advances the position past the page. */
-  #eventsOf(collection: Collection, page: ChangeResult): Doc[] {
-    const position = this.#position;
-    const { rid } = collection.record;
-    const resumedDigest = position.delivered?.digest;
-    const hash = createHash('sha1');
-    const advance = () => {
-      position.etags.set(rid, page.etag);
-      position.delivered = undefined;
-    };
-    let events: Doc[] = [];
-    for (const [at, text] of page.rows.entries()) {
-      const row = JSON.parse(text.toString()) as ChangeRow;
-      hash.update(
-        JSON.stringify([row.current.id ?? row.metadata.id, row.current._etag, row.metadata.timeMs]),
-      );
-      const digest = hash.copy().digest('base64url');
-      position.delivered = { rid, digest };
-      if (at === page.rows.length - 1) advance();
-      if (digest === resumedDigest) events = [];
-      else events.push(changeEvent(collection, row, this.resumeToken(), this.#options.images));
-      this.#operation.matchedBytes += text.length;
+  /** Brings the feeds up to date with the catalog. A stream on one collection has one at a time. */
+  #follow(): void {
+    const { catalog, runtime } = this.#operation.services;
+    if (this.#options.name === undefined || this.#feeds.size === 0)
+      for (const { record } of collectionsOf(this.#operation, this.#options))
+        if (!this.#feeds.has(record.rid))
+          this.#feeds.set(record.rid, new CollectionFeed(record.rid, this.#position));
+    for (const feed of this.#feeds.values())
+      feed.follow(catalog.byRid(feed.rid), this.#round + 1, runtime.nowMs());
+  }
+
+  /**
+   * Delivers changes in the order of their times. A change waits until each collection has a later one, or
+   * was found without any after this one was known: only then can no earlier change follow.
+   */
+  #merge(): Doc[] {
+    const events: Doc[] = [];
+    while (!this.#isInvalidated && events.length < EVENTS_MAX) {
+      const feeds = [...this.#feeds.values()];
+      let first: { feed: CollectionFeed; pending: Pending } | undefined;
+      for (const feed of feeds) {
+        const pending = feed.next;
+        if (pending && (first === undefined || precedes(pending, first.pending))) first = { feed, pending };
+      }
+      if (first === undefined) break;
+      const { round } = first.pending;
+      if (feeds.some(({ needsRead, emptyRound }) => needsRead && emptyRound < round)) break;
+      events.push(...this.#deliver(first.feed, first.pending));
     }
-    // A region that is behind returns no rows: the delivered events are still to come.
-    if (position.delivered?.rid !== rid) advance();
-    this.#operation.charge += page.charge;
     return events;
+  }
+
+  #deliver(feed: CollectionFeed, pending: Pending): Doc[] {
+    const { collection, name = this.#options.name } = feed;
+    const { database = collection?.path.database, name: watched, shown } = this.#options;
+    const subject = { database, name, uuid: shown.isExpanded ? collection?.uuid : undefined };
+    // The watched name may be one that the collection got later.
+    const isWatched = (watched ?? name) === name;
+    feed.deliver(pending);
+    if (pending.kind === 'write')
+      return isWatched
+        ? [changeEvent(collection as Collection, subject, pending.row, this.resumeToken(), shown)]
+        : [];
+    const { change } = pending;
+    if (change.type === 'drop') {
+      this.#feeds.delete(feed.rid);
+      const isReplaced = collectionsOf(this.#operation, this.#options).some((one) =>
+        historyOf(one).some(({ droppedRid }) => droppedRid === feed.rid),
+      );
+      if (!isReplaced) return this.#ending(subject, change);
+      // The rename that has dropped it is the event.
+      this.#follow();
+      return [];
+    }
+    if (change.type === 'rename')
+      return isWatched || change.to === watched ? this.#ending(subject, change) : [];
+    return isWatched && shown.isExpanded ? [definitionEvent(subject, change, this.resumeToken(), true)] : [];
+  }
+
+  /** A drop or a rename, which invalidates a stream on that collection. */
+  #ending(subject: Subject, change: DefinitionChange): Doc[] {
+    const { name, shown } = this.#options;
+    const position = this.#position;
+    this.#isInvalidated = name !== undefined;
+    if (this.#isInvalidated && change.type === 'rename') {
+      // With `startAfter`, the stream goes on with whatever has the name next.
+      for (const byRid of [position.etags, position.defined, position.delivered]) byRid.clear();
+      position.sinceMs = change.timeMs + 1;
+    }
+    const event = definitionEvent(subject, change, this.resumeToken(), shown.isExpanded);
+    return this.#isInvalidated
+      ? [event, eventHead(this.resumeToken(), 'invalidate', change.timeMs)]
+      : [event];
   }
 }

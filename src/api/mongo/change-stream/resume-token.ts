@@ -1,25 +1,39 @@
 import type { EpkRange } from '../../../resource/index.ts';
-import { type Doc, decodeDocument, doc, encodeDocument, MongoError } from '../bson/index.ts';
+import { type Doc, decodeDocument, doc, encodeDocument, MongoError, toNumber } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
 
 /** Where a change stream is. It is valid in every region. */
 export interface StreamPosition {
   /** Change feed etags by container rid. A collection without one is read from its creation. */
   readonly etags: Map<string, string>;
-  /** Skips earlier writes to collections without an etag. */
-  readonly sinceMs?: number | undefined;
+  /** By rid: the time of the last change of the definition that was delivered; 0 after only the creation. */
+  readonly defined: Map<string, number>;
+  /** Skips earlier changes of collections without an etag. */
+  sinceMs?: number | undefined;
   /** Confines the stream to one physical partition. */
   readonly range?: EpkRange | undefined;
   /**
-   * The events after the etag of `rid` that were delivered. They are skipped only if the next read starts
-   * with events of the same digest: another region may order them differently, and then repeats them.
+   * By rid: a digest of the events after its etag that were delivered. They are skipped only if the next read
+   * starts with events of the same digest: another region may order them differently, and then repeats them.
    */
-  delivered?: { readonly rid: string; readonly digest: string } | undefined;
+  readonly delivered: Map<string, string>;
 }
 
-export function encodeToken({ etags, sinceMs, range, delivered }: StreamPosition): Doc {
+export const emptyPosition = (): StreamPosition => ({
+  etags: new Map(),
+  defined: new Map(),
+  delivered: new Map(),
+});
+
+export function encodeToken({ etags, defined, sinceMs, range, delivered }: StreamPosition): Doc {
+  // Older releases read one digest, under these two names.
+  const [[rid, digest] = [], ...digests] = delivered;
+  const more = {
+    digests: digests.length > 0 ? new Map(digests) : undefined,
+    defined: defined.size > 0 ? defined : undefined,
+  };
   return doc({
-    _data: encodeDocument(doc({ etags, sinceMs, ...range, ...delivered })).toString('base64url'),
+    _data: encodeDocument(doc({ etags, sinceMs, ...range, rid, digest, ...more })).toString('base64url'),
   });
 }
 
@@ -30,11 +44,13 @@ export function decodeToken(token: Fields): StreamPosition {
     const [min = '', max, rid, digest = ''] = ['min', 'max', 'rid', 'digest'].map((field) =>
       fields.string(field),
     );
+    const digests = new Map([...(fields.document('digests') ?? [])].map(([key, one]) => [key, String(one)]));
     return {
       etags: new Map([...etags].map(([container, etag]) => [container, String(etag)])),
       sinceMs: fields.count('sinceMs'),
       range: max === undefined ? undefined : { min, max },
-      delivered: rid === undefined ? undefined : { rid, digest },
+      defined: new Map([...(fields.document('defined') ?? [])].map(([key, ms]) => [key, toNumber(ms)])),
+      delivered: rid === undefined ? digests : digests.set(rid, digest),
     };
   } catch (error) {
     throw error instanceof MongoError

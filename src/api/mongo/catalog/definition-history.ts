@@ -1,0 +1,125 @@
+/** The recent changes of a collection's definition. They are stored with it, for change streams. */
+import { type Doc, doc, isIdentical } from '../bson/index.ts';
+import { Fields } from '../fields.ts';
+import type { Collection, Schema } from './collection.ts';
+import { ID_INDEX, type Index } from './index-definition.ts';
+
+/** As long as a change stream can resume. */
+const RETENTION_MS = 60 * 60_000;
+const CHANGES_MAX = 128;
+/** The options of an index that `collMod` changes. */
+const INDEX_SETTINGS = ['hidden', 'expireAfterSeconds', 'unique'];
+
+export interface DefinitionChange {
+  /** Rises within a collection, so it also identifies the change. */
+  readonly timeMs: number;
+  /** The `operationType` of its event. */
+  readonly type: string;
+  readonly description: Doc;
+  /** For `modify`: the event's `stateBeforeChange`. */
+  readonly before?: Doc | undefined;
+  /** For `rename`: the names, and the collection that had the new one. */
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
+  readonly droppedRid?: string | undefined;
+}
+
+type Untimed = Omit<DefinitionChange, 'timeMs'>;
+
+export function decodeHistory(stored: readonly Doc[]): DefinitionChange[] {
+  return stored.map((entry) => {
+    const fields = new Fields('history', entry);
+    const [type = '', from, to, droppedRid] = ['type', 'from', 'to', 'droppedRid'].map((name) =>
+      fields.string(name),
+    );
+    const [description = doc(), before] = ['description', 'before'].map((name) => fields.document(name));
+    return { timeMs: fields.count('timeMs') ?? 0, type, description, before, from, to, droppedRid };
+  });
+}
+
+/** A history with further changes, and without those that no stream can ask for. */
+export function extended(
+  history: readonly DefinitionChange[],
+  changes: readonly Untimed[],
+  nowMs: number,
+): DefinitionChange[] {
+  const firstMs = Math.max(Math.floor(nowMs), (history.at(-1)?.timeMs ?? 0) + 1);
+  const kept = history.filter(({ timeMs }) => timeMs > nowMs - RETENTION_MS);
+  return [...kept, ...changes.map((change, at) => ({ ...change, timeMs: firstMs + at }))].slice(-CHANGES_MAX);
+}
+
+/** A rename is noted before it is made. This leaves out one that has failed or is still to come. */
+export function historyOf({ history, name }: Collection): DefinitionChange[] {
+  let later = name;
+  const isMade = ({ from, to }: DefinitionChange): boolean => {
+    if (from === undefined) return true;
+    if (to !== later) return false;
+    later = from;
+    return true;
+  };
+  return history.toReversed().filter(isMade).reverse();
+}
+
+const ofIndexes = (type: string, indexes: readonly Index[]): Untimed[] =>
+  indexes.length === 0 ? [] : [{ type, description: doc({ indexes: indexes.map(({ spec }) => spec) }) }];
+
+/** What follows the `create` event of a new collection. */
+export function changesOfCreation({ indexes, shardKey }: Schema): Untimed[] {
+  const created = ofIndexes(
+    'createIndexes',
+    indexes.filter(({ name }) => name !== ID_INDEX.name),
+  );
+  if (shardKey === undefined) return created;
+  return [
+    ...created,
+    { type: 'shardCollection', description: doc({ shardKey: doc().set(shardKey, 'hashed'), unique: false }) },
+  ];
+}
+
+export function changesBetween(old: Collection, { indexes, options }: Schema): Untimed[] {
+  const isSame = (a: Index, b: Index): boolean => a.name === b.name && isIdentical(a.key, b.key);
+  const lacking = (some: readonly Index[], others: readonly Index[]) =>
+    some.filter((a) => !others.some((b) => isSame(a, b)));
+  const collectionOptions = new Map([...doc({ uuid: old.uuid }), ...old.options]);
+  const changed = [...new Set([...options.keys(), ...old.options.keys()])]
+    .filter((name) => !isIdentical(options.get(name), old.options.get(name)))
+    .map((name) => [name, options.get(name) ?? (name === 'expireAfterSeconds' ? 'off' : doc())] as const);
+  const modified: Untimed[] =
+    changed.length === 0
+      ? []
+      : [{ type: 'modify', description: new Map(changed), before: doc({ collectionOptions }) }];
+  for (const index of indexes) {
+    const earlier = old.indexes.find((one) => isSame(one, index))?.spec ?? index.spec;
+    const names = INDEX_SETTINGS.filter((name) => !isIdentical(earlier.get(name), index.spec.get(name)));
+    if (names.length === 0) continue;
+    const settingsIn = (spec: Doc) =>
+      Object.fromEntries(names.map((name) => [name, spec.get(name) ?? false]));
+    modified.push({
+      type: 'modify',
+      description: doc({ index: { name: index.name, ...settingsIn(index.spec) } }),
+      before: doc({ collectionOptions, indexOptions: settingsIn(earlier) }),
+    });
+  }
+  return [
+    ...lacking(old.indexes, indexes).flatMap((index) => ofIndexes('dropIndexes', [index])),
+    ...ofIndexes('createIndexes', lacking(indexes, old.indexes)),
+    ...modified,
+  ];
+}
+
+export function changeOfRename(
+  { name, path }: Collection,
+  to: string,
+  dropped: Collection | undefined,
+): Untimed {
+  const description = doc({ to: { db: path.database, coll: to }, dropTarget: dropped?.uuid });
+  return { type: 'rename', description, from: name, to, droppedRid: dropped?.record.rid };
+}
+
+/** The description of a `create` event: the options before any `modify`. */
+export function creationOf({ history, options }: Collection): Doc {
+  const first = history.find(({ before }) => before)?.before?.get('collectionOptions') as Doc | undefined;
+  const description = new Map(first ?? options);
+  description.delete('uuid');
+  return options.has('clusteredIndex') ? description : description.set('idIndex', ID_INDEX.spec);
+}

@@ -1,0 +1,151 @@
+/** The changes of one collection that a stream has read and not yet delivered. */
+import { createHash } from 'node:crypto';
+import type { ChangeResult, ChangeStart } from '../../../engine/index.ts';
+import { DatabaseError } from '../../../errors/index.ts';
+import { doc, MongoError } from '../bson/index.ts';
+import type { Collection } from '../catalog/collection.ts';
+import { creationOf, type DefinitionChange, historyOf } from '../catalog/definition-history.ts';
+import type { Operation } from '../operation.ts';
+import type { ChangeRow } from './change-event.ts';
+import type { StreamPosition } from './resume-token.ts';
+
+/** A write's clock may be behind the clock that dated the collection. */
+const CLOCK_SKEW_MS = 60_000;
+
+/** `round`: the first round of reads that began after the stream knew of the change. */
+export type Pending = { readonly timeMs: number; readonly round: number } & (
+  | { readonly kind: 'write'; readonly row: ChangeRow; readonly digest: string }
+  | { readonly kind: 'definition'; readonly change: DefinitionChange }
+);
+
+/** Within a millisecond, writes are ordered by their hybrid time, and precede changes of a definition. */
+export function precedes(a: Pending, b: Pending): boolean {
+  const timeOf = (one: Pending): number => (one.kind === 'write' ? (one.row.metadata.time ?? 0) : Infinity);
+  return a.timeMs === b.timeMs ? timeOf(a) < timeOf(b) : a.timeMs < b.timeMs;
+}
+
+export class CollectionFeed {
+  readonly rid: string;
+  /** The last known definition; undefined if the collection was dropped before the stream resumed. */
+  collection: Collection | undefined;
+  isDropped = false;
+  /** The last round in which a read found nothing. */
+  emptyRound = 0;
+  readonly #position: StreamPosition;
+  #writes: Pending[] = [];
+  #definitions: (Pending & { readonly kind: 'definition' })[] = [];
+  /** Follows the last of `#writes`. */
+  #etag = '';
+
+  constructor(rid: string, position: StreamPosition) {
+    this.rid = rid;
+    this.#position = position;
+  }
+
+  get needsRead(): boolean {
+    return this.#writes.length === 0 && !this.isDropped;
+  }
+
+  /** The name that the collection had at the stream's position. */
+  get name(): string | undefined {
+    return this.#definitions.find(({ change }) => change.from)?.change.from ?? this.collection?.name;
+  }
+
+  get next(): Pending | undefined {
+    const [[write], [definition]] = [this.#writes, this.#definitions];
+    if (write === undefined || definition === undefined) return write ?? definition;
+    const { type } = definition.change;
+    return type !== 'create' && (type === 'drop' || precedes(write, definition)) ? write : definition;
+  }
+
+  /** Takes note of the present definition, or with undefined that the collection is gone. */
+  follow(collection: Collection | undefined, round: number, nowMs: number): void {
+    if (this.isDropped || (collection !== undefined && collection === this.collection)) return;
+    const pendingOf = (change: DefinitionChange) =>
+      ({ kind: 'definition', change, timeMs: change.timeMs, round }) as const;
+    if (collection === undefined) {
+      this.isDropped = true;
+      this.#definitions.push(pendingOf({ type: 'drop', timeMs: nowMs, description: doc() }));
+      return;
+    }
+    this.collection = collection;
+    const { etags, defined, sinceMs = 0 } = this.#position;
+    const creation = { type: 'create', timeMs: collection.createdMs, description: creationOf(collection) };
+    const changes = historyOf(collection).filter(({ timeMs }) => timeMs > (defined.get(this.rid) ?? 0));
+    this.#definitions = [...(etags.has(this.rid) || defined.has(this.rid) ? [] : [creation]), ...changes]
+      .filter(({ timeMs }) => timeMs >= sinceMs)
+      .map(pendingOf);
+  }
+
+  /** Advances the stream's position past `next`. */
+  deliver(pending: Pending): void {
+    const { etags, defined, delivered } = this.#position;
+    if (pending.kind === 'write') {
+      this.#writes.shift();
+      delivered.set(this.rid, pending.digest);
+      if (this.#writes.length === 0) this.#endPage();
+      return;
+    }
+    const { type, timeMs } = pending.change;
+    this.#definitions.shift();
+    defined.set(this.rid, type === 'create' ? 0 : timeMs);
+    if (type === 'drop') for (const byRid of [etags, defined, delivered]) byRid.delete(this.rid);
+  }
+
+  async read(operation: Operation, round: number, waitMs: number): Promise<void> {
+    const page = await this.#page(operation, waitMs);
+    if (page === undefined) return;
+    operation.charge += page.charge;
+    const resumedDigest = this.#position.delivered.get(this.rid);
+    const hash = createHash('sha1');
+    for (const text of page.rows) {
+      const row = JSON.parse(text.toString()) as ChangeRow;
+      const { id, timeMs } = row.metadata;
+      hash.update(JSON.stringify([row.current.id ?? id, row.current._etag, timeMs]));
+      const digest = hash.copy().digest('base64url');
+      if (digest === resumedDigest) this.#writes = [];
+      else this.#writes.push({ kind: 'write', row, digest, timeMs, round: round + 1 });
+      operation.matchedBytes += text.length;
+    }
+    this.#etag = page.etag;
+    if (page.rows.length > 0) {
+      if (this.#writes.length === 0) this.#endPage();
+      return;
+    }
+    this.emptyRound = round;
+    // A region that is behind returns no rows: the delivered events are still to come. And a token with an
+    // etag would say that the creation was delivered.
+    if (resumedDigest === undefined && this.#definitions[0]?.change.type !== 'create') this.#endPage();
+  }
+
+  #endPage(): void {
+    this.#position.etags.set(this.rid, this.#etag);
+    this.#position.delivered.delete(this.rid);
+  }
+
+  /** Undefined if the collection was dropped or renamed meanwhile. */
+  async #page(
+    { services: { engine, catalog } }: Operation,
+    waitMs: number,
+  ): Promise<ChangeResult | undefined> {
+    const { path, createdMs } = this.collection as Collection;
+    const { etags, range, sinceMs = 0 } = this.#position;
+    const etag = etags.get(this.rid);
+    const ms = Math.max(sinceMs, createdMs - CLOCK_SKEW_MS);
+    const start: ChangeStart = etag === undefined ? { kind: 'time', ms } : { kind: 'etag', etag };
+    const request = {
+      path,
+      intendedContainerRid: this.rid,
+      start,
+      waitMs,
+      ...(range && { epkRange: range }),
+    };
+    try {
+      return await engine.items.changes({ ...request, mode: 'all', withDetails: true });
+    } catch (error) {
+      if (catalog.findAny(path)?.record.rid !== this.rid) return undefined;
+      const isLost = error instanceof DatabaseError && error.code === 'BadRequest';
+      throw isLost ? new MongoError('ChangeStreamHistoryLost', error.message) : error;
+    }
+  }
+}
