@@ -281,7 +281,8 @@ const UNFRAMED: Readonly<Record<string, Builder>> = {
     return function* (partition) {
       for (let at = by; at < partition.length + by; at++) {
         const isInside = at >= 0 && at < partition.length;
-        yield (isInside ? evaluate(yield* documentAt(partition, at)) : fallback) ?? null;
+        const value = isInside ? evaluate(yield* documentAt(partition, at)) : undefined;
+        yield value === undefined ? (fallback ?? null) : value;
       }
     };
   },

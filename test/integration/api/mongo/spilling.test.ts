@@ -110,6 +110,12 @@ test('the files go with a cursor that is killed, idle or asked for one batch', a
   await small.regions.run(610_000);
 });
 
+test('$shift gives its default also for a missing field', async () => {
+  const output = { before: { $shift: { output: '$v', by: -1, default: 'none' } } };
+  const pipeline = [{ $match: { _id: { $lt: 3 } } }, { $setWindowFields: { sortBy: { _id: 1 }, output } }];
+  expect((await batchOf(run(aggregate(pipeline)))).map(({ before }) => before)).toEqual(['none', 'none', 1]);
+});
+
 test('a full disk fails the query', async () => {
   disk.isFull = true;
   await expect(run(aggregate([{ $sort: { k: 1 } }]))).rejects.toMatchObject({ code: 14031 });
