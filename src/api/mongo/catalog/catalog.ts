@@ -10,6 +10,7 @@ import { containerBodyOf, containerModelOf } from './container-definition.ts';
 import { changeOfRename, changesBetween, changesOfCreation, extended } from './definition-history.ts';
 import { checkNewName, collectionNameOf, containerIdOf } from './namespace.ts';
 import { completeSchema } from './option-indexes.ts';
+import { requireKnownLanguages } from './text-language-gate.ts';
 
 const ALTER_ATTEMPTS_MAX = 64;
 /** An older node would take a collection with one of these for an ordinary one. */
@@ -87,6 +88,7 @@ export class Catalog {
     const gated = id.includes('$') ? 'This name' : GATED_OPTIONS.find((option) => given.options.has(option));
     if (gated !== undefined && !hasFeature(this.#engine.account, 'mongoCatalog'))
       throw unsupported(`${gated}, until every node of the cluster is upgraded,`);
+    requireKnownLanguages(given, this.#engine.account);
     const createdMs = Math.floor(this.#runtime.nowMs());
     const history = extended([], changesOfCreation(given), createdMs);
     const schema = completeSchema({ ...given, createdMs, history });
@@ -108,6 +110,7 @@ export class Catalog {
       const { indexes, options, history = [] } = changed;
       if (current.view !== undefined && indexes !== current.indexes) this.require(namespace);
       if (indexes === current.indexes && options === current.options && history === current.history) return;
+      requireKnownLanguages(changed, this.#engine.account);
       const changes = changesBetween(current, changed);
       const schema = { ...changed, history: extended(history, changes, this.#runtime.nowMs()) };
       const body = containerBodyOf(current.path.container, schema);
