@@ -39,6 +39,7 @@ const SLOW: Record<string, string[]> = {
     'test/simulation/mutations/*.test.ts',
     'test/simulation/apis/*.test.ts',
     'test/simulation/cluster/cluster-faults.test.ts',
+    'test/simulation/cluster/mongo-transactions.test.ts',
     'test/simulation/cluster/move-stories.test.ts',
     'test/simulation/cluster/placement-stories.test.ts',
     'test/simulation/cluster/shard-stories.test.ts',

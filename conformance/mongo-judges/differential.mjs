@@ -1,8 +1,9 @@
-// Sends the same random filters, updates and pipelines to Orrery and to mongod 7, and compares the answers.
+// Sends the same random filters, updates, pipelines and transactions to Orrery and mongod 7, and compares them.
 import { parseArgs } from 'node:util';
 import { BSON } from 'mongodb';
 import { randomCommand, randomDocument, setSeed } from './random-commands.mjs';
-import { canonical, run, startMongod, startOrrery } from './servers.mjs';
+import { canonical, run, startOrrery, startReplicaSet } from './servers.mjs';
+import { compareTransaction } from './transactions.mjs';
 
 const DOCUMENTS = 12;
 const COMMANDS_PER_ROUND = 50;
@@ -10,7 +11,7 @@ const COMMANDS_PER_ROUND = 50;
 const { values: options } = parseArgs({
   options: { seed: { type: 'string', default: '1' }, rounds: { type: 'string', default: '60' } },
 });
-const clients = await Promise.all([startMongod(), startOrrery()]);
+const clients = await Promise.all([startReplicaSet(), startOrrery()]);
 const onBoth = (database, command) => Promise.all(clients.map((client) => run(client.db(database), command)));
 const plain = (value) => BSON.EJSON.stringify(value);
 
@@ -81,5 +82,7 @@ for (let round = 0; round < Number(options.rounds); round++) {
     if (_id !== undefined) await restore({ _id }, documents.slice(_id, _id + 1));
   }
 }
-console.log(`seed ${options.seed}:`, totals);
-process.exit(totals.different > 0 ? 1 : 0);
+const transactions = { commands: 0, different: 0, committed: 0, aborted: 0, conflicting: 0 };
+for (let round = 0; round < Number(options.rounds); round++) await compareTransaction(clients, transactions);
+console.log(`seed ${options.seed}:`, totals, 'transactions:', transactions);
+process.exit(totals.different + transactions.different > 0 ? 1 : 0);

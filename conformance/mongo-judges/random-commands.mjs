@@ -7,13 +7,13 @@ export function setSeed(seed) {
   state = seed;
 }
 
-function below(count) {
+export function below(count) {
   state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
   return Math.floor((state / 2 ** 32) * count);
 }
 
 /** One of the choices; a function is called. */
-function pick(...choices) {
+export function pick(...choices) {
   const choice = choices[below(choices.length)];
   return typeof choice === 'function' ? choice() : choice;
 }

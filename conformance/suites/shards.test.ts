@@ -31,8 +31,8 @@ describe('--workers 2', SLOW, () => {
   const NAMES = ['first', 'second'];
 
   test('the other four APIs write to both shards', async () => {
-    const db = mongo(server.apis.mongo).db('shop');
-    for (const collection of NAMES.map((name) => db.collection(name))) {
+    const client = mongo(server.apis.mongo);
+    for (const collection of NAMES.map((name) => client.db(`shop-${name}`).collection(name))) {
       await collection.createIndex({ mail: 1 }, { unique: true });
       const documents = [1, 2].map((_id) => ({ _id, mail: 'a' }));
       expect(await codeOf(collection.insertMany(documents))).toBe(11000);

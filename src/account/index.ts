@@ -62,7 +62,7 @@ export {
   securityOf,
 } from './security/security.ts';
 export { balancingMove, gatheringMove } from './shards/balance.ts';
-export { isGathering } from './shards/homes.ts';
+export { hasJointCommits, isGathering } from './shards/homes.ts';
 export { type MoveCommand, type MoveRecord, sealedPartition } from './shards/moves.ts';
 export { shardDirectory } from './shards/shard-directory.ts';
 export {

@@ -3,50 +3,33 @@ import {
   applyCommand,
   type ContainerRecord,
   familyOf,
+  hasJointCommits,
   lineagesOf,
   type PartitionRecord,
   userContainers,
 } from '../account/index.ts';
-import { type ClockSkew, type HybridTime, hybridTime, VersionVector } from '../causality/index.ts';
-import { type BlobStore, type Log, type Lsn, readBlocks, verifyBlocks } from '../log/index.ts';
+import { type ClockSkew, hybridTime } from '../causality/index.ts';
+import { type BlobStore, type Log, type Lsn, verifyBlocks } from '../log/index.ts';
 import {
   Checkpoint,
   crossedFences,
   fencesOver,
   holds,
   latestTimeIn,
-  peekEntry,
   renamedCheckpoint,
   withoutOthers,
 } from '../partition/index.ts';
 import { copyBlob, PIECE_BYTES } from '../region/index.ts';
 import { accountAt, latestPolicies } from './account-at.ts';
-import {
-  BackupError,
-  blobsOf,
-  type Chain,
-  type EntriesFile,
-  entriesIn,
-  readCatalog,
-} from './backup-catalog.ts';
+import { BackupError, blobsOf, type Chain, type EntriesFile, readCatalog } from './backup-catalog.ts';
+import { type EntrySource, findLimits, type PartitionPlan, restoredEntries } from './restored-entries.ts';
 
-/** Where one partition's data is in a backup. */
-interface PartitionPlan {
-  readonly record: PartitionRecord;
-  /** Undefined: the log is whole. */
-  readonly checkpoint: Checkpoint | undefined;
-  readonly files: readonly EntriesFile[];
-}
-
-export interface RestorePlan {
-  readonly blobs: BlobStore;
+export interface RestorePlan extends EntrySource {
   readonly state: AccountState;
   /** Without the consistency prober's hidden container. */
   readonly containerCount: number;
   /** The moment that is restored, in Unix milliseconds. */
   readonly atMs: number;
-  /** Writes from this time on are left out. */
-  readonly before: HybridTime;
   readonly partitions: readonly PartitionPlan[];
   readonly warnings: readonly string[];
 }
@@ -76,6 +59,7 @@ export async function planRestore(
   const momentMs = atMs ?? chain.untilMs;
   const warnings = [...damages.values()].map((damage) => `${damage}; this restore does not need it`);
   const partitions: PartitionPlan[] = [];
+  const joint: PartitionPlan[] = [];
   const newest = chains.findLast((one) => !damages.has(one.account.name)) ?? chain;
   let state = { ...account.state, ...(await latestPolicies(blobs, newest)) };
   for (const container of Object.values(state.containers)) {
@@ -94,6 +78,7 @@ export async function planRestore(
       const plan = await planPartition({ blobs, state, before }, chain, record, damages);
       if (plan === undefined) throw refusal(`the container ${name} cannot be restored to ${iso(momentMs)}`);
       partitions.push(plan);
+      if (hasJointCommits(container) && copiedMs >= momentMs) joint.push(plan);
     }
   }
   if (momentMs > chain.completeMs)
@@ -102,7 +87,7 @@ export async function planRestore(
     );
   if (atMs !== undefined) warnings.push(...skewWarnings(clockSkews, atMs));
   const containerCount = userContainers(state).length;
-  return { blobs, state, containerCount, atMs: momentMs, before, partitions, warnings };
+  return { blobs, state, containerCount, atMs: momentMs, before, partitions, joint, warnings };
 }
 
 /** A fast clock also moves the dates of other regions' writes, because their hybrid clocks follow it. */
@@ -212,15 +197,18 @@ function filesAfter(
 
 /** Fills an empty region with the plan's checkpoints and entries. Its store is built when it opens. */
 export async function restoreRegion(
-  { blobs, partitions, before }: RestorePlan,
+  plan: RestorePlan,
   target: { readonly log: Log; readonly blobs: BlobStore },
   onProgress: OnProgress,
 ): Promise<void> {
+  const { blobs, partitions } = plan;
+  const limits = await findLimits(plan);
   const totalBytes = sizeOf(
     partitions.flatMap(({ checkpoint, files }) => [checkpoint ?? { sizeBytes: 0 }, ...files]),
   );
   let doneBytes = 0;
-  for (const { record, checkpoint, files } of partitions) {
+  for (const partition of partitions) {
+    const { record, checkpoint } = partition;
     if (checkpoint !== undefined) {
       const { name, sizeBytes, position } = checkpoint;
       const isCopied = await copyBlob({
@@ -234,27 +222,11 @@ export async function restoreRegion(
       await target.log.startAt(record.number, position.lsn);
       doneBytes += sizeBytes;
     }
-    const vector = checkpoint?.position.vector.clone() ?? new VersionVector();
-    for (const file of files) {
-      for await (const block of readBlocks(blobs, file.name, file.sizeBytes)) {
-        const entries = entriesIn(block)
-          .filter((entry) => admit(entry, vector, before))
-          .map((entry) => withoutOthers(entry, (key) => holds(record.range, key)));
-        await target.log.append(record.number, target.log.tail(record.number), entries);
-        doneBytes += block.length;
-        onProgress(doneBytes, totalBytes);
-      }
+    for await (const { entries, readBytes } of restoredEntries(plan, partition, limits)) {
+      const own = entries.map((entry) => withoutOthers(entry, (key) => holds(record.range, key)));
+      await target.log.append(record.number, target.log.tail(record.number), own);
+      doneBytes += readBytes;
+      onProgress(doneBytes, totalBytes);
     }
   }
-}
-
-/**
- * Adds the entry to `vector` if it is new, early enough, and all that it depends on is there. A log is in
- * causal order but not in order of time, so a restore cannot simply stop at the first late entry.
- */
-function admit(entry: Uint8Array, vector: VersionVector, before: HybridTime): boolean {
-  const { dot, context, time } = peekEntry(entry);
-  if (time >= before || vector.covers(dot) || !vector.coversAll(context)) return false;
-  vector.advance(dot.origin, dot.n);
-  return true;
 }

@@ -74,7 +74,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
   const core = {
     ...coreReads(options, shared, context, forwarder),
     ...coreWrites(context, scripts),
-    ...transactionOperations({ ...context, transactions, rolledBack }),
+    ...transactionOperations({ ...context, transactions, rolledBack, lacksParts: options.lacksParts }),
   };
   return {
     scripts,
@@ -92,7 +92,7 @@ interface ItemContext
 }
 
 function coreReads(
-  { settings, origin, gate, runner, otherShards, onFailed }: EngineOptions,
+  { settings, origin, gate, runner, otherShards, onFailed, lacksParts }: EngineOptions,
   { seal, news, snapshots, transactions, openSource }: SharedParts,
   context: ItemContext,
   forwarder: Forwarder | undefined,
@@ -100,7 +100,7 @@ function coreReads(
   const { items } = context;
   const feeds = new Feeds({ ...context, settings, otherShards, runner, seal, openSource });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
-  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions });
+  const reads = new ModelReads({ ...context, otherShards, forwarder, seal, transactions, lacksParts });
   return {
     read: (target) => items.read(target),
     list: (scope) => feeds.list(scope),

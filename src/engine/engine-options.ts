@@ -38,6 +38,8 @@ export interface EngineOptions {
   readonly backpressureTimeoutMs: number;
   /** Resolves when fenced writes have been rolled back; undefined when none has to be. */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
+  /** Whether the partition, or without one any, may lack a part of a transaction that a seed has brought. */
+  readonly lacksParts?: ((partition?: number) => boolean) | undefined;
   /** Resolves when the region has checked its clock and finished a takeover; undefined when it has. */
   readonly readyToWrite?: () => Promise<void> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */

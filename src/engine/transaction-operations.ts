@@ -46,12 +46,13 @@ export interface CommitRequest extends OpenTransactionRequest {
 /**
  * An open transaction lives in the memory of one shard. `scan` and `readMany` with its id see the shard as
  * it was at `beginTransaction`, and its staged writes. Every use fails with `PreconditionFailed` once the
- * shard has lost it: by a restart, a failover, a split or move of the partition, its age or lack of memory.
+ * shard has lost it: by a restart, a failover, a move of the partition, its age or lack of memory.
  */
 export interface TransactionOperations {
   /**
    * Like `transact`, with one `ItemTransaction` for the scope's logical partition and then one for each of
-   * the `others`. All writes have one time, and are applied together in every region.
+   * the `others`. All writes have one time, and are applied together in every region. Seeds and restores
+   * keep them together in the containers of `hasJointCommits`.
    * @throws DatabaseError `BadRequest` if they lie in several shards (see `shardFor`), `ServiceUnavailable`
    * while the account lacks the feature `jointCommits`.
    */

@@ -86,3 +86,13 @@ describe('power loss', () => {
     await again.close();
   });
 });
+
+test('appends that are made atomically share a group, whatever their size', async () => {
+  const log = createMemoryLog();
+  const groups = [];
+  log.onDurable((partitions) => groups.push(partitions));
+  const append = (partition: number) => log.append(partition, 0, [Buffer.alloc(700_000)]);
+  await Promise.all([append(1), ...log.atomically(() => [append(2), append(3), append(4)]), append(5)]);
+  expect(groups.filter((group) => group.includes(3))).toEqual([expect.arrayContaining([2, 3, 4])]);
+  expect(groups.at(-1)).toEqual([5]);
+});

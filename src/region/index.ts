@@ -3,6 +3,7 @@
 export { AccountAccess } from './access/account-access.ts';
 export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
 export { hasAllOf, lacksRangesOf, needsCatchingUp } from './catching-up.ts';
+export { holdsPart } from './joint-parts.ts';
 export { LocalRegion, type LocalRegionOptions } from './local-region.ts';
 export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
 export type { MoveLinks } from './moves/shard-moves.ts';

@@ -10,6 +10,7 @@ import type { PartitionNumber } from '../log/index.ts';
 import type { JointPart, PartitionTable } from '../partition/index.ts';
 
 type Keys = Omit<JointPart, 'n'>;
+type Table = Pick<PartitionTable, 'get'>;
 
 const containersByFamily = new WeakMap<AccountState['containers'], Map<PartitionNumber, ContainerRecord>>();
 
@@ -18,19 +19,31 @@ export function holdsPart(record: PartitionRecord, { family, first, last }: Keys
   return familyOf(record) === family && record.range.min <= last && first < record.range.max;
 }
 
-/** See `JointDeliveryOptions.partitionsOf`. `state` is the shard's view of the account. */
+/** See `JointDeliveryOptions.partitionsOf`. */
 export function partitionsOfPart(
   state: AccountState,
-  table: Pick<PartitionTable, 'get'>,
+  table: Table,
   part: Keys,
+): PartitionNumber[] | undefined {
+  return partitionsWhere(state, table, part.family, (record) => holdsPart(record, part));
+}
+
+/** The same for the partitions of a family that `isMeant`. `state` is the shard's view of the account. */
+export function partitionsWhere(
+  state: AccountState,
+  table: Table,
+  family: PartitionNumber,
+  isMeant: (record: PartitionRecord) => boolean,
 ): PartitionNumber[] | undefined {
   // The region that wrote the part may have heard sooner of a new container, or of the end of a move.
   const { move, next, shard } = state;
-  if (part.family >= next.partition) return undefined;
-  if (move && move.to === shard && move.step === 'draining' && holdsPart(move.copy, part)) return undefined;
-  const container = containerOf(state, part.family);
-  const numbers = (container?.partitions ?? [])
-    .filter((record) => holdsPart(record, part) && container && isInShard(state, container, record))
+  const isOne = (record: PartitionRecord) => familyOf(record) === family && isMeant(record);
+  if (family >= next.partition) return undefined;
+  if (move && move.to === shard && move.step === 'draining' && isOne(move.copy)) return undefined;
+  const container = containerOf(state, family);
+  if (container === undefined) return [];
+  const numbers = container.partitions
+    .filter((record) => isOne(record) && isInShard(state, container, record))
     .map((record) => servingPartition(table, record)?.number);
   return numbers.every((number) => number !== undefined) ? numbers : undefined;
 }

@@ -141,6 +141,7 @@ class RegionNode implements Region {
       },
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       sessionDeadlineMs: (options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS) * SESSION_DEADLINE_SHARE,
+      lacksParts: storage?.lacksParts,
       rolledBack: () => (this.#takeover.isRollingBack ? this.#takeover.advance() : undefined),
       readyToWrite: () => this.#takeover.advance()?.then(() => this.#clock.checking) ?? this.#clock.checking,
       backpressureTimeoutMs: BACKPRESSURE_TIMEOUT_MS,

@@ -30,7 +30,11 @@ export interface ReplicationOptions extends Pick<JointDeliveryOptions, 'partitio
   /** Origins whose homes are gone, but whose entries may not be everywhere yet. */
   readonly retired: () => readonly Origin[];
   readonly table: PartitionTable;
-  readonly seeding?: (Pick<FeedOptions, 'onTransfer'> & Pick<PullLinkOptions, 'onUnavailable'>) | undefined;
+  readonly seeding?:
+    | (Pick<FeedOptions, 'onTransfer'> &
+        Pick<PullLinkOptions, 'onUnavailable'> &
+        Pick<JointDeliveryOptions, 'skipsPart'>)
+    | undefined;
   /** Hears the other regions' wall clocks here. */
   readonly clocks?: PeerClocks;
   /** What this region does for the account's consistency level; it hears here what the others have. */

@@ -74,6 +74,9 @@ export class Replication {
       onWaiting: (partition, dot) => this.#reports.hear(partition, dot, this.#nowMs()),
       onFailure: (error) => this.#receiveFailed(error),
       partitionsOf: options.partitionsOf,
+      skipsPart: (number, dot) =>
+        [...this.#links.values()].some((link) => link.unavailable.has(number)) &&
+        options.seeding?.skipsPart(number, dot) === true,
       onStarved: (number) => {
         for (const link of this.#links.values()) link.askBeyondWindow(number);
       },

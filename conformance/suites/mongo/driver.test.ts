@@ -333,13 +333,21 @@ describe('transactions', () => {
     expect(await collection.findOne()).toMatchObject({ n: 6 });
   });
 
-  test('a write to a second collection aborts', async () => {
+  test('writes to two collections commit together', async () => {
     const collections = [await collectionOf(), await collectionOf()];
     const both = async (session) => {
       for (const collection of collections) await collection.insertOne({}, { session });
     };
-    expect(await codeOf(client.startSession().withTransaction(both))).toBe(263);
-    expect(await collections[0].countDocuments()).toBe(0);
+    await client.startSession().withTransaction(both);
+    for (const collection of collections) expect(await collection.countDocuments()).toBe(1);
+  });
+
+  test('a snapshot session does not see later writes', async () => {
+    const collection = await collectionOf([{ _id: 1 }]);
+    const session = client.startSession({ snapshot: true });
+    expect(await ids(collection.find({}, { session }))).toEqual([1]);
+    await collection.insertOne({ _id: 2 });
+    expect(await collection.distinct('_id', {}, { session })).toEqual([1]);
   });
 });
 

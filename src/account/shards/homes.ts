@@ -6,6 +6,11 @@ import { hasFeature } from '../features.ts';
 import type { AccountState, ContainerRecord } from '../state.ts';
 import { shardsOf } from './shard-state.ts';
 
+/** Whether the container's API commits transactions over several partitions. */
+export function hasJointCommits({ definition: { model } }: ContainerRecord): boolean {
+  return model?.api === 'mongo' || model?.api === 'cassandra';
+}
+
 export function isUnshardedCollection({ definition }: Pick<ContainerRecord, 'definition'>): boolean {
   return definition.model?.api === 'mongo' && definition.partitionKey.systemKey === true;
 }

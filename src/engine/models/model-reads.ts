@@ -29,6 +29,7 @@ import { scanCharge } from '../requests/charge.ts';
 import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
+import { awaitWholeParts, type WholePartsOptions } from '../transactions/whole-parts.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { compileRegex } from './filter-regex.ts';
 import { scanInKeyOrder } from './key-order-scan.ts';
@@ -44,7 +45,7 @@ import {
 } from './scan-window.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
-export interface ModelReadsOptions {
+export interface ModelReadsOptions extends Pick<WholePartsOptions, 'lacksParts'> {
   readonly runtime: Runtime;
   readonly attempts: AttemptFences;
   readonly transactions: OpenTransactions;
@@ -293,6 +294,8 @@ export class ModelReads {
     for (const record of records) {
       const partition = await containers.partition(handle, record);
       parts.push({ record, partition });
+      const catchingUp = awaitWholeParts(this.#options, partition.number);
+      if (catchingUp !== undefined) await catchingUp;
       const demand = sessionDemand(record, request);
       if (demand === undefined || partition.vector.coversAll(demand)) continue;
       const outcome = await items.reach({ partition, demand, request, call });

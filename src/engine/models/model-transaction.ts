@@ -29,7 +29,7 @@ export function statusOf({ kind }: Change, exists: boolean): ItemResult['status'
 function stepKindOf(change: Change, status: ItemResult['status']): WriteStep['kind'] {
   if (change.kind !== 'put') return 'delete';
   if (status === 201) return 'create';
-  return change.edits === undefined ? 'replace' : 'patch';
+  return change.edits === undefined && change.isUpdate !== true ? 'replace' : 'patch';
 }
 
 function itemOf(put: StoredPut | undefined): Item | undefined {

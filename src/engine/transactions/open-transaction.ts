@@ -16,13 +16,25 @@ import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
 
+/** A logical partition as it is served now. */
+export interface Place {
+  readonly handle: ContainerHandle;
+  readonly partition: PartitionWriter;
+  readonly epk: string;
+}
+
 /** The staged writes to one logical partition. */
 interface Draft {
   readonly index: number;
   readonly scope: LogicalPartition;
+  readonly containerRid: string;
+  readonly keys: Set<ItemKey>;
   /** Never committed. It renders the staged items, and checks their unique values. */
-  readonly inner: Transaction;
-  readonly model: ModelTransaction;
+  scratch?: {
+    readonly partition: PartitionWriter;
+    readonly inner: Transaction;
+    readonly model: ModelTransaction;
+  };
 }
 
 interface StagedItem {
@@ -43,7 +55,8 @@ export class OpenTransaction {
   readonly #snapshot: ShardSnapshot;
   /** By container rid and effective partition key. */
   readonly #drafts = new Map<string, Draft>();
-  readonly #staged = new Map<PartitionReader, Map<ItemKey, StagedItem>>();
+  /** By `Partition.family`, which a split does not change. */
+  readonly #staged = new Map<number, Map<ItemKey, StagedItem>>();
   /** In their order, which matters when items hand over unique values. */
   readonly #writes: { readonly draft: Draft; readonly id: string; readonly change: Change }[] = [];
 
@@ -59,7 +72,7 @@ export class OpenTransaction {
   /** An item as the transaction sees it, given the present one. */
   read(partition: PartitionReader, key: ItemKey, present: StoredPut | undefined): StoredPut | undefined {
     this.#demandSnapshot(partition);
-    const staged = this.#staged.get(partition)?.get(key);
+    const staged = this.#staged.get(partition.family)?.get(key);
     if (staged !== undefined) return staged.put;
     const changed = this.#snapshot.find(partition, key);
     return changed === undefined ? present : partition.expiry.shown(changed.earlier);
@@ -68,7 +81,7 @@ export class OpenTransaction {
   /** What turns the partition's present state into the one that the transaction sees. */
   overlay(partition: PartitionReader): TransactionOverlay {
     this.#demandSnapshot(partition);
-    const staged = this.#staged.get(partition) ?? new Map<ItemKey, StagedItem>();
+    const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
     const isShown = partition.expiry.asOfNow();
     const hidden: number[] = [];
     const shown: { key: ItemKey; put: StoredPut }[] = [];
@@ -78,52 +91,69 @@ export class OpenTransaction {
     };
     for (const { key, earlier, present } of this.#snapshot.changed(partition))
       lay(key, present, staged.has(key) ? undefined : isShown(earlier));
-    for (const [key, { replaces, put }] of staged) lay(key, replaces, put);
+    for (const [key, { replaces, put }] of staged) if (partition.holds(key)) lay(key, replaces, put);
     return { hidden, shown };
   }
 
   /** See `TransactionOperations.stage`. */
-  stage(
-    { handle, partition, epk }: { handle: ContainerHandle; partition: PartitionWriter; epk: string },
-    { path, partitionKey, id }: ModifyTarget,
-    change: Change,
-    account: AccountState,
-  ): void {
+  stage(place: Place, { path, partitionKey, id }: ModifyTarget, change: Change, account: AccountState): void {
+    const { handle, partition, epk } = place;
     const key = itemKey(epk, id);
     this.demandUnchanged(partition, key);
-    const name = `${handle.record.rid} ${epk}`;
-    let draft = this.#drafts.get(name);
-    if (draft === undefined) {
-      const scope = { path, partitionKey, intendedContainerRid: handle.record.rid };
-      const inner = partition.begin(epk);
-      draft = {
-        index: this.#drafts.size,
-        scope,
-        inner,
-        model: new ModelTransaction(handle, scope, inner, account),
-      };
-    }
-    const staged = this.#staged.get(partition) ?? new Map<ItemKey, StagedItem>();
-    const replaces = staged.has(key) ? staged.get(key)?.replaces : draft.inner.get(key)?.incarnation;
+    const containerRid = handle.record.rid;
+    const name = `${containerRid} ${epk}`;
+    const scope = { path, partitionKey, intendedContainerRid: containerRid };
+    const draft = this.#drafts.get(name) ?? {
+      index: this.#drafts.size,
+      scope,
+      containerRid,
+      keys: new Set(),
+    };
+    const { inner, model } = this.#scratchOf(draft, place, account);
+    const staged = this.#staged.get(partition.family) ?? new Map<ItemKey, StagedItem>();
+    const replaces = staged.has(key) ? staged.get(key)?.replaces : inner.get(key)?.incarnation;
     try {
-      draft.model.write(id, change);
+      model.write(id, change);
     } catch (error) {
       // The snapshot may not show the holder of the value, and the next one will.
       const holderId = uniqueViolationOf(error)?.holderId;
       if (holderId !== undefined) this.demandUnchanged(partition, itemKey(epk, holderId));
       throw error;
     }
+    draft.keys.add(key);
     this.#drafts.set(name, draft);
-    this.#staged.set(partition, staged.set(key, { replaces, put: draft.inner.get(key) }));
+    this.#staged.set(partition.family, staged.set(key, { replaces, put: inner.get(key) }));
     this.#writes.push({ draft, id, change });
   }
 
+  /** After a split, repeats the draft's writes in the child. */
+  #scratchOf(
+    draft: Draft,
+    { handle, partition, epk }: Place,
+    account: AccountState,
+  ): NonNullable<Draft['scratch']> {
+    if (draft.scratch?.partition === partition) return draft.scratch;
+    const inner = partition.begin(epk);
+    const model = new ModelTransaction(handle, draft.scope, inner, account);
+    for (const key of draft.keys) this.demandUnchanged(partition, key);
+    if (draft.keys.size > 0) this.#repeatWrites((one) => (one === draft ? model : undefined));
+    draft.scratch = { partition, inner, model };
+    return draft.scratch;
+  }
+
   /** Repeats the staged writes in the transactions of `scopes`. */
-  replay(parts: readonly ItemTransaction[]): void {
-    for (const [partition, staged] of this.#staged)
-      for (const key of staged.keys()) this.demandUnchanged(partition, key);
+  replay(
+    parts: readonly ItemTransaction[],
+    partitionOf: (containerRid: string, key: ItemKey) => PartitionReader,
+  ): void {
+    for (const { containerRid, keys } of this.#drafts.values())
+      for (const key of keys) this.demandUnchanged(partitionOf(containerRid, key), key);
+    this.#repeatWrites(({ index }) => parts[index]);
+  }
+
+  #repeatWrites(targetOf: (draft: Draft) => ItemTransaction | undefined): void {
     try {
-      for (const { draft, id, change } of this.#writes) parts[draft.index]?.write(id, change);
+      for (const { draft, id, change } of this.#writes) targetOf(draft)?.write(id, change);
     } catch (error) {
       // Another writer has taken the value since it was staged.
       throw uniqueViolationOf(error) === undefined ? error : writeConflict();
@@ -145,6 +175,8 @@ export class OpenTransaction {
   }
 
   #demandSnapshot(partition: PartitionReader): void {
-    if (partition.isEnded || !this.#snapshot.covers(partition)) throw transactionLost();
+    // A reader of a partition that was split begins again with its children.
+    partition.demandOpen();
+    if (!this.#snapshot.covers(partition)) throw transactionLost();
   }
 }

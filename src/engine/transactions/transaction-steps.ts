@@ -1,26 +1,27 @@
 /** The operations that begin, fill and end an open transaction; see `TransactionOperations`. */
-import { demandWriteRole } from '../../account/index.ts';
+import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
-import { itemKey, type PartitionHost } from '../../partition/index.ts';
-import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
-import { throughSplits } from '../catalog/region-partitions.ts';
+import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
+import { type ContainerHandle, effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import { isGone, servingPartition, throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import type { ModelWritesOptions } from '../models/model-writes.ts';
 import { ResultError } from '../requests/result-error.ts';
-import type { ReadSet, TransactionOperations } from '../transaction-operations.ts';
+import type { LogicalPartition, ReadSet, TransactionOperations } from '../transaction-operations.ts';
 import { demandJointCommits, transactMany } from './joint-writes.ts';
 import { type OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';
 import type { OpenTransactions } from './open-transactions.ts';
+import { awaitWholeParts, type WholePartsOptions } from './whole-parts.ts';
 
-interface StepOptions extends ModelWritesOptions, Pick<EngineOptions, 'region' | 'rolledBack'> {
+interface StepOptions extends ModelWritesOptions, WholePartsOptions, Pick<EngineOptions, 'rolledBack'> {
   readonly host: Pick<PartitionHost, 'get'>;
   readonly transactions: OpenTransactions;
 }
 
 export function transactionOperations(options: StepOptions): TransactionOperations {
   const { directory, region, containers, items, attempts, transactions, rolledBack } = options;
-  const open = async (request: Parameters<TransactionOperations['stage']>[0] | undefined, handle: Handle) => {
+  const open = async (request: LogicalPartition | undefined, handle: ContainerHandle) => {
     const epk = request === undefined ? '' : effectiveKeyOf(handle, request.partitionKey);
     const record = partitionFor(handle, epk);
     const partition = await containers.partition(handle, record);
@@ -32,6 +33,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
       throughSplits(async () => {
         demandJointCommits(directory);
         const { head } = await open(undefined, items.owner(request.path, request));
+        await awaitWholeParts(options);
         await rolledBack?.();
         transactions.begin(request.transaction, request.lifetimeMs);
         return { ...head(), rows: [], continuation: undefined, metrics: undefined };
@@ -45,6 +47,7 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
           // A staged write tells nothing of stored items, so it waits for no commit.
           return { ...place.head(), basedOn: 0 };
         } catch (error) {
+          if (isGone(error)) throw error;
           await place.partition.settled(place.partition.applied.lsn);
           throw ResultError.withHead(error, place.head());
         }
@@ -56,7 +59,9 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
       return transactMany(options, { ...first, others, retry }, (parts) => {
         const transaction = transactions.get(id);
         for (const read of reads) validate(options, transaction, read);
-        transaction.replay(parts);
+        transaction.replay(parts, (rid, key) =>
+          serving(options, partitionFor(handleOf(options, rid), epkOf(key))),
+        );
         // Before its own writes, so that no version is kept for this snapshot.
         transactions.end(id);
       });
@@ -65,25 +70,24 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
   };
 }
 
-type Handle = ReturnType<StepOptions['containers']['handle']>;
-
-function validate(
-  { directory, containers, host }: StepOptions,
-  transaction: OpenTransaction,
-  { containerRid, keys }: ReadSet,
-): void {
-  const container = directory.state.containers[containerRid];
-  if (container === undefined) throw writeConflict();
-  const handle = containers.handle(container);
-  const partitionOf = ({ number }: { readonly number: number }) => {
-    const partition = host.get(number);
-    if (partition === undefined) throw transactionLost();
-    return partition;
-  };
+function validate(options: StepOptions, transaction: OpenTransaction, { containerRid, keys }: ReadSet): void {
+  const handle = handleOf(options, containerRid);
   if (keys === undefined)
-    for (const record of container.partitions) transaction.demandUnchanged(partitionOf(record));
+    for (const record of handle.record.partitions) transaction.demandUnchanged(serving(options, record));
   for (const { partitionKey, id } of keys ?? []) {
     const epk = effectiveKeyOf(handle, partitionKey);
-    transaction.demandUnchanged(partitionOf(partitionFor(handle, epk)), itemKey(epk, id));
+    transaction.demandUnchanged(serving(options, partitionFor(handle, epk)), itemKey(epk, id));
   }
+}
+
+function handleOf({ directory, containers }: StepOptions, containerRid: string): ContainerHandle {
+  const container = directory.state.containers[containerRid];
+  if (container === undefined) throw writeConflict();
+  return containers.handle(container);
+}
+
+function serving({ host }: StepOptions, record: PartitionRecord): PartitionReader {
+  const partition = servingPartition(host, record);
+  if (partition === undefined) throw transactionLost();
+  return partition;
 }

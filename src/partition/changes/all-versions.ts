@@ -12,12 +12,13 @@ import type { Lsn } from '../../log/index.ts';
 import { type Incarnation, type ItemOperation, isFenced, type StoredPut } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
 import { candidateOf } from '../cache/item-cache.ts';
-import { decodeEntry, type EntryHead, peekDot } from '../codec/entry.ts';
+import { type Change, decodeEntry, type Entry, type EntryHead, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { holds } from '../host/split-lineage.ts';
 import type { PartitionReader } from '../partition-interfaces.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 import { glance, isAhead } from './newest-versions.ts';
+import { stepsOf } from './transaction-steps.ts';
 import { lsnOf, readRetained } from './write-search.ts';
 
 /** One version of an item, or its end. */
@@ -33,6 +34,8 @@ export interface ItemVersion {
   readonly isExpired: boolean;
   /** Set for a partial update. */
   readonly isPatch?: true;
+  /** With `withPrevious`, for a write of a joint commit: its retry record. */
+  readonly commit?: Entry['retry'];
   /**
    * The version before; undefined for a new item, or if unknown. See `withPrevious` for its text.
    * A trimmed version has an LSN only where one origin wrote all that was trimmed.
@@ -52,6 +55,10 @@ const READ_BYTES = 64 << 10;
 interface Told extends Omit<ItemVersion, 'previous'> {
   readonly replaced: Dot | undefined;
   readonly doubt?: Doubt | undefined;
+  /** In place of `replaced`, for a version that its own transaction wrote. */
+  readonly previous?: ItemVersion['previous'];
+  /** Not a write of the entry, but what the item shows after it. */
+  readonly isEcho?: true;
 }
 
 /**
@@ -77,8 +84,11 @@ export async function readVersions(
   const doubts = scan.told.flatMap(({ doubt }) => doubt ?? []);
   const ended = await findEnded(partition, doubts, request.turn);
   const versions: ItemVersion[] = [];
-  for (const { replaced, doubt, ...version } of scan.told) {
-    versions.push({ ...version, previous: replaced && (await scan.previousOf(version, replaced)) });
+  for (const { replaced, doubt, previous, isEcho: _, ...version } of scan.told) {
+    versions.push({
+      ...version,
+      previous: previous ?? (replaced && (await scan.previousOf(version, replaced))),
+    });
     if (doubt !== undefined && ended.has(doubt)) versions.push(endOf(version));
     await request.turn();
   }
@@ -115,7 +125,9 @@ class AllVersions implements ChangeScan {
 
   take(bytes: Uint8Array, { dot }: EntryHead, lsn: Lsn): number {
     this.#lsns.set(nameOf(dot), lsn);
-    const { changes, replaced } = decodeEntry(bytes);
+    const entry = decodeEntry(bytes);
+    const { changes, replaced } = entry;
+    const start = this.told.length;
     for (const [place, { itemKey, operation }] of changes.entries()) {
       if (operation.kind === 'refer' || !holds(this.#request.range, itemKey)) continue;
       if (operation.time < this.#request.since) continue;
@@ -131,9 +143,44 @@ class AllVersions implements ChangeScan {
       if (shown === undefined || isAhead(shown, this.#request.seen) || isMadeBy(shown, operation)) continue;
       // What the item shows is due to others.
       const { time, body } = shown;
-      this.#tell({ kind: 'replace', time, body, isExpired: false, key: itemKey, lsn, replaced: undefined });
+      this.#tell({
+        kind: 'replace',
+        time,
+        body,
+        isExpired: false,
+        key: itemKey,
+        lsn,
+        replaced: undefined,
+        isEcho: true,
+      });
     }
+    if (entry.joint !== undefined && this.#request.withPrevious) this.#retell(entry, lsn, start);
     return changes.length;
+  }
+
+  /** Replaces what was told of a joint commit, from `start` on, by its steps, and names the commit. */
+  #retell(entry: Entry, lsn: Lsn, start: number): void {
+    const { range, since } = this.#request;
+    const { dot, time } = (entry.changes[0] as Change).operation;
+    const told = this.told.splice(start);
+    const own = told.filter(({ isEcho }) => !isEcho);
+    const first = new Map(own.toReversed().map((one) => [one.key, one]));
+    const last = new Map(own.map((one) => [one.key, one]));
+    const steps = stepsOf(entry);
+    const commit = entry.retry;
+    const stepped = new Set(steps.map(({ key }) => key));
+    for (const one of own) if (!stepped.has(one.key)) this.told.push({ ...one, commit });
+    for (const { key, kind, isPatch, body, earlier, isLast } of steps) {
+      if (!holds(range, key) || time < since || isFenced(this.#partition.rollback.fences, key, dot)) continue;
+      if (!isLast) this.bytes += body?.length ?? 0;
+      this.told.push({
+        ...{ kind, key, lsn, time, body, commit, isExpired: false, ...(isPatch && { isPatch }) },
+        replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
+        previous: earlier?.body && { lsn, body: earlier.body },
+        doubt: isLast ? last.get(key)?.doubt : undefined,
+      });
+    }
+    for (const one of told) if (one.isEcho) this.told.push(one);
   }
 
   #tell(told: Told): void {

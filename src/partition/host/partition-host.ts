@@ -179,7 +179,7 @@ export class PartitionHost implements PartitionTable {
   #enter(partition: Partition, parent?: PartitionNumber): void {
     const { number } = partition;
     this.#partitions.set(number, partition);
-    this.versions.enter(partition);
+    this.versions.enter(partition, this.#partitions.get(parent ?? 0));
     for (const listener of this.#openedListeners) listener(number, parent);
     if (needsConversion(partition)) this.#flusher.markConverting(partition);
     // Also one without items says how far it has come: else it would go through all of its log at each start.

@@ -11,7 +11,7 @@ const BYTES_MAX = 128 << 20;
 const VERSION_OVERHEAD_BYTES = 200;
 const SNAPSHOTS_MAX = 20_000;
 
-type Source = Pick<PartitionReader, 'applied'>;
+type Source = Pick<PartitionReader, 'applied' | 'holds'>;
 
 /** An item that has changed since a snapshot. */
 export interface ChangedItem {
@@ -71,10 +71,12 @@ export class EarlierVersions {
     return this.#bytes;
   }
 
-  /** The partition begins to serve. One that has items already came from a split, a move or a restart. */
-  enter(partition: Source): void {
+  /** The partition begins to serve. The children of a split share their parent's versions. */
+  enter(partition: Source, parent?: Source): void {
+    // One that has entries of its own came by a move, or was opened late.
     const since = partition.applied.lsn === 0 ? 0 : this.#newest + 1;
-    this.#partitions.set(partition, { since, versions: [], items: new Map() });
+    const inherited = parent && this.#partitions.get(parent);
+    this.#partitions.set(partition, inherited ?? { since, versions: [], items: new Map() });
   }
 
   open(): ShardSnapshot {
@@ -90,7 +92,9 @@ export class EarlierVersions {
       },
       changed: (partition) => {
         const versions = this.#partitions.get(partition)?.versions ?? [];
-        const later = versions.slice(firstSince(versions, number));
+        const later = versions
+          .slice(firstSince(versions, number))
+          .filter(({ item }) => partition.holds(item.key));
         return [...new Set(later.map(({ item }) => item))].flatMap((item) => changeSince(item, number) ?? []);
       },
       close: () => this.#close(number),

@@ -1,6 +1,8 @@
 import type { BackupRequest, StorageStatus } from '../../api/management/index.ts';
 import { AssertionError, assert } from '../../base/index.ts';
+import type { Dot } from '../../causality/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
 import {
   CheckpointCatalog,
@@ -18,6 +20,7 @@ import { BackupHold } from './backup-hold.ts';
 import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { diskAdmission } from './disk-admission.ts';
+import { SeedGoals } from './seed-goals.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
@@ -61,6 +64,7 @@ export class RegionStorage {
   readonly #storage: StorageOptions;
   readonly #catalog: CheckpointCatalog;
   readonly #hold: BackupHold;
+  readonly #goals: SeedGoals;
   readonly #pacer: TrimPacer;
   /** The log of earlier processes, until a pass has worked through it. */
   #inheritedBytes: number;
@@ -83,6 +87,7 @@ export class RegionStorage {
       this.#hasLostCheckpoint = true;
     });
     this.#hold = new BackupHold(options.runtime, storage.blobs);
+    this.#goals = new SeedGoals(storage.blobs);
     this.skews = new SkewHistory(storage.blobs);
     this.#inheritedBytes = storage.initialLogBytes ?? 0;
     const onDue = () => {
@@ -128,6 +133,7 @@ export class RegionStorage {
   async load(): Promise<this> {
     await this.#catalog.load();
     await this.#hold.load();
+    await this.#goals.load();
     await this.skews.load();
     return this;
   }
@@ -139,6 +145,7 @@ export class RegionStorage {
       ...this.#storage,
       ...parts,
       catalog: this.#catalog,
+      goals: this.#goals,
       reports: (partition: PartitionNumber) => parts.replication()?.reports(partition),
       onSent: (partition, writes) => parts.replication()?.told.note(partition, writes.get(parts.origin)),
       warn: (line: string) => this.#options.warn?.(`region ${this.#options.region}: ${line}`),
@@ -281,6 +288,22 @@ export class RegionStorage {
     seeder.want(partition, address);
   };
 
+  /** Whether the partition, or without one any, may lack a part of a transaction that a seed has brought. */
+  readonly lacksParts = (partition?: PartitionNumber): boolean =>
+    this.#goals.lacksParts(this.#jobs.context, partition);
+
+  /**
+   * A source offers a seed only once it has the receiver's writes. Two regions that need seeds from each
+   * other would therefore wait for ever, so one that has trimmed past a peer holds no part back.
+   */
+  readonly skipsPart = (partition: PartitionNumber, dot: Dot): boolean => {
+    const { context } = this.#jobs;
+    const records = Object.values(context.directory.state.containers).flatMap(({ partitions }) => partitions);
+    if (!records.some(({ trims }) => trims?.some(({ region }) => region === context.region))) return false;
+    this.#goals.expectPart(context, partition, dot);
+    return true;
+  };
+
   /** Answers a region that is being seeded. */
   readonly onTransfer = async (body: unknown): Promise<Uint8Array> => {
     const request = body as SeedRequest;
@@ -315,7 +338,9 @@ export class RegionStorage {
     this.#options.onFailed(error);
   }
 
-  backup(request: BackupRequest): Promise<Buffer> {
+  async backup(request: BackupRequest): Promise<Buffer> {
+    if (request.kind === 'list' && this.lacksParts())
+      throw new DatabaseError('ServiceUnavailable', 'The region was seeded, and is still catching up.');
     return answerBackup(this.#jobs.context, { ...this.#jobs, hold: this.#hold }, request).catch(
       (error: unknown) => {
         if (error instanceof LogDamagedError) this.#jobFailed(error);
@@ -350,6 +375,7 @@ export class RegionStorage {
   /** After `stop`: resolves when no job touches the disk any more. */
   async settled(): Promise<void> {
     await Promise.all([this.#running, this.#compacting, this.#openJobs?.checkpointer.settled()]);
+    await this.#goals.settled();
   }
 
   /** As `settled`, for a clean stop. */

@@ -3,6 +3,7 @@
  * until all are deliverable; then their partitions receive them in one step and one group of the log.
  */
 import { assert } from '../../base/index.ts';
+import type { Dot } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { JointPart, PartitionTable } from '../../partition/index.ts';
 import type { ArrivingHead } from './causal-buffer.ts';
@@ -18,6 +19,8 @@ export interface JointDeliveryOptions {
    * after a split. Undefined while that is not known, or one of them is not open yet.
    */
   readonly partitionsOf: (part: JointPart) => readonly PartitionNumber[] | undefined;
+  /** Whether the others are applied without this part, which only a seed can bring. */
+  readonly skipsPart: (partition: PartitionNumber, dot: Dot) => boolean;
   /** Held parts may fill the windows, so the sources must send more of this partition regardless. */
   readonly onStarved: (partition: PartitionNumber) => void;
   /** A partition ended before it received its part. All lanes and sessions must begin anew. */
@@ -97,9 +100,11 @@ export class JointDelivery {
       for (const lane of numbers.map(this.#laneOf)) {
         if (lane === undefined) return undefined;
         if (lane === own) continue;
-        const state = lane.buffer.stateOf({ origin, n: part.n });
+        const dot = { origin, n: part.n };
+        const state = lane.buffer.stateOf(dot);
         if (state === 'held') group.add(lane);
-        else if (state !== 'received') isComplete = false;
+        else if (state !== 'received' && !this.#options.skipsPart(lane.partition.number, dot))
+          isComplete = false;
         if (state === 'absent') awaited.add(lane);
       }
     }

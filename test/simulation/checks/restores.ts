@@ -1,4 +1,5 @@
 import type { DeploymentUnderTest, RegionUnderTest } from '../environment/region-under-test.ts';
+import type { Bank } from '../workloads/bank.ts';
 import type { Ledger } from './ledger.ts';
 import type { Violations } from './violations.ts';
 
@@ -11,7 +12,8 @@ export async function judgeRestores(
     deployment,
     ledger,
     violations,
-  }: { deployment: DeploymentUnderTest; ledger: Ledger; violations: Violations },
+    bank,
+  }: { bank: Bank; deployment: DeploymentUnderTest; ledger: Ledger; violations: Violations },
   live: RegionUnderTest,
 ): Promise<void> {
   const had = new Map(
@@ -35,6 +37,7 @@ export async function judgeRestores(
       if (ledger.log(name, number).timeMax >= before)
         violations.report('I4 nothing out of thin air, nothing twice', `${name} has a later write`);
     }
+    await bank.judgeRestored(name, region);
     await region.close();
   }
 }

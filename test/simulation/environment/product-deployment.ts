@@ -15,6 +15,7 @@ import { cellsOf } from '../checks/cells.ts';
 import { ClientTokens } from '../checks/client-tokens.ts';
 import { RangeChanges } from '../faults/range-changes.ts';
 import { RarePaths } from '../runner/rare-paths.ts';
+import { createBank, splitBank } from '../workloads/bank.ts';
 import { BOX } from '../workloads/patch-shapes.ts';
 import { BOUND, levelOf, type Swarm } from '../workloads/swarm.ts';
 import { containerOf, PROCEDURE } from './container-under-test.ts';
@@ -59,6 +60,7 @@ async function makeSurroundings(
   const initial = initialAccountState(planOf(swarm));
   const directory = await openEmbeddedDirectory({ runtime: machine, log: accountLog, initial });
   const container = await createContainer(directory, machine.nowMs(), swarm);
+  if (swarm.hasBank) await createBank(directory, machine.nowMs());
   const present = () => directory.state.containers[container.rid] ?? container;
   const cells = cellsOf(container, swarm);
   const rarePaths = new RarePaths({ directory, container, network });
@@ -172,7 +174,10 @@ export async function makeProductDeployment(
     loseStore: (name) => media.of(name).loseStore(),
     damageCheckpoints: (name, chance) => storage.damageCheckpoints(name, chance),
     copyDisk: (name) => media.copy(name),
-    split: (chance) => ranges.split(chance),
+    async split(chance) {
+      if (swarm.hasBank) await splitBank(directory, chance);
+      return ranges.split(chance);
+    },
     merge: (chance) => ranges.merge(chance),
     relink: (kind) => directory.execute({ kind: 'changeTopology', topology: { kind } }),
     runsOver: (value) => rarePaths.runsOver(value),

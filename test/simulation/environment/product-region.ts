@@ -88,6 +88,10 @@ export class ProductRegion implements RegionUnderTest {
     this.#unmount = parts.unmount;
   }
 
+  get items() {
+    return this.#region.engine.items;
+  }
+
   async call(request: ClientRequest): Promise<ClientResult> {
     const { cell } = this.#placeOf(request.item);
     const answer = await this.#answer(request, this.#tokens.sent(request, cell));

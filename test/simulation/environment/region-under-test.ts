@@ -1,6 +1,7 @@
 import type { ConsistencyLevel, Topology } from '../../../src/account/index.ts';
 import type { Origin, VersionVector } from '../../../src/causality/index.ts';
 import type { RegionChanges } from '../../../src/deployment/index.ts';
+import type { Items } from '../../../src/engine/index.ts';
 import type { Lsn, PartitionNumber } from '../../../src/log/index.ts';
 import type { Fence, ItemState, StoredPut } from '../../../src/merge/index.ts';
 import type { UniqueValues } from '../checks/unique-model.ts';
@@ -82,6 +83,8 @@ export interface ChangePage {
 /** One life of one region: from its opening to its close or crash. */
 export interface RegionUnderTest {
   readonly origin: Origin;
+  /** The engine's own operations, for workloads on other containers. */
+  readonly items?: Items;
   /** Rejects with DatabaseError as the engine does. */
   call(request: ClientRequest): Promise<ClientResult>;
   /** All of them happen, or none, and then it rejects; undefined: there are no transactions here. */

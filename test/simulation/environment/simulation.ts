@@ -7,6 +7,7 @@ import { judgeRestores } from '../checks/restores.ts';
 import { type Invariant, type Violation, Violations } from '../checks/violations.ts';
 import { Nemesis } from '../faults/nemesis.ts';
 import type { Excerpt } from '../runner/excerpt.ts';
+import { Bank } from '../workloads/bank.ts';
 import { People } from '../workloads/people.ts';
 import { type Story, writeStory } from '../workloads/story.ts';
 import { drawSwarm, isTimeCausal, levelOf, SCALES, type Scale, type Swarm } from '../workloads/swarm.ts';
@@ -138,14 +139,17 @@ async function live(world: World, makeDeployment: MakeDeployment): Promise<void>
   const workload = new Workload({ ...world, driver, people, random: random.split('workload'), hadEnough });
 
   const tailers = new Tailers({ ...world, deployment, driver, ledger, random: random.split('tailers') });
+  const bank = new Bank(world, driver);
 
   await Promise.all(driver.names.map((name) => driver.start(name)));
   await workload.makeShared();
   await workload.writeAlone();
   nemesis.start();
   const tailing = tailers.run();
+  const banking = bank.run();
   const observing = observer.run(OBSERVE_EVERY_MS);
   await Promise.all([workload.run(), workload.collect()]);
+  bank.stop();
   const healedAtMs = await nemesis.stop();
   observer.stop();
   tailers.stop();
@@ -153,12 +157,14 @@ async function live(world: World, makeDeployment: MakeDeployment): Promise<void>
   const isHealed = await heals(world, { observer, people }, healedAtMs);
   // Not before: a reader may rest for longer than healing is allowed to take.
   await tailing;
+  await banking;
   if (isHealed) {
+    await bank.judgeEnd();
     await readsAll(world, { driver, observer, tailers });
     tailers.judgeEnd();
     judgeClients(world, { driver, ledger, workload, observer, deployment });
     for (const { region } of driver.open().slice(0, 1))
-      await judgeRestores({ ...world, deployment, ledger }, region);
+      await judgeRestores({ ...world, deployment, ledger, bank }, region);
   }
   for (const { region } of driver.open()) await region.close();
 

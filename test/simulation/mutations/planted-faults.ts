@@ -120,8 +120,8 @@ export async function loadSimulation(options: ProductDeploymentOptions) {
       seed,
       scale,
       makeDeployment: (context) => makeProductDeployment(context, options),
-      // Only the faults that concern checkpoints ask for them.
-      adjust: (swarm) => adjust({ ...swarm, checkpointBytes: 0 }),
+      // Only the faults that concern checkpoints or the bank ask for them.
+      adjust: (swarm) => adjust({ ...swarm, checkpointBytes: 0, hasBank: false }),
     });
     return violations;
   };

@@ -122,6 +122,8 @@ export interface Swarm {
   readonly hasPatchShapes: boolean;
   /** Whether a client goes on writing an item alone after a conflict, against the merge procedure. */
   readonly hasLoneWriter: boolean;
+  /** Whether transactions move money between two more containers: see bank.ts. */
+  readonly hasBank: boolean;
   /** By how many millionths a clock may run fast or slow. */
   readonly driftPpmMax: number;
   readonly topology: Topology['kind'];
@@ -211,6 +213,7 @@ const REWIRINGS: readonly Fault[] = ['cutAll', 'relink'];
 const REWIRING_SHARE = 0.15;
 /** Of the long worlds with a merge procedure and no unique keys. */
 const LONE_WRITER_SHARE = 0.4;
+const BANK_SHARE = 0.3;
 /** What quartz does, and what leases are said to bear. */
 const DRIFT_PPM = { usual: 500, most: 10_000 } as const;
 
@@ -220,10 +223,20 @@ const DRIFT_PPM = { usual: 500, most: 10_000 } as const;
 const DRIFT_LIMIT_MS = 60_000;
 
 export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
-  return varied(drawWorld(random, scale), random.split('variety'));
+  const world = varied(drawWorld(random, scale), random.split('variety'));
+  // On an older disk, new writes get the numbers of old ones, by which transactions name their parts.
+  const hasBank = random.split('bank').chance(BANK_SHARE) && !world.faults.has('oldDisk');
+  return { ...world, hasBank };
 }
 
-type Variety = 'level' | 'withRelaxing' | 'withInserts' | 'hasPatchShapes' | 'hasLoneWriter' | 'driftPpmMax';
+type Variety =
+  | 'hasBank'
+  | 'level'
+  | 'withRelaxing'
+  | 'withInserts'
+  | 'hasPatchShapes'
+  | 'hasLoneWriter'
+  | 'driftPpmMax';
 
 /** What few worlds have each, drawn apart: all others stay what they were. */
 function varied(world: Omit<Swarm, Variety>, random: SeededRandom): Swarm {
@@ -239,7 +252,7 @@ function varied(world: Omit<Swarm, Variety>, random: SeededRandom): Swarm {
     // Times to live are judged by clocks that are nearly right.
     driftPpmMax: random.chance(0.5) && world.defaultTtl === undefined ? DRIFT_PPM.most : DRIFT_PPM.usual,
   };
-  const swarm: Swarm = { ...world, ...variety };
+  const swarm: Swarm = { ...world, ...variety, hasBank: false };
   const deletes = random.chance(0.4) ? random.between(0.05, 0.4) : 0;
   if (world.account === 'strong' || world.account === 'bounded') {
     return { ...swarm, mix: { ...world.mix, delete: deletes } };

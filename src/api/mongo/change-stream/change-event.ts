@@ -1,5 +1,5 @@
 import type { JsonObject } from '../../../base/index.ts';
-import { type Binary, DateTime, type Doc, doc, fromItem } from '../bson/index.ts';
+import { type Binary, DateTime, type Doc, decodeDocument, doc, fromItem } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-history.ts';
 import { timestampAt } from '../session/cluster-time.ts';
@@ -16,6 +16,8 @@ export interface ChangeRow {
     readonly timeMs: number;
     /** The write's hybrid time, which older nodes leave out. */
     readonly time?: number;
+    /** Of a transaction: its `txnNumber`, and BSON with its `lsid` in base64. */
+    readonly commit?: { readonly sequence: number; readonly result: string };
   };
 }
 
@@ -77,7 +79,10 @@ export function changeEvent(
   const subject = after ?? before ?? fromItem({ id: metadata.id ?? '' });
   const shardKey =
     collection.shardKey === undefined ? {} : { [collection.shardKey]: collection.shardValueOf(subject) };
+  const { commit } = metadata;
   const details = doc({
+    txnNumber: commit && BigInt(commit.sequence),
+    lsid: commit?.result ? decodeDocument(Buffer.from(commit.result, 'base64')).get('lsid') : undefined,
     documentKey: { ...shardKey, _id: subject.get('_id') },
     fullDocument: type !== 'update' || images.after ? after : undefined,
     updateDescription: update,

@@ -141,7 +141,7 @@ export class Query {
     if (collection === undefined || plan?.key === undefined) return [];
     const request = { path: collection.path, keys: [plan.key], ...operation.readContext };
     const { rows, charge } = await operation.reads.readMany(request);
-    operation.transaction?.noteRead({ collection, key: plan.key });
+    operation.transaction?.noteRead({ collection, key: plan.key }, rows[0]);
     operation.charge += charge;
     operation.examined += rows.length;
     this.stats.examined += rows.length;
@@ -181,7 +181,7 @@ export class Query {
     for (const row of rows) {
       const document = this.#decode(row);
       if (!this.matcher.test(document)) continue;
-      if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) });
+      if (collection) operation.transaction?.noteRead({ collection, key: collection.keyOf(document) }, row);
       operation.matchedBytes += row.length;
       documents.push(document);
     }

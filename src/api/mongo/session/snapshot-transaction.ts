@@ -4,14 +4,15 @@
  */
 
 import { isGathering } from '../../../account/index.ts';
-import type { ReadSet } from '../../../engine/index.ts';
+import type { JointResult, PartitionScope } from '../../../engine/index.ts';
 import { doc, fromItemText, MongoError } from '../bson/index.ts';
-import { type Collection, type DocumentKey, nameOf } from '../catalog/collection.ts';
+import { type Collection, nameOf } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult, RetryableStatement } from '../write/retry.ts';
+import { Footprint } from './footprint.ts';
 import { Snapshot, shardOfCollection } from './snapshot.ts';
 import {
   type DocumentPlace,
@@ -23,21 +24,12 @@ import {
   writeConflict,
 } from './transaction.ts';
 
-/** Of a collection with more reads than this, any change conflicts. */
-const READ_KEYS_MAX = 50_000;
-const KEY_OVERHEAD_BYTES = 64;
-
-interface Reads {
-  readonly shard: number;
-  /** Undefined: too many to list. */
-  keys: Map<string, DocumentKey> | undefined;
-}
-
 export class SnapshotTransaction extends Transaction {
   readonly #snapshot: Snapshot;
-  /** By the rid of the container. */
-  readonly #reads = new Map<string, Reads>();
+  readonly #footprint = new Footprint();
   #firstWrite: DocumentPlace | undefined;
+  /** The monotonic time of the last write, at which its shard was open. */
+  #preparedMs = 0;
 
   constructor({ services, startedMs }: Operation, memory: { bytes: number }) {
     super(startedMs, memory);
@@ -49,52 +41,45 @@ export class SnapshotTransaction extends Transaction {
     return this.#snapshot.enter(operation);
   }
 
-  noteRead({ collection, key }: DocumentPlace): void {
-    const { rid } = collection.record;
-    const reads = this.#reads.get(rid) ?? { shard: shardOfCollection(collection), keys: new Map() };
-    this.#reads.set(rid, reads);
-    const name = collection.shardKey === undefined ? key.id : JSON.stringify([key.partitionKey, key.id]);
-    if (reads.keys === undefined || reads.keys.has(name)) return;
-    this.reserve(name.length + KEY_OVERHEAD_BYTES);
-    if (reads.keys.set(name, key).size > READ_KEYS_MAX) reads.keys = undefined;
+  noteRead(place: DocumentPlace, row: Buffer | undefined): void {
+    this.reserve(this.#footprint.noteRead(place, row));
   }
 
   async modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void> {
     const { collection, key } = place;
-    const { engine, catalog } = operation.services;
+    const { engine, catalog, runtime } = operation.services;
     const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
     operation.charge += charge;
     const [change, document] = modification(rows[0] && fromItemText(rows[0].toString()));
-    if (change.kind === 'keep') return this.noteRead(place);
+    this.noteRead(place, rows[0]);
+    if (change.kind === 'keep') return;
     this.#firstWrite ??= place;
     requireOneCommit(operation, this.#firstWrite, place);
     // The text of a document can be several times its BSON, and a transaction must hold any document.
     this.reserve(change.kind === 'put' ? Math.min(change.body.length, BSON_BYTES_MAX) : key.id.length);
     // Change streams take the session from the commit's retry record.
     const result = encodeResult(doc({ lsid: operation.document('lsid') }), key.partitionKey);
+    const staged = { ...change, result };
     try {
-      await engine.items.stage(
-        { ...collection.target(key), transaction: this.#snapshot.id },
-        { ...change, result },
-      );
+      await engine.items.stage({ ...collection.target(key), transaction: this.#snapshot.id }, staged);
     } catch (error) {
       throw asDuplicateKey(error, catalog.find(collection.path) ?? collection, document);
     }
+    this.#footprint.writes.push({ ...place, change: staged });
+    this.#preparedMs = runtime.monotonicMs();
   }
 
   protected async apply(operation: Operation): Promise<void> {
-    if (this.#firstWrite === undefined) return;
-    const { collection, key } = this.#firstWrite;
-    const shard = shardOfCollection(collection);
-    const reads = [...this.#reads].flatMap(([containerRid, { shard: readIn, keys }]): ReadSet[] =>
-      readIn === shard ? [{ containerRid, keys: keys && [...keys.values()] }] : [],
-    );
-    const target = collection.target(key, RetryableStatement.of(operation, 0)?.key);
+    const [first] = this.#footprint.writes;
+    if (first === undefined) return;
+    const { engine } = operation.services;
+    const target = first.collection.target(first.key, RetryableStatement.of(operation, 0)?.key);
+    const request = { ...target, transaction: this.#snapshot.id, reads: this.#footprint.readSets() };
     try {
-      const { charge, parts } = await operation.services.engine.items.commitTransaction({
-        ...target,
-        transaction: this.#snapshot.id,
-        reads,
+      const { charge, parts } = await engine.items.commitTransaction(request).catch((error: unknown) => {
+        if (!isEngineError(error, 'PreconditionFailed') || !this.#footprint.hasMoved(engine.account))
+          throw error;
+        return this.#commitAfterMove(operation, target);
       });
       operation.charge += charge;
       for (const { scope, head } of parts) operation.recordWrite(scope, head);
@@ -104,9 +89,21 @@ export class SnapshotTransaction extends Transaction {
     }
   }
 
+  /** `first` is the logical partition of the first write. */
+  #commitAfterMove(
+    { services: { engine, runtime } }: Operation,
+    first: PartitionScope,
+  ): Promise<JointResult> {
+    const { places, body } = this.#footprint.replay();
+    const others = places.slice(1).map(({ collection, key }) => collection.target(key));
+    const requestedAtMs = runtime.monotonicMs();
+    const preparedAgoMs = requestedAtMs - this.#preparedMs;
+    return engine.items.transactMany({ ...first, others, requestedAtMs, preparedAgoMs }, body);
+  }
+
   protected release(): void {
     this.#snapshot.end();
-    this.#reads.clear();
+    this.#footprint.clear();
   }
 }
 

@@ -1,5 +1,5 @@
 /** Reads that see one state of each shard: that of the first read in it. */
-import { shardsOf } from '../../../account/index.ts';
+import { type AccountState, type ContainerRecord, shardsOf } from '../../../account/index.ts';
 import type { Items } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { MongoError } from '../bson/index.ts';
@@ -19,8 +19,12 @@ export interface SnapshotOptions {
 }
 
 /** All ranges of a collection are in one shard. */
-export function shardOfCollection({ record }: Collection): number {
+export function shardOfCollection({ record }: Pick<Collection, 'record'>): number {
   return shardsOf(record)[0] ?? 0;
+}
+
+export function moveCountOf(record: ContainerRecord | undefined): number {
+  return record?.partitions[0]?.formerLineages?.length ?? 0;
 }
 
 export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
@@ -28,6 +32,9 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
   readonly #services: Services;
   readonly #options: SnapshotOptions;
   readonly #shards = new Map<number, { readonly path: Namespace; readonly begun: Promise<unknown> }>();
+  /** The account at the first read, and the containers that were read since. */
+  #start: AccountState | undefined;
+  readonly #rids = new Set<string>();
   #isEnded = false;
 
   constructor(services: Services, options: SnapshotOptions) {
@@ -84,7 +91,10 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     const { catalog, engine } = this.#services;
     const { lifetimeMs, servedBy } = this.#options;
     if (servedBy !== undefined) return;
-    const shard = shardOfCollection(catalog.require(path));
+    const collection = catalog.require(path);
+    const shard = shardOfCollection(collection);
+    this.#start ??= engine.account;
+    this.#rids.add(collection.record.rid);
     let known = this.#shards.get(shard);
     if (known === undefined) {
       known = { path, begun: engine.items.beginTransaction({ path, transaction: this.id, lifetimeMs }) };
@@ -92,5 +102,12 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
       known.begun.catch(() => this.#shards.delete(shard));
     }
     await known.begun;
+    // Collections that are read in two shards only because of a move may have been written together.
+    if (this.#shards.size > 1 && this.#hasMoved()) throw this.#options.lost();
+  }
+
+  #hasMoved(): boolean {
+    const [before, now] = [this.#start?.containers ?? {}, this.#services.engine.account.containers];
+    return [...this.#rids].some((rid) => moveCountOf(before[rid]) !== moveCountOf(now[rid]));
   }
 }

@@ -60,7 +60,7 @@ export abstract class Transaction {
   abstract enter(operation: Operation): Promise<void>;
 
   /** The commit fails if the document has changed by then, or come into being. */
-  abstract noteRead(place: DocumentPlace): void;
+  abstract noteRead(place: DocumentPlace, row: Buffer | undefined): void;
 
   abstract modify(operation: Operation, place: DocumentPlace, modification: Modification): Promise<void>;
 

@@ -128,6 +128,47 @@ describe('writes', () => {
     expect((await transaction.commit()).ok).toBe(1);
   });
 
+  test('a region applies parts together that exceed the send window, behind a backlog', async () => {
+    const { begin, run, regions, connect } = await open();
+    for (const create of ['a', 'b']) await run({ create });
+    await regions.run(1_000);
+    regions.isolate('B');
+    const large = (count: number) => Array.from({ length: count }, () => ({ text: 'x'.repeat(100_000) }));
+    for (let round = 0; round < 10; round++) await run({ insert: 'b', documents: large(3) });
+    for (let round = 0; round < 3; round++) {
+      const transaction = begin();
+      for (const insert of ['a', 'b']) await transaction({ insert, documents: large(20) });
+      await transaction.commit();
+    }
+    const remote = await connect('B');
+    regions.heal();
+    const seen = new Set();
+    for (let round = 0; round < 1_000 && !seen.has(60); round++) {
+      await regions.run(10);
+      const snapshot = remote.begin();
+      const [a, b] = [(await snapshot({ count: 'a' })).n, (await snapshot({ count: 'b' })).n];
+      expect(Math.max(0, b - 30)).toBe(a);
+      seen.add(a);
+    }
+    expect(seen).toContain(60);
+  });
+
+  test('older nodes keep a transaction in one logical partition', async () => {
+    const { begin, find, regions } = await open();
+    regions.directory.state.features = regions.directory.state.features.filter(
+      (one) => one !== 'jointCommits',
+    );
+    const transaction = begin();
+    await transaction({ insert: 'a', documents: [{ _id: 1 }] });
+    await transaction(set('a', 1, { $inc: { n: 1 } }));
+    expect(await transaction.find('a')).toEqual([{ _id: 1, n: 1 }]);
+    await transaction.commit();
+    const wide = begin();
+    await wide({ insert: 'a', documents: [{ _id: 2 }] });
+    await expect(wide({ insert: 'b', documents: [{ _id: 2 }] })).rejects.toMatchObject({ code: 263 });
+    expect(await find('a')).toEqual([{ _id: 1, n: 1 }]);
+  });
+
   test('a repeated commit finds its outcome after a restart', async () => {
     const { begin, crash, regions, connect } = await open();
     const transaction = begin();
@@ -155,6 +196,36 @@ describe('writes', () => {
     const other = [{ key: { f: 1 }, name: 'f' }];
     await expect(begin()({ createIndexes: 'a', indexes: other })).rejects.toMatchObject({ code: 263 });
     await expect(begin()({ drop: 'a' })).rejects.toMatchObject({ code: 263 });
+  });
+
+  test('a change stream shows each write of a commit, with its session', async () => {
+    const { begin, run } = await open();
+    await run({ insert: 'a', documents: [{ _id: 0, v: 0 }] });
+    const $changeStream = { fullDocumentBeforeChange: 'whenAvailable' };
+    const { cursor } = await run({ aggregate: 'a', pipeline: [{ $changeStream }], cursor: {} });
+    const transaction = begin();
+    await transaction({ insert: 'a', documents: [{ _id: 1, v: 1 }, { _id: 2 }] });
+    await transaction(set('a', 0, { $set: { v: 5 } }));
+    await transaction(set('a', 1, { $set: { v: 2 } }));
+    await transaction({ delete: 'a', deletes: [{ q: { _id: 2 }, limit: 1 }] });
+    await transaction.commit();
+    await run(set('a', 1, { $set: { v: 3 } }));
+    const events = (await run({ getMore: cursor.id, collection: 'a' })).cursor.nextBatch;
+    const session = { txnNumber: 1, lsid: { id: sessions } };
+    const update = (_id: number, before: number, v: number) => ({
+      operationType: 'update',
+      fullDocumentBeforeChange: { _id, v: before },
+      updateDescription: { updatedFields: { v } },
+    });
+    expect(events).toMatchObject([
+      { operationType: 'insert', fullDocument: { _id: 1, v: 1 }, ...session },
+      { operationType: 'insert', fullDocument: { _id: 2 }, ...session },
+      { ...update(0, 0, 5), ...session },
+      { ...update(1, 1, 2), ...session },
+      { operationType: 'delete', documentKey: { _id: 2 }, ...session },
+      update(1, 2, 3),
+    ]);
+    expect(events.at(-1)).not.toHaveProperty('txnNumber');
   });
 
   test('--strict keeps a transaction in one collection', async () => {
@@ -227,6 +298,27 @@ describe('reads', () => {
     expect(await chargeOf({ find: 'a', filter: { v: 7 } })).toBeLessThan(all / 20);
     await transaction({ insert: 'b', documents: [{}] });
     expect((await transaction.commit()).ok).toBe(1);
+  });
+
+  test('a split keeps the snapshot and the writes of an open transaction', async () => {
+    const { begin, run, regions, connect } = await open();
+    await run({ customAction: 'CreateCollection', collection: 's', shardKey: 'k' });
+    const keys = [...Array(20).keys()];
+    const addOne = { update: 's', updates: [{ q: { k: { $lt: 10 } }, u: { $inc: { v: 1 } }, multi: true }] };
+    await run({ insert: 's', documents: keys.map((k) => ({ _id: k, k, v: 0 })) });
+    const [writer, reader] = [begin(), begin()];
+    await reader.find('s');
+    await writer(addOne);
+    await run({ delete: 's', deletes: [{ q: { k: { $gte: 15 } }, limit: 0 }] });
+    const containerRid = regions.directory.findContainer('mongo', 's').rid;
+    await regions.until(regions.directory.execute({ kind: 'beginSplit', containerRid, rangeId: '0' }));
+    await regions.run(15_000);
+    expect(regions.directory.state.containers[containerRid].partitions).toHaveLength(2);
+    await writer(addOne);
+    await writer.commit({ writeConcern: { w: 3 } });
+    const valuesIn = async (client) => (await client.find('s', { sort: { k: 1 } })).map(({ v }) => v);
+    expect(await valuesIn(reader)).toEqual(keys.map(() => 0));
+    expect(await valuesIn(await connect('B'))).toEqual(keys.slice(0, 15).map((k) => (k < 10 ? 2 : 0)));
   });
 
   test('a snapshot session reads one state, in any region, for five minutes', async () => {

@@ -1,0 +1,98 @@
+/** What a transaction has read and written, in the two forms in which a commit can validate it. */
+import { crc32 } from 'node:zlib';
+import type { AccountState } from '../../../account/index.ts';
+import { type Change, type ItemTransaction, type ReadSet, uniqueViolationOf } from '../../../engine/index.ts';
+import { etagWithin } from '../../../resource/index.ts';
+import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { moveCountOf, shardOfCollection } from './snapshot.ts';
+import { type DocumentPlace, writeConflict } from './transaction.ts';
+
+/** Of a collection with more reads than this, any change conflicts. */
+const READ_KEYS_MAX = 50_000;
+const KEY_OVERHEAD_BYTES = 128;
+
+interface Reads {
+  /** As of the first read. */
+  readonly collection: Collection;
+  /** Undefined: too many to list. */
+  documents: Map<string, { readonly key: DocumentKey; readonly fingerprint: string }> | undefined;
+}
+
+export class Footprint {
+  /** By the rid of the container. Every written document was read first. */
+  readonly #reads = new Map<string, Reads>();
+  readonly writes: (DocumentPlace & { readonly change: Change })[] = [];
+
+  /** Returns the bytes of memory that this takes. */
+  noteRead({ collection, key }: DocumentPlace, row: Buffer | undefined): number {
+    const { rid } = collection.record;
+    const reads = this.#reads.get(rid) ?? { collection, documents: new Map() };
+    this.#reads.set(rid, reads);
+    const name = collection.shardKey === undefined ? key.id : JSON.stringify([key.partitionKey, key.id]);
+    if (reads.documents === undefined || reads.documents.has(name)) return 0;
+    reads.documents.set(name, { key, fingerprint: fingerprintOf(row) });
+    if (reads.documents.size > READ_KEYS_MAX) reads.documents = undefined;
+    return name.length + KEY_OVERHEAD_BYTES;
+  }
+
+  /** For the shard that has the snapshot. */
+  readSets(): ReadSet[] {
+    return this.#validated().map(({ collection, documents }) => ({
+      containerRid: collection.record.rid,
+      keys: documents && [...documents.values()].map(({ key }) => key),
+    }));
+  }
+
+  /** Whether the collections have moved away from the snapshot, and are together again. */
+  hasMoved({ containers }: AccountState): boolean {
+    const before = this.#validated().map(({ collection }) => collection.record);
+    const now = before.flatMap(({ rid }) => containers[rid] ?? []);
+    const isTogether = new Set(now.map((record) => shardOfCollection({ record }))).size === 1;
+    return (
+      now.length === before.length &&
+      isTogether &&
+      before.some((one, at) => moveCountOf(one) !== moveCountOf(now[at]))
+    );
+  }
+
+  /** For a shard without the snapshot: the arguments of a `transactMany` that compares fingerprints. */
+  replay(): { readonly places: DocumentPlace[]; readonly body: (parts: readonly ItemTransaction[]) => void } {
+    const reads = this.#validated().flatMap(({ collection, documents }) => {
+      if (documents === undefined) throw writeConflict();
+      return [...documents.values()].map((read) => ({ collection, ...read }));
+    });
+    const nameOf = ({ collection, key }: DocumentPlace) =>
+      JSON.stringify([collection.record.rid, key.partitionKey]);
+    const places = new Map([...this.writes, ...reads].map((place) => [nameOf(place), place]));
+    const body = (parts: readonly ItemTransaction[]) => {
+      const byName = new Map([...places.keys()].map((name, at) => [name, parts[at] as ItemTransaction]));
+      const partOf = (place: DocumentPlace) => byName.get(nameOf(place)) as ItemTransaction;
+      // All are read before the first mismatch throws, so that a remote shard corrects them at once.
+      const found = reads.map((read) => fingerprintOf(partOf(read).get(read.key.id)?.body));
+      if (reads.some(({ fingerprint }, at) => fingerprint !== found[at])) throw writeConflict();
+      try {
+        for (const write of this.writes) partOf(write).write(write.key.id, write.change);
+      } catch (error) {
+        throw uniqueViolationOf(error) === undefined ? error : writeConflict();
+      }
+    };
+    return { places: [...places.values()], body };
+  }
+
+  clear(): void {
+    this.#reads.clear();
+    this.writes.length = 0;
+  }
+
+  /** Reads in other shards than that of the writes cannot be validated in the same step. */
+  #validated(): Reads[] {
+    const [first] = this.writes;
+    const shard = first && shardOfCollection(first.collection);
+    return [...this.#reads.values()].filter(({ collection }) => shardOfCollection(collection) === shard);
+  }
+}
+
+/** An etag alone would not do: a merge of concurrent edits changes the body under the winner's etag. */
+function fingerprintOf(row: Buffer | undefined): string {
+  return row === undefined ? '' : `${etagWithin(row)} ${crc32(row)}`;
+}

@@ -1,0 +1,40 @@
+/** How a change stream tells of a transaction: each write of it, in the order of the statements. */
+import type { Entry } from '../codec/entry.ts';
+import type { ItemKey } from '../codec/item-key.ts';
+
+export interface ToldStep {
+  readonly key: ItemKey;
+  readonly kind: 'create' | 'replace' | 'delete';
+  readonly isPatch: boolean;
+  readonly body: Uint8Array | undefined;
+  /** The item's previous step. Undefined for its first, which replaces what the entry does. */
+  readonly earlier: ToldStep | undefined;
+  readonly isLast: boolean;
+}
+
+/** None if the entry's changes are its steps. */
+export function stepsOf({ changes, joint }: Entry): ToldStep[] {
+  const steps = joint?.steps ?? [];
+  if (steps.length === 0) return [];
+  const bodies = new Map(
+    changes.flatMap(({ itemKey, operation }) =>
+      operation.kind === 'put' ? [[itemKey, operation.body]] : [],
+    ),
+  );
+  const last = new Map(steps.map((step) => [step.itemKey, step]));
+  const latest = new Map<ItemKey, ToldStep>();
+  return steps.map((step) => {
+    const { itemKey: key, kind } = step;
+    const isLast = last.get(key) === step;
+    const told: ToldStep = {
+      key,
+      kind: kind === 'patch' ? 'replace' : kind,
+      isPatch: kind === 'patch',
+      body: kind === 'delete' ? undefined : isLast ? bodies.get(key) : step.body,
+      earlier: latest.get(key),
+      isLast,
+    };
+    latest.set(key, told);
+    return told;
+  });
+}

@@ -1,0 +1,151 @@
+import { expect, test, vi } from 'vitest';
+import { shardsOf } from '../../../src/account/index.ts';
+import { API_LOADERS } from '../../../src/region/index.ts';
+import { MemoryConnection } from '../../kit/memory-connection.ts';
+import { connectMongo } from '../../kit/mongo-client.ts';
+import { KEY, REGIONS, SimulatedCluster } from './simulated-cluster.ts';
+
+// Simulated time must not wait for a module to load.
+const create = await API_LOADERS.mongo();
+vi.spyOn(API_LOADERS, 'mongo').mockImplementation(async () => create);
+
+const ACCOUNTS = ['x', 'y', 'z'];
+let sessions = 0;
+
+async function connect(cluster, region = 'A') {
+  await cluster.until(() => cluster.running.get(cluster.leader(region))?.node.isReady);
+  const apis = cluster.running.get(cluster.leader(region)).node.router.apis();
+  const client = await connectMongo(
+    { connect: () => new MemoryConnection((one) => apis.accept('mongo', one)) },
+    KEY,
+  );
+  /** Each call of the result is one statement of a new transaction. */
+  const begin = () => {
+    const session = { lsid: { id: ++sessions }, txnNumber: 1, autocommit: false };
+    let start: object = { startTransaction: true };
+    return (command: object) => {
+      const whole = { ...command, ...session, ...start };
+      start = {};
+      return client.run(whole);
+    };
+  };
+  return { ...client, begin };
+}
+
+function play(seed, level, story: (cluster: SimulatedCluster) => Promise<void>) {
+  const cluster = new SimulatedCluster(seed, level, { shards: 2 });
+  return cluster.play(() => cluster.until(() => cluster.isSettled()).then(() => story(cluster)));
+}
+
+const accountOf = (cluster) => cluster.running.get(cluster.leader('B')).node.account;
+const shardOf = (cluster, name: string) =>
+  shardsOf(Object.values(accountOf(cluster).containers).find(({ definition }) => definition.id === name))[0];
+const add = (update: string, n: number) => ({ update, updates: [{ q: { _id: 1 }, u: { $inc: { n } } }] });
+
+async function move(cluster, container: string, shard: number) {
+  const { body } = await cluster.manage('B1', 'POST', '/move', { container, shard });
+  expect(body).toMatchObject({ isDone: true });
+}
+
+async function totalIn({ begin }): Promise<number> {
+  const statement = begin();
+  let total = 0;
+  for (const find of ACCOUNTS) total += (await statement({ find })).cursor.firstBatch[0].n;
+  return total;
+}
+
+test.each([
+  [1, 'Session'],
+  [2, 'Strong'],
+])('transfers keep the total through a move of the database and a takeover (seed %i, %s)', (seed, level) =>
+  play(seed, level, async (cluster) => {
+    const { run } = await connect(cluster);
+    for (const insert of ACCOUNTS) await run({ insert, documents: [{ _id: 1, n: 100 }] });
+    const home = shardOf(cluster, 'x');
+    await cluster.sleep(1_000);
+    expect(ACCOUNTS.map((name) => shardOf(cluster, name))).toEqual([home, home, home]);
+    const [totals, codes] = [new Set(), new Set()];
+    let commits = 0;
+    let isOver = false;
+    const keepDoing = async (region: string, act) => {
+      for (let client = await connect(cluster, region); !isOver; await cluster.sleep(150)) {
+        client ??= await connect(cluster, region);
+        const timeout = cluster.sleep(8_000).then(() => Promise.reject({ code: 'timeout' }));
+        await Promise.race([act(client), timeout]).catch(({ code }) => {
+          codes.add(code);
+          if (code === 'timeout') client = undefined;
+        });
+      }
+    };
+    const transfer = async ({ begin }) => {
+      const [statement, [from, to]] = [begin(), cluster.random.shuffled(ACCOUNTS)];
+      await statement(add(from, -7));
+      await statement(add(to, 7));
+      await statement({ commitTransaction: 1 });
+      commits++;
+    };
+    const audit = async (client) => totals.add(await totalIn(client));
+    const clients = [keepDoing('A', transfer), keepDoing('A', transfer), keepDoing('C', audit)];
+    const awaitCommits = async () => {
+      const before = commits;
+      await cluster.until(() => commits > before + 5);
+    };
+    await awaitCommits();
+    await move(cluster, 'mongo/y', 1 - home);
+    await cluster.until(() => ACCOUNTS.every((name) => shardOf(cluster, name) !== home));
+    await awaitCommits();
+    cluster.crash(cluster.leader('A', 1 - home));
+    await awaitCommits();
+    isOver = true;
+    await Promise.all(clients);
+    await cluster.sleep(3_000);
+    for (const region of REGIONS.slice(0, level === 'Strong' ? 1 : 3))
+      totals.add(await totalIn(await connect(cluster, region)));
+    expect([...totals]).toEqual([300]);
+    expect(codes).not.toContain(263);
+  }),
+);
+
+test('a write to a second shard is refused with the command that brings the collections together', () =>
+  play(3, 'Session', async (cluster) => {
+    await cluster.manage('B1', 'PATCH', '/account', { balancing: false });
+    const { run, find, begin } = await connect(cluster);
+    for (const [insert, $db] of [
+      ['x', 'mongo'],
+      ['y', 'other'],
+    ])
+      await run({ insert, documents: [{ _id: 1, n: 0 }], $db });
+    await cluster.sleep(1_000);
+    const transfer = async () => {
+      const statement = begin();
+      await statement(add('x', 1));
+      await statement({ ...add('y', 1), $db: 'other' });
+      await statement({ commitTransaction: 1 });
+    };
+    const shard = shardOf(cluster, 'x');
+    const errmsg = expect.stringContaining(`orrery move other/y --shard ${shard}`);
+    await expect(transfer()).rejects.toMatchObject({ code: 263, errmsg });
+    expect(await find('x')).toEqual([{ _id: 1, n: 0 }]);
+    await move(cluster, 'other/y', shard);
+    await cluster.sleep(1_000);
+    await transfer();
+    expect(await find('x')).toEqual([{ _id: 1, n: 1 }]);
+  }));
+
+test('a commit after a move validates what was read, and applies all writes', () =>
+  play(4, 'Session', async (cluster) => {
+    const { run, find, begin } = await connect(cluster);
+    for (const insert of ACCOUNTS) await run({ insert, documents: [{ _id: 1, n: 0 }] });
+    const [intact, outdated] = [begin(), begin()];
+    for (const name of ['x', 'y']) await intact(add(name, 1));
+    await outdated({ find: 'z' });
+    await outdated({ insert: 'x', documents: [{ _id: 2 }] });
+    await run(add('z', 1));
+    const to = 1 - shardOf(cluster, 'x');
+    await move(cluster, 'mongo/x', to);
+    await cluster.until(() => ACCOUNTS.every((name) => shardOf(cluster, name) === to));
+    await cluster.sleep(500);
+    await expect(outdated({ commitTransaction: 1 })).rejects.toMatchObject({ code: 112 });
+    await intact({ commitTransaction: 1 });
+    for (const name of ACCOUNTS) expect(await find(name)).toEqual([{ _id: 1, n: 1 }]);
+  }));
