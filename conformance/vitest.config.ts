@@ -38,6 +38,7 @@ const SLOW = suites(
     'cassandra/regions',
     'cassandra/reconnection',
     'table/endpoints',
+    'table/read-region',
     'provider/accounts',
     'provider/resources',
   ],

@@ -10,6 +10,7 @@ const SUITES = {
   'mongo-apps': 'mongo-apps/run.mjs',
   cqlsh: 'cqlsh/run.mjs',
   gocql: 'gocql/run.mjs',
+  'table-python': 'table-python/run.mjs',
   'mongo-tools': 'mongo-judges/tools.mjs',
   'mongo-crud': 'mongo-judges/crud-specification.mjs',
   'mongo-oracle': 'mongo-judges/oracle.mjs',

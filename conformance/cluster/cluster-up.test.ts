@@ -179,6 +179,18 @@ describe('what one node of a region writes, the other reads', () => {
         expect(await reader.getEntity('p', 'r')).toMatchObject({ turn });
       },
     ));
+
+  test('Table, in a read region', async () => {
+    for (const name of ['first', 'second']) {
+      const [writer, reader] = ['East-US-1', 'East-US-2'].map((node) =>
+        TableClient.fromConnectionString(at(node, 'table'), name, { allowInsecureConnection: true }),
+      );
+      await writer.createTable();
+      for (const part of [{ a: 1 }, { b: 2 }])
+        await writer.upsertEntity({ partitionKey: 'p', rowKey: 'r', ...part });
+      expect(await reader.getEntity('p', 'r')).toMatchObject({ a: 1, b: 2 });
+    }
+  });
 });
 
 test('an SDK client with default settings follows the failover of one shard, and the risk is reported', async () => {

@@ -103,6 +103,7 @@ export {
   regionGone,
   servingRegions,
   takesWrites,
+  writeRegionFor,
 } from './topology/region-roles.ts';
 export { topologyEdges } from './topology/topology.ts';
 export { lastWriterOf, writesUpTo } from './topology/writer-terms.ts';

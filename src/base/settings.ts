@@ -22,7 +22,7 @@ export interface Settings {
   readonly oidc?: { readonly issuer: string; readonly audiences: readonly string[] };
   /** For a tenant, whose regions stay in the server's process: the default account as token issuer. */
   readonly issuer?: { readonly secret: string; readonly hasKey: (fingerprint: string) => boolean };
-  /** Gives any bearer token full access to the SQL API. */
+  /** Gives any bearer token full access to the NoSQL and Table APIs. */
   readonly acceptAnyToken?: boolean;
   /** A proxy on this machine applies the IP rules to its clients, so the machine's addresses are exempt. */
   readonly isBehindProxy?: boolean;

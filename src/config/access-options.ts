@@ -20,7 +20,7 @@ export const ACCESS_OPTIONS = {
   acceptAnyToken: {
     type: 'switch',
     default: false,
-    help: 'For development: any Entra token opens the NoSQL API. Excludes --key and --oidc-issuer.',
+    help: 'For development: any Entra token opens NoSQL and Table. Excludes --key and --oidc-issuer.',
   },
   requireSignIn: {
     type: 'switch',

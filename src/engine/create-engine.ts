@@ -9,6 +9,8 @@ import { createScriptResources } from './catalog/script-resources.ts';
 import { createConflictFeed } from './conflicts/conflict-feed.ts';
 import { ConflictHub } from './conflicts/conflict-hub.ts';
 import { ConflictRetention } from './conflicts/conflict-retention.ts';
+import { commitForwarded } from './consistency/forwarded-writes.ts';
+import type { CommitForwarded } from './consistency/forwarding.ts';
 import { Prober } from './consistency/prober.ts';
 import { createItems, type SharedParts } from './create-items.ts';
 import type { Engine, Items } from './engine.ts';
@@ -29,6 +31,7 @@ export interface EngineParts {
   readonly engine: Engine;
   /** The same items for requests that other regions forwarded: these are never forwarded again. */
   readonly localItems: Items;
+  readonly commitForwarded: CommitForwarded;
   /** What operations of clients came to; those that other regions forwarded are counted there. */
   readonly meter: Meter;
   usage(): RegionUsage;
@@ -84,9 +87,11 @@ export function createEngine(options: EngineOptions): EngineParts {
         ),
     },
   };
+  const localItems = createItems(options, shared).items;
   return {
     engine,
-    localItems: createItems(options, shared).items,
+    localItems,
+    commitForwarded: (write) => commitForwarded(options, localItems, write),
     meter,
     usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
     probe: () => prober.tick(),

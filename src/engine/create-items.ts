@@ -7,6 +7,7 @@ import { ChangeFeed } from './change-feed/change-feed.ts';
 import { pollChanges } from './change-feed/long-poll.ts';
 import { ConsistencyGuard } from './consistency/consistency-guard.ts';
 import { withConsistency } from './consistency/consistency-layer.ts';
+import { withForwardedWrites } from './consistency/forwarded-writes.ts';
 import type { Forwarder } from './consistency/forwarding.ts';
 import type { Items } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -76,10 +77,11 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     ...coreWrites(context, scripts),
     ...transactionOperations({ ...context, transactions, rolledBack, lacksParts: options.lacksParts }),
   };
+  const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
   return {
     scripts,
     guard,
-    items: withConsistency(core, guard, (request, read) => pollChanges(context, request, read)),
+    items: forwarder === undefined ? consistent : withForwardedWrites(consistent, { ...context, forwarder }),
   };
 }
 

@@ -46,6 +46,8 @@ export type Change = { readonly kind: 'keep' } | ({ readonly kind: 'delete' } & 
 export interface PartitionScope extends RequestContext {
   readonly path: ContainerPath;
   readonly partitionKey: PartitionKey;
+  /** A read region passes a `modify` or `transact` on to the write region. Not for use with `retry`. */
+  readonly isForwardable?: boolean;
   /** Makes a write idempotent: once an operation with this key has written, a second has no effect. */
   readonly retry?: RetryKey | undefined;
   /**

@@ -188,6 +188,8 @@ export class RegionApis {
       engine,
       runtime,
       strict,
+      access: this.#options.access,
+      origins: settings?.cors,
       onFault,
       slowLog,
       spillFolder,

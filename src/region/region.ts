@@ -249,6 +249,7 @@ class RegionNode implements Region {
         network,
         listenAddresses.forwarding,
         this.#parts.localItems,
+        this.#parts.commitForwarded,
       );
     } catch (error) {
       await this.abandon();

@@ -50,7 +50,6 @@ describe.each(['none', 'process'])('API endpoints with --isolation %s', (isolati
     await tableOf(server).createTable();
     await write(a, 1);
     await eventually(() => read(b)).toBe(1);
-    await expect(write(b, 2)).rejects.toMatchObject({ statusCode: 503 });
     await change('failover', 'B');
     await eventually(() => write(server, 2)).toHaveProperty('etag');
     await server.faults.quiesce();

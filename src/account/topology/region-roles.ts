@@ -27,6 +27,11 @@ export function takesWrites(state: AccountState, name: string): boolean {
   return region !== undefined && region.phase === undefined;
 }
 
+/** The region to which `name` forwards writes. A write region names itself, and so does one that is gone. */
+export function writeRegionFor(state: AccountState, name: string): string {
+  return state.multipleWriteRegions || isGone(state, name) ? name : (state.regions[0]?.name ?? name);
+}
+
 /**
  * @throws DatabaseError `WriteForbidden` in a region that takes no writes now, `RegionGone` in one that is
  * leaving or offline.

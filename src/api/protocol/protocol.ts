@@ -4,6 +4,7 @@ import type { Json } from '../../base/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
+import type { AccessControl } from './access.ts';
 
 export type ApiName = 'mongo' | 'cassandra' | 'gremlin' | 'table';
 
@@ -27,6 +28,10 @@ export interface ApiContext {
   readonly runtime: Runtime;
   /** The keys that are valid now. The array is the same object until a key changes. */
   readonly keys: () => readonly ApiKey[];
+  /** Absent: no bearer token is valid. */
+  readonly access?: AccessControl | undefined;
+  /** The origins of `--cors`. */
+  readonly origins?: readonly string[] | undefined;
   /** Whether to refuse what the hosted service refuses. */
   readonly strict: boolean;
   /** This API in each serving region, by failover priority, as the given connection's client reaches it. */

@@ -1,4 +1,4 @@
-/** SharedKey, SharedKeyLite, table SAS and account SAS. The key authenticates; any account name will do. */
+/** SharedKey, SharedKeyLite, SAS and bearer tokens. A key authenticates with any account name. */
 
 import { createHmac } from 'node:crypto';
 import { sameSecret } from '../../base/index.ts';
@@ -12,12 +12,23 @@ const CLOCK_SKEW_MS_MAX = 15 * 60_000;
 /** From this version on, an account SAS also signs the encryption scope. */
 const ENCRYPTION_SCOPE_VERSION = '2020-12-06';
 
-export function authenticate(context: ApiContext, request: TableRequest): Grant {
+export function authenticate(context: ApiContext, request: TableRequest): Grant | Promise<Grant> {
   const authorization = header(request.http, 'authorization');
+  const token = authorization && /^Bearer +(\S+)$/i.exec(authorization)?.[1];
+  if (token) return grantOfToken(context, token);
+  if (context.access?.security.disableLocalAuth)
+    throw new TableError('AuthenticationFailed', 'Local authorization is disabled: use an Entra token.');
   const isSas = authorization === undefined && request.query.has('sig');
   const key = isSas ? verifySas(context, request) : verifySharedKey(context, request, authorization ?? '');
   const grant = isSas ? grantOfSas(request, context.runtime.nowMs()) : FULL_ACCESS;
   return key.isReadOnly ? readOnly(grant) : grant;
+}
+
+async function grantOfToken({ access }: ApiContext, token: string): Promise<Grant> {
+  if (access === undefined) throw new TableError('InvalidAuthenticationInfo');
+  const principals = await access.principalsOf(token);
+  if (principals === 'any') return FULL_ACCESS;
+  return { ...FULL_ACCESS, roles: { security: access.security, principals } };
 }
 
 /** The key that signed one of the texts. */
@@ -37,10 +48,7 @@ function verifySharedKey(
   authorization: string,
 ): ApiKey {
   const [, lite, account, signature] = /^SharedKey(Lite)? ([\w.-]+):(.+)$/.exec(authorization) ?? [];
-  if (signature === undefined)
-    throw new TableError(
-      authorization.startsWith('Bearer ') ? 'InvalidAuthenticationInfo' : 'AuthenticationFailed',
-    );
+  if (signature === undefined) throw new TableError('AuthenticationFailed');
   const date = header(http, 'x-ms-date') ?? header(http, 'date') ?? '';
   if (!(Math.abs(context.runtime.nowMs() - Date.parse(date)) <= CLOCK_SKEW_MS_MAX))
     throw new TableError(

@@ -15,7 +15,7 @@ import {
 import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
 import { header, readRequest } from './request.ts';
-import { pathOf } from './tables.ts';
+import { writeScope } from './tables.ts';
 import { decide, readWrite, type Write, writeResponse } from './writes.ts';
 
 const OPERATIONS_MAX = 100;
@@ -78,7 +78,7 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
     }
     index = 0;
     const first = writes[0] as Write;
-    const scope = { path: pathOf(first.exchange.request.table), partitionKey: [first.key.partitionKey] };
+    const scope = writeScope(first.exchange.request.table, first.key.partitionKey);
     exchange.meter.table = first.exchange.request.table;
     let stored: (Item | undefined)[] = [];
     const { charge } = await exchange.context.engine.items.transact(scope, (transaction) => {

@@ -21,7 +21,7 @@ const ERRORS = {
   InvalidQueryParameterValue: [400, 'A query parameter is not valid.'],
   InvalidDuplicateRow: [400, 'An entity can appear only once in a transaction.'],
   CommandsInBatchActOnDifferentPartitions: [400, 'A transaction covers one partition of one table.'],
-  InvalidAuthenticationInfo: [401, 'Bearer tokens are not accepted: use an account key or a SAS.'],
+  InvalidAuthenticationInfo: [401, 'The bearer token is not valid.'],
   AuthenticationFailed: [403, 'The signature of the request is missing or wrong.'],
   AuthorizationFailure: [403, 'The shared access signature does not cover this resource.'],
   AuthorizationPermissionMismatch: [403, 'The credential does not permit this operation.'],
@@ -63,6 +63,7 @@ export class TableError extends Error {
 const ENGINE_ERRORS: Partial<Record<ErrorCode, TableErrorCode>> = {
   BadRequest: 'InvalidInput',
   PartitionKeyMismatch: 'InvalidInput',
+  Unauthorized: 'InvalidAuthenticationInfo',
   Forbidden: 'AuthorizationFailure',
   Conflict: 'EntityAlreadyExists',
   RequestTimeout: 'OperationTimedOut',

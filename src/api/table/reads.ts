@@ -14,7 +14,7 @@ import { pathOf } from './tables.ts';
 /** Reads the addressed entity, or else queries the table. */
 export function readEntities(exchange: Exchange): Promise<HttpResponse> {
   const { table, key } = exchange.request;
-  authorizeEntities(exchange.grant, 'r', table, key);
+  authorizeEntities(exchange.grant, key === undefined ? 'query' : 'read', table, key);
   return key === undefined ? queryEntities(exchange) : readEntity(exchange, key);
 }
 

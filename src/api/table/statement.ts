@@ -9,7 +9,7 @@ import {
   StatementWriteError,
 } from '../protocol/index.ts';
 import { encodeToken } from './continuation.ts';
-import { Entity, idOf } from './entity.ts';
+import { Entity } from './entity.ts';
 import { checkKey, readProperties } from './entity-reader.ts';
 import { TableError } from './errors.ts';
 import type { Meter } from './exchange.ts';
@@ -18,8 +18,8 @@ import { entityMembers } from './odata-writer.ts';
 import { queryPage } from './query.ts';
 import { keyOfTokens } from './reads.ts';
 import { noteIfSlow } from './slow-report.ts';
-import { addTable, pathOf } from './tables.ts';
-import { decide, type Write } from './writes.ts';
+import { addTable } from './tables.ts';
+import { decide, targetOf, type Write } from './writes.ts';
 
 const PAGE_SIZE = 100;
 const WRITES_MAX = 100;
@@ -112,11 +112,9 @@ async function runWrites({ engine, strict }: ApiContext, statement: Statement): 
     throw new StatementError(`A statement writes at most ${WRITES_MAX} entities.`);
   const writes = lines.map((line) => readWrite(kind, line, strict));
   const outcomes = await Promise.allSettled(
-    writes.map(async (write) => {
-      const { partitionKey, rowKey } = write.key;
-      const target = { path: pathOf(container), partitionKey: [partitionKey], id: idOf(rowKey) };
-      return engine.items.modify(target, (current) => decide(write, current));
-    }),
+    writes.map(async (write) =>
+      engine.items.modify(targetOf(container, write.key), (current) => decide(write, current)),
+    ),
   );
   const rows: string[] = [];
   let charge = 0;

@@ -1,5 +1,5 @@
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
-import type { ApiContext, HttpApi } from '../protocol/index.ts';
+import { type ApiContext, type HttpApi, withCors } from '../protocol/index.ts';
 import { authenticate } from './authentication.ts';
 import { runBatch } from './batch.ts';
 import { errorResponse, isExpected, TableError } from './errors.ts';
@@ -18,7 +18,7 @@ const PRINTABLE_ID = /^[ -~]{1,1024}$/;
 /** The Table API of one region. It keeps no state between requests. */
 export function createTableApi(context: ApiContext): HttpApi {
   return {
-    handle: (http) => handle(context, http),
+    handle: withCors((http) => handle(context, http), context.origins ?? []),
     runStatement: (statement) => runStatement(context, statement),
     close: () => undefined,
   };
@@ -31,7 +31,8 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<HttpRespo
   let response: HttpResponse;
   try {
     const request = readRequest(http);
-    const grant = authenticate(context, request);
+    const authenticated = authenticate(context, request);
+    const grant = authenticated instanceof Promise ? await authenticated : authenticated;
     if (request.resource === 'service')
       throw new TableError(
         'NotImplemented',

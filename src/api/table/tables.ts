@@ -1,6 +1,6 @@
 /** Tables: the containers of one database. */
 
-import type { ContainerPath, Engine } from '../../engine/index.ts';
+import type { ContainerPath, Engine, PartitionScope } from '../../engine/index.ts';
 import type { Throughput } from '../../resource/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { TABLE_LAYOUT } from '../protocol/index.ts';
@@ -10,7 +10,7 @@ import { hasCode, TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
 import { matches } from './filter.ts';
 import { parseFilter } from './filter-parser.ts';
-import { authorize } from './grant.ts';
+import { authorizeDefinition, authorizeListing } from './grant.ts';
 import { readJsonBody, readTop } from './request.ts';
 
 const DATABASE = TABLE_LAYOUT.database;
@@ -18,6 +18,11 @@ const MODEL = { api: 'table' } as const;
 
 export function pathOf(table: string): ContainerPath {
   return { database: DATABASE, container: table };
+}
+
+/** Where a write goes. Clients know only one endpoint, so a read region must not refuse it. */
+export function writeScope(table: string, partitionKey: string): PartitionScope {
+  return { path: pathOf(table), partitionKey: [partitionKey], isForwardable: true };
 }
 
 function tableNames(engine: Engine): string[] {
@@ -30,7 +35,7 @@ function tableNames(engine: Engine): string[] {
 }
 
 export async function createTable({ context, request, grant, writer }: Exchange): Promise<HttpResponse> {
-  authorize(grant, 'c', 'acw');
+  authorizeDefinition(grant, 'acw');
   const id = readJsonBody(request.http).TableName;
   if (typeof id !== 'string') throw new TableError('PropertiesNeedValue', 'The body needs a TableName.');
   await addTable(context.engine, id);
@@ -51,20 +56,20 @@ export async function addTable({ resources }: Engine, id: string, throughput?: T
 }
 
 export function readTable({ context, request, grant, writer }: Exchange): HttpResponse {
-  authorize(grant, 'sc', 'l');
+  authorizeListing(grant, request.table);
   if (!tableNames(context.engine).includes(request.table)) throw new TableError('ResourceNotFound');
   return writer.element('Tables', writer.table(request.table));
 }
 
 export async function deleteTable({ context, request, grant }: Exchange): Promise<HttpResponse> {
-  authorize(grant, 'c', 'd');
+  authorizeDefinition(grant, 'd');
   if (!tableNames(context.engine).includes(request.table)) throw new TableError('ResourceNotFound');
   await context.engine.resources.deleteContainer(pathOf(request.table));
   return { status: 204, headers: [], body: undefined };
 }
 
 export function listTables({ context, request, grant, writer }: Exchange): HttpResponse {
-  authorize(grant, 'sc', 'l');
+  authorizeListing(grant, request.table);
   const top = readTop(request);
   const condition = parseFilter(request.query.get('$filter') ?? '');
   const token = request.query.get('NextTableName');

@@ -1,5 +1,5 @@
 /** Insert, replace, merge and delete, alone or as operations of a transaction. */
-import type { Change, Item } from '../../engine/index.ts';
+import type { Change, Item, ModifyTarget } from '../../engine/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import { isEdmValue } from './edm.ts';
 import { Entity, type EntityKey, entityEtag, idOf, itemBody, type Properties } from './entity.ts';
@@ -9,7 +9,7 @@ import type { Exchange } from './exchange.ts';
 import { authorizeEntities } from './grant.ts';
 import { entityLink } from './odata-writer.ts';
 import { header, readJsonBody } from './request.ts';
-import { pathOf } from './tables.ts';
+import { writeScope } from './tables.ts';
 
 export interface Write {
   readonly exchange: Exchange;
@@ -26,7 +26,7 @@ const KINDS: Readonly<Record<string, Write['kind']>> = {
   'MERGE entity': 'merge',
   'DELETE entity': 'delete',
 };
-const PERMISSIONS = { insert: 'a', replace: 'u', merge: 'u', delete: 'd' } as const;
+const ACTIONS = { insert: 'create', replace: 'replace', merge: 'replace', delete: 'delete' } as const;
 
 /** Validates and authorizes a write. */
 export function readWrite(exchange: Exchange): Write {
@@ -39,7 +39,8 @@ export function readWrite(exchange: Exchange): Write {
   const json = kind === 'delete' ? {} : readJsonBody(http);
   const { partitionKey = json.PartitionKey, rowKey = json.RowKey } = request.key ?? {};
   const key = checkKey(partitionKey, rowKey, context.strict);
-  authorizeEntities(grant, PERMISSIONS[kind] + (ifMatch === undefined ? 'a' : ''), request.table, key);
+  const isUpsert = kind !== 'insert' && ifMatch === undefined;
+  authorizeEntities(grant, isUpsert ? 'upsert' : ACTIONS[kind], request.table, key);
   return { exchange, kind, key, ifMatch, properties: readProperties(json, http.body, context.strict) };
 }
 
@@ -77,10 +78,13 @@ export function writeResponse(
   return writer.created(request.table, entityLink(request.table, key), members, headers);
 }
 
+export function targetOf(table: string, { partitionKey, rowKey }: EntityKey): ModifyTarget {
+  return Object.assign(writeScope(table, partitionKey), { id: idOf(rowKey) });
+}
+
 export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
   const write = readWrite(exchange);
-  const { partitionKey, rowKey } = write.key;
-  const target = { path: pathOf(exchange.request.table), partitionKey: [partitionKey], id: idOf(rowKey) };
+  const target = targetOf(exchange.request.table, write.key);
   const result = await exchange.context.engine.items.modify(target, (current) => decide(write, current));
   exchange.meter.charge += result.charge;
   return writeResponse(write, result);

@@ -13,6 +13,7 @@ import {
   PROBE_DATABASE_RID,
   rangeById,
   rangesOf,
+  writeRegionFor,
 } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -74,9 +75,10 @@ class AccountResources implements Resources {
     return this.#directory.state;
   }
 
-  /** Every change of metadata is a write, and only write regions take those. */
-  async #execute<C extends Command>(command: C): Promise<CommandResult<C>> {
-    demandWriteRole(this.#state, this.#region);
+  /** Every change of metadata is a write, and only write regions take those, except for the Table API's. */
+  async #execute<C extends Command>(command: C, model?: Pick<Model, 'api'>): Promise<CommandResult<C>> {
+    const region = model?.api === 'table' ? writeRegionFor(this.#state, this.#region) : this.#region;
+    demandWriteRole(this.#state, region);
     return this.#directory.execute(command);
   }
 
@@ -99,13 +101,16 @@ class AccountResources implements Resources {
   ): Promise<JsonObject> {
     const id = checkResourceId(body.id);
     return databaseBody(
-      await this.#execute({
-        kind: 'createDatabase',
-        id,
+      await this.#execute(
+        {
+          kind: 'createDatabase',
+          id,
+          model,
+          throughput,
+          timeMs: this.#runtime.nowMs(),
+        },
         model,
-        throughput,
-        timeMs: this.#runtime.nowMs(),
-      }),
+      ),
     );
   }
 
@@ -161,13 +166,16 @@ class AccountResources implements Resources {
     });
     computedPropertiesOf(definition);
     const timeMs = this.#runtime.nowMs();
-    const record = await this.#execute({
-      kind: 'createContainer',
-      databaseRid,
-      definition,
-      throughput,
-      timeMs,
-    });
+    const record = await this.#execute(
+      {
+        kind: 'createContainer',
+        databaseRid,
+        definition,
+        throughput,
+        timeMs,
+      },
+      model,
+    );
     // Whoever is told that the container exists may use it here at once.
     await this.#partitions.openAll(record, () => this.#containers.policiesNow(record));
     return containerResource(record);
@@ -209,8 +217,8 @@ class AccountResources implements Resources {
   }
 
   async deleteContainer(path: ContainerPath, ifMatch?: string): Promise<void> {
-    const { rid } = this.#containers.container(path);
-    await this.#execute({ kind: 'deleteContainer', rid, ifMatch });
+    const { rid, definition } = this.#containers.container(path);
+    await this.#execute({ kind: 'deleteContainer', rid, ifMatch }, definition.model);
   }
 
   listPartitionKeyRanges(path: ContainerPath): JsonObject[] {

@@ -1,6 +1,6 @@
 /**
  * A read that its own region cannot answer yet (the session token is ahead of it) goes to a region that can.
- * One channel to each region, opened on first use.
+ * So does a forwardable write in a read region. One channel to each region, opened on first use.
  */
 
 import { assert } from '../../base/index.ts';
@@ -15,15 +15,29 @@ import {
   type Runtime,
 } from '../../runtime/index.ts';
 import type { FeedResult, ItemResult, Items, ResultHead } from '../engine.ts';
+import type { PartitionScope } from '../model-operations.ts';
 import { OPERATIONS, operationOf, type ReadName } from '../operations.ts';
 import { ResultError } from '../requests/result-error.ts';
+import type { Attempt, Verdict } from '../routing/optimistic-transaction.ts';
+import type { WireError } from '../routing/wire-error.ts';
 
 export type ForwardedCall = {
   [N in ReadName]: { readonly kind: N; readonly request: Parameters<Items[N]>[0] };
 }[ReadName];
 
+/** One attempt of an optimistic transaction. `revision` is that of the sender's account. */
+export interface ForwardedWrite {
+  readonly kind: 'write';
+  readonly scope: PartitionScope;
+  readonly attempt: Attempt;
+  readonly revision: number;
+}
+
+export type WriteOutcome = { readonly verdict: Verdict } | { readonly error: WireError };
+export type CommitForwarded = (write: ForwardedWrite) => Promise<WriteOutcome>;
+
 type Outcome =
-  | { readonly answer: ItemResult | FeedResult }
+  | { readonly answer: unknown }
   | {
       readonly error: {
         readonly code: ErrorCode;
@@ -38,6 +52,8 @@ type Outcome =
 export interface Forwarder {
   /** `timeoutMs` replaces the forwarder's default for this call. */
   call(region: string, call: ForwardedCall, timeoutMs?: number): Promise<ItemResult | FeedResult>;
+  /** Rejects with `RequestTimeout` instead if the write was sent, since its outcome is then unknown. */
+  write(region: string, write: ForwardedWrite, timeoutMs: number): Promise<WriteOutcome>;
   close(): void;
 }
 
@@ -79,23 +95,27 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
       () => undefined,
     );
   };
+  const ask = async (region: string, call: ForwardedCall | ForwardedWrite, timeoutMs: number) => {
+    if (isClosed) throw unavailable(region);
+    const connecting = callers.get(region) ?? connect(region);
+    const startMs = runtime.monotonicMs();
+    let caller: Caller | undefined;
+    let outcome: Outcome;
+    try {
+      caller = await inTime(connecting, timeoutMs);
+      const leftMs = Math.max(0, timeoutMs - (runtime.monotonicMs() - startMs));
+      outcome = (await caller.call(call, leftMs)) as Outcome;
+    } catch {
+      giveUp(region, connecting);
+      throw caller !== undefined && call.kind === 'write' ? unknownOutcome(region) : unavailable(region);
+    }
+    if ('answer' in outcome) return outcome.answer;
+    throw rebuild(outcome.error);
+  };
   return {
-    async call(region, call, timeoutMs = options.timeoutMs) {
-      if (isClosed) throw unavailable(region);
-      const connecting = callers.get(region) ?? connect(region);
-      const startMs = runtime.monotonicMs();
-      let outcome: Outcome;
-      try {
-        const caller = await inTime(connecting, timeoutMs);
-        const leftMs = Math.max(0, timeoutMs - (runtime.monotonicMs() - startMs));
-        outcome = (await caller.call(call, leftMs)) as Outcome;
-      } catch {
-        giveUp(region, connecting);
-        throw unavailable(region);
-      }
-      if ('answer' in outcome) return adopted(outcome.answer);
-      throw rebuild(outcome.error);
-    },
+    call: async (region, call, timeoutMs = options.timeoutMs) =>
+      adopted((await ask(region, call, timeoutMs)) as ItemResult | FeedResult),
+    write: (region, write, timeoutMs) => ask(region, write, timeoutMs) as Promise<WriteOutcome>,
     close() {
       isClosed = true;
       for (const [region, connecting] of [...callers]) giveUp(region, connecting);
@@ -105,6 +125,13 @@ export function createForwarder(options: ForwarderOptions): Forwarder {
 
 function unavailable(region: string): DatabaseError {
   return new DatabaseError('ServiceUnavailable', `The region '${region}' does not answer.`);
+}
+
+function unknownOutcome(region: string): DatabaseError {
+  return new DatabaseError(
+    'RequestTimeout',
+    `The write region '${region}' did not answer; whether the write took effect is unknown.`,
+  );
 }
 
 /** Structured cloning turns buffers into plain byte arrays; positions are those of the other region's log. */
@@ -135,12 +162,13 @@ export async function serveForwarding(
   network: Network,
   address: string,
   items: Items,
+  commit: CommitForwarded,
 ): Promise<NetworkListener> {
   const channels = new Set<Channel>();
   const listener = await network.listen(address, (channel) => {
     channels.add(channel);
     const respond = (question: unknown): Promise<Outcome> =>
-      answer(items, question as ForwardedCall).then(
+      answer(items, commit, question as ForwardedCall | ForwardedWrite).then(
         (given) => ({ answer: given }),
         (error: unknown) => ({ error: describe(error) }),
       );
@@ -156,8 +184,13 @@ export async function serveForwarding(
   };
 }
 
-async function answer(items: Items, call: ForwardedCall): Promise<ItemResult | FeedResult> {
-  assert(OPERATIONS[call.kind].isRead, 'regions forward only reads');
+async function answer(
+  items: Items,
+  commit: CommitForwarded,
+  call: ForwardedCall | ForwardedWrite,
+): Promise<unknown> {
+  if (call.kind === 'write') return commit(call);
+  assert(OPERATIONS[call.kind].isRead, 'regions forward no other operation that writes');
   return operationOf<ItemResult | FeedResult>(items, call.kind)(call.request);
 }
 

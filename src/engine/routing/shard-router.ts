@@ -7,6 +7,7 @@ import {
   regionServing,
   shardOf,
   takesWrites,
+  writeRegionFor,
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
@@ -17,6 +18,7 @@ import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
+import { ContendedItems } from './contended-items.ts';
 import { OptimisticTransaction } from './optimistic-transaction.ts';
 import { redirectionOf } from './redirect.ts';
 import type {
@@ -55,8 +57,7 @@ const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a route
 export class ShardRouter {
   readonly #options: ShardRouterOptions;
   readonly #deadlines: Deadlines;
-  /** The last transaction in the queue of each contended item. */
-  readonly #queues = new Map<string, Promise<unknown>>();
+  readonly #contended = new ContendedItems();
 
   constructor(options: ShardRouterOptions) {
     this.#options = options;
@@ -91,17 +92,16 @@ export class ShardRouter {
     const startMs = given.requestedAtMs ?? runtime.monotonicMs();
     const scope = { ...given, requestedAtMs: startMs };
     const { region, shard } = this.#placeOf(scope);
-    let head = transport.isLocal(region, shard) ? await this.#transactHere(scope, body, startMs) : undefined;
+    const head = transport.isLocal(region, shard)
+      ? await this.#transactHere(scope, body, startMs)
+      : undefined;
     const transaction = new OptimisticTransaction();
     const attempt = () => {
       if (!this.#isLate(startMs)) return transaction.attempt(body, (one) => this.call('replay', scope, one));
       const message = 'The transaction could not be validated in time, and had no effect.';
       throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_MS });
     };
-    while (head === undefined && transaction.contendedId === undefined) head = await attempt();
-    return (
-      head ?? this.#inTurn(JSON.stringify([scope.path, scope.partitionKey, transaction.contendedId]), attempt)
-    );
+    return head ?? this.#contended.commit(scope, transaction, attempt);
   }
 
   async #transactHere(request: PartitionScope, body: Body, startMs: number): Promise<ResultHead | undefined> {
@@ -123,18 +123,6 @@ export class ShardRouter {
     }
   }
 
-  /** Transactions on a contended item take turns: at once, all but one would fail in every round. */
-  async #inTurn(key: string, attempt: () => Promise<ResultHead | undefined>): Promise<ResultHead> {
-    const repeat = async (): Promise<ResultHead> => (await attempt()) ?? repeat();
-    const turn = Promise.resolve(this.#queues.get(key)).then(repeat, repeat);
-    this.#queues.set(key, turn);
-    try {
-      return await turn;
-    } finally {
-      if (this.#queues.get(key) === turn) this.#queues.delete(key);
-    }
-  }
-
   /** Undefined if the call had no effect and is worth repeating. */
   async #send(
     { name, request, rest }: Pick<ShardCall, 'request' | 'rest'> & { readonly name: OperationName },
@@ -144,7 +132,9 @@ export class ShardRouter {
     const { runtime, directory, transport, region: here } = this.#options;
     const { region, shard } = this.#placeOf(request, redirectedTo);
     // A read region must not take writes just because its copy of the shard is offline.
-    if (region !== here && !isReadOperation(name)) demandWriteRole(directory.state, here);
+    const isForwardable = 'isForwardable' in request && request.isForwardable === true;
+    if (region !== here && !isReadOperation(name))
+      demandWriteRole(directory.state, isForwardable ? writeRegionFor(directory.state, here) : here);
     const elapsedMs = runtime.monotonicMs() - startMs;
     const call = { shard, name, request, rest, elapsedMs, revision: directory.state.revision };
     const outcome = await new Promise<ShardOutcome>((resolve) => {

@@ -45,6 +45,25 @@ test('reads combine the shards of a container', async () => {
   });
 });
 
+test("a read region forwards a forwardable write to each shard's write region, and then shows it", async () => {
+  const cluster = new SimulatedCluster(4, 'Session', { shards: 2, multipleWriteRegions: false });
+  await cluster.play(async () => {
+    await cluster.until(() => cluster.isSettled());
+    const { items } = cluster.engine('B1');
+    const increment = (id, isForwardable = true) =>
+      items.modify({ path: PATH, partitionKey: [id], id, isForwardable }, (item) =>
+        put({ id, n: item ? JSON.parse(item.body).n + 1 : 1 }),
+      );
+    await Promise.all([...IDS, ...IDS, ...IDS].map((id) => increment(id)));
+    const keys = IDS.map((id) => ({ id, partitionKey: [id] }));
+    for (const node of ['B1', 'A1']) {
+      const { rows } = await cluster.engine(node).items.readMany({ path: PATH, keys });
+      expect(rows.map((row) => JSON.parse(String(row)).n)).toEqual(IDS.map(() => 3));
+    }
+    await expect(increment(IDS[0], false)).rejects.toMatchObject({ code: 'WriteForbidden' });
+  });
+});
+
 test('callbacks that run on another node are atomic, and see unique violations', async () => {
   const cluster = new SimulatedCluster(3, 'Session', { shards: 2 });
   await cluster.play(async () => {

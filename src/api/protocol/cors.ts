@@ -1,7 +1,8 @@
-import type { HttpHandler, HttpRequest, HttpResponse } from '../../../runtime/index.ts';
-import { headerOf } from './request-headers.ts';
+import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/index.ts';
 
 const PREFLIGHT_CACHE_SECONDS = 600;
+
+const headerOf = ({ headers }: HttpRequest, name: string) => headers[name]?.toString();
 
 /** Lets web pages of the listed origins be clients; `*` lists all. Only preflights go without a signature. */
 export function withCors(handler: HttpHandler, origins: readonly string[]): HttpHandler {
@@ -20,7 +21,7 @@ export function withCors(handler: HttpHandler, origins: readonly string[]): Http
 
 function preflight(request: HttpRequest): HttpResponse {
   const headers = {
-    'access-control-allow-methods': 'GET, HEAD, POST, PUT, PATCH, DELETE',
+    'access-control-allow-methods': 'GET, HEAD, POST, PUT, PATCH, DELETE, MERGE',
     'access-control-allow-headers': headerOf(request, 'access-control-request-headers') ?? 'authorization',
     'access-control-max-age': String(PREFLIGHT_CACHE_SECONDS),
   };

@@ -1,0 +1,143 @@
+/**
+ * A read region passes a forwardable transaction on to the write region. The callback runs here,
+ * optimistically, and the write region commits what it decided if its reads still hold.
+ */
+import { type Directory, writeRegionFor } from '../../account/index.ts';
+import { asBuffer } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
+import type { Containers } from '../catalog/containers.ts';
+import { throughSplits } from '../catalog/region-partitions.ts';
+import type { Items, ResultHead } from '../engine.ts';
+import type { ItemOperations } from '../items/item-operations.ts';
+import type { Item, ItemTransaction, PartitionScope } from '../model-operations.ts';
+import { modifyBy } from '../models/model-writes.ts';
+import { rethrowUnwrapped, wrappingErrors } from '../requests/callback-errors.ts';
+import { ContendedItems } from '../routing/contended-items.ts';
+import {
+  type Attempt,
+  OptimisticTransaction,
+  replay,
+  type Verdict,
+} from '../routing/optimistic-transaction.ts';
+import { awaitRevision } from '../routing/shard-server.ts';
+import { decodeError, encodeError } from '../routing/wire-error.ts';
+import type { ForwardedWrite, Forwarder, WriteOutcome } from './forwarding.ts';
+import { sessionDemand } from './request-gate.ts';
+
+interface ForwardedWritesOptions {
+  readonly runtime: Runtime;
+  readonly region: string;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  readonly items: ItemOperations;
+  readonly forwarder: Forwarder;
+  readonly operationTimeoutMs: number;
+}
+
+type Body = (transaction: ItemTransaction) => void;
+
+/** A transaction starts new attempts during this share of its timeout. */
+const RETRY_SHARE = 0.8;
+const RETRY_AFTER_MS = 50;
+
+/** Overrides `modify` and `transact` for scopes that are forwardable. */
+export function withForwardedWrites(inner: Items, options: ForwardedWritesOptions): Items {
+  const { region, directory } = options;
+  const contended = new ContendedItems();
+  const isForwarded = ({ isForwardable }: PartitionScope) =>
+    isForwardable === true && writeRegionFor(directory.state, region) !== region;
+  const run = (scope: PartitionScope, body: Body) => forward(options, contended, scope, body);
+  return {
+    ...inner,
+    transact: (scope, body) => (isForwarded(scope) ? run(scope, body) : inner.transact(scope, body)),
+    modify: (target, change) =>
+      isForwarded(target)
+        ? modifyBy((body) => run(target, body), target, change)
+        : inner.modify(target, change),
+  };
+}
+
+async function forward(
+  options: ForwardedWritesOptions,
+  contended: ContendedItems,
+  given: PartitionScope,
+  body: Body,
+): Promise<ResultHead> {
+  const { runtime, region, directory, forwarder, operationTimeoutMs } = options;
+  const { path, partitionKey, requestedAtMs = runtime.monotonicMs() } = given;
+  const usedMs = () => runtime.monotonicMs() - requestedAtMs;
+  // A shard that lacks the partition redirects its caller before anything is written.
+  await throughSplits(() => placeOf(options, given));
+  const send = async (attempt: Attempt): Promise<Verdict> => {
+    if (usedMs() >= operationTimeoutMs * RETRY_SHARE) {
+      const message = 'The write could not be validated in time, and had no effect.';
+      throw new DatabaseError('TooManyRequests', message, { retryAfterMs: RETRY_AFTER_MS });
+    }
+    const { state } = directory;
+    const write = {
+      kind: 'write',
+      scope: { path, partitionKey },
+      attempt,
+      revision: state.revision,
+    } as const;
+    const outcome = await forwarder.write(
+      writeRegionFor(state, region),
+      write,
+      operationTimeoutMs - usedMs(),
+    );
+    if ('error' in outcome) throw decodeError(outcome.error);
+    const { written = [], corrections } = outcome.verdict;
+    for (const item of [...written.values(), ...[...corrections.values()].map((one) => one.item)])
+      adopt(item);
+    return outcome.verdict;
+  };
+  const transaction = new OptimisticTransaction();
+  const head = await contended.commit(given, transaction, () => transaction.attempt(body, send));
+  await awaitReplication(options, { ...given, requestedAtMs, sessionToken: head.sessionToken });
+  return { ...head, basedOn: 0 };
+}
+
+async function placeOf({ items, containers }: ForwardedWritesOptions, scope: PartitionScope) {
+  const handle = items.owner(scope.path, scope);
+  const record = partitionFor(handle, effectiveKeyOf(handle, scope.partitionKey));
+  return { record, partition: await containers.partition(handle, record) };
+}
+
+/** Lets the client read its write in this region. The write has succeeded even if it arrives late. */
+async function awaitReplication(options: ForwardedWritesOptions, request: PartitionScope): Promise<void> {
+  try {
+    await throughSplits(async () => {
+      const { record, partition } = await placeOf(options, request);
+      const demand = sessionDemand(record, request);
+      if (demand !== undefined) await options.items.reach({ partition, demand, request });
+    });
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+  }
+}
+
+/** Structured cloning turns buffers into plain byte arrays. */
+function adopt(holder: Pick<Item, 'body'> | undefined): void {
+  if (holder !== undefined) Object.assign(holder, { body: asBuffer(holder.body) });
+}
+
+/** The write region's side. `items` must not forward again. */
+export async function commitForwarded(
+  { runtime, directory }: Pick<ForwardedWritesOptions, 'runtime' | 'directory'>,
+  items: Items,
+  { scope, attempt, revision }: ForwardedWrite,
+): Promise<WriteOutcome> {
+  // The other region may have heard first of a new container, or of a failover.
+  await awaitRevision(runtime, directory, revision);
+  for (const { change } of attempt.steps) if (change?.kind === 'put') adopt(change);
+  const transact: Items['transact'] = (within, body) =>
+    items.transact(within, wrappingErrors(body)).catch(rethrowUnwrapped);
+  try {
+    return { verdict: await replay({ transact }, scope, attempt) };
+  } catch (error) {
+    if (error instanceof DatabaseError) return { error: encodeError(error) };
+    throw error;
+  }
+}
